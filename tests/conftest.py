@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from tests.mutation.trusted import TESTS
 from tests.system.kubeserver import kube_server
 from trialboot.core.menus.menu import GRUBS, SYSTEMD_BOOT, Menu
-from trialboot.core.record_codec import convert
+from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.stored_trial import StoredTrial
@@ -29,7 +29,9 @@ os.environ["NO_COLOR"] = "1"
 settings.register_profile("trialboot", deadline=None)
 settings.load_profile("trialboot")
 st.register_type_strategy(Timestamp, st.datetimes().map(to_timestamp) | st.just(NEVER))
-st.register_type_strategy(Trial, st.from_type(StoredTrial).map(lambda flat: convert(flat, Trial)))
+st.register_type_strategy(
+    Trial, st.from_type(StoredTrial).map(lambda flat: convert_dataclass(flat, Trial))
+)
 st.register_type_strategy(float, st.floats(allow_nan=False))  # JSON has none
 _UNIT = Path(__file__).parent / "unit"
 _PURE = (_UNIT / "core", *_UNIT.glob("features/*/rules"))

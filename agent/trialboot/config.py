@@ -9,19 +9,19 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from trialboot.core.addresses import iter_address_setting_errors
+from trialboot.core.address_settings import iter_address_setting_errors
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ConfigError
-from trialboot.core.facts import Unknown
-from trialboot.core.formats.settings import build_settings_dataclass, read_settings
 from trialboot.core.formats.toml_file import (
-    Document,
-    Mistake,
+    ConfigMistake,
+    TomlDocument,
     parse_document,
     raise_first_config_error,
 )
+from trialboot.core.formats.toml_settings import build_settings_dataclass, read_settings
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import Level
-from trialboot.core.trial.policy import Policy
+from trialboot.core.status_enums import ProtectionLevel
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 
@@ -76,16 +76,16 @@ class UnsureAction(TextEnum):
 
 
 class MinimumProtection(TextEnum):
-    """The minimum protection that an armed host must have: each `Level` except `none`."""
+    """The least protection that an armed host must have: each `ProtectionLevel` except `none`."""
 
     FULL = "full"
     PANIC_ONLY = "panic-only"
     USERSPACE_ONLY = "userspace-only"
 
     @property
-    def level(self) -> Level:
-        """The same value as a `Level`."""
-        return Level(str(self))
+    def level(self) -> ProtectionLevel:
+        """The same value as a `ProtectionLevel`."""
+        return ProtectionLevel(str(self))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -191,10 +191,10 @@ class Config:
     may_reboot: MayRebootConfig = field(default_factory=MayRebootConfig)
 
     @property
-    def policy(self) -> Policy:
+    def policy(self) -> TrialSettings:
         """The part of the configuration that limits the decisions of a trial."""
         unsure = self.verify.unsure
-        return Policy(
+        return TrialSettings(
             armed=self.mode is Mode.ARMED,
             unsure_rolls_back=unsure is UnsureAction.ROLL_BACK
             or (unsure is UnsureAction.AUTO and self.boot.second_trial),
@@ -314,7 +314,9 @@ def parse_config(text: str) -> Config:
     return parse_config_files({PATH: text.encode("utf-8", "surrogateescape")}).config
 
 
-def parse_and_validate_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
+def parse_and_validate_settings(
+    document: TomlDocument,
+) -> tuple[dict[str, Any], list[ConfigMistake]]:
     """Return what one file sets, such as `{"verify.units": (...)}`, and its mistakes.
 
     Invalid values are left out.
@@ -323,7 +325,7 @@ def parse_and_validate_settings(document: Document) -> tuple[dict[str, Any], lis
     for key, value in tuple(values.items()):
         place = tuple(key.split("."))
         for item, why in _iter_value_errors(key, value):
-            mistakes.append(Mistake(document.find_line_number(place, item), why))
+            mistakes.append(ConfigMistake(document.find_line_number(place, item), why))
             values.pop(key, None)
     for key in _NAME_LIST_KEYS & values.keys():
         values[key] = tuple(filter(None, values[key]))  # ignore empty names: 0.1.0 accepted them

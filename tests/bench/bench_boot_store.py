@@ -14,7 +14,7 @@ from tests.unit.loaders.host_folder import make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.actions import Keep, PinKnownGood
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import BOOT_SETS
@@ -160,7 +160,7 @@ def _pin(root: Path) -> dict[str, Any]:
     return _row("pin.cpu_ms", figure, "ms", "cp -al, sha256sum", cost)
 
 
-def make_host_to_pin(root: Path) -> tuple[Host, BootTarget]:
+def make_host_to_pin(root: Path) -> tuple[Host, BootSetWithEntry]:
     """Make a host with a boot menu and such trees; give what is to become its known-good."""
     node = make_node(root)
     _fill(node.host)
@@ -172,10 +172,10 @@ def make_host_to_pin(root: Path) -> tuple[Host, BootTarget]:
     )
     entries = Grub(node.host).state().entries
     entry = next(known.id for known in entries if _RELEASE in known.kernel)
-    return node.host, BootTarget(entry=entry, boot_set=boot_set)
+    return node.host, BootSetWithEntry(entry=entry, boot_set=boot_set)
 
 
-def pin_all(host: Host, wanted: BootTarget) -> None:
+def pin_all(host: Host, wanted: BootSetWithEntry) -> None:
     """Keep a boot set and make it entry and default."""
     cache = hash_cache.load(host)
     for action in (Keep(wanted.boot_set, wanted.entry), PinKnownGood(wanted.boot_set)):

@@ -15,7 +15,7 @@ from tests.bench.cost import cpu_ms, least, python_ms, row
 from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
-from tests.fakes.kube_answers import Asked as LastAnswer
+from tests.fakes.kube_answers import Asked as LastBoardAnswer
 from tests.fakes.kube_answers import Refused, Success
 from tests.fakes.pki import PKI
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys
@@ -23,7 +23,7 @@ from tests.system import kubeserver
 from tests.unit.cluster.desired_states import NOTICE, TRIAL
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import node_records
+from trialboot.records import node_object_records
 
 _NODE: Final = "worker-1"
 _ROUNDS: Final = 5
@@ -53,7 +53,7 @@ class _Discovered(ApiServer):
     """A fake API server that also says which resources it has."""
 
     def serve(
-        self, asked: LastAnswer, peer: dict[str, Any], authorization: str
+        self, asked: LastBoardAnswer, peer: dict[str, Any], authorization: str
     ) -> Success | Refused:
         if found := _RESOURCES.get(asked.path):
             return Success(200, found)
@@ -109,7 +109,7 @@ def _wishing_host(root: Path, keys: PKI, server: ApiServer) -> Host:
     kubelet.install(root, keys, server.url, name=_NODE)
     write(root, "/proc/sys/kernel/random/boot_id", f"{TRIAL.boot}\n")
     host = folder_host(root)
-    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_object_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     return host
 
 

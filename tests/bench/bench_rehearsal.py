@@ -17,8 +17,8 @@ from tests.vm.image import Image
 from tests.vm.rehearsal import machines
 from tests.vm.rehearsing import RehearsingNode, kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
-from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
-from trialboot.features.rehearsal.rules.guest import Plan
+from trialboot.features.rehearsal.guest.initramfs_image import GuestContents, write_initramfs
+from trialboot.features.rehearsal.rules.virtual_machine import GuestTestPlan
 from trialboot.host.host import Host
 
 
@@ -37,7 +37,9 @@ def figures() -> list[dict[str, Any]]:
         node.keep(cilium=build("cilium"))
         seconds, mebibytes = _measure(node)
         write_initramfs(
-            Host(), f"{folder}/guest.cpio", GuestContents(plan=Plan(nonce="", seconds=0), files={})
+            Host(),
+            f"{folder}/guest.cpio",
+            GuestContents(plan=GuestTestPlan(nonce="", seconds=0), files={}),
         )
         size = (place / "guest.cpio").stat().st_size
         network = _measure_network(image, place)

@@ -29,7 +29,7 @@ from tests.bus.conftest import (
     wait_for,
 )
 from tests.unit.core.trial.flat import flat_trial
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import SecureRollback
 from trialboot.core.trial.state import Decision
 from trialboot.records import trial_records, verdict_records

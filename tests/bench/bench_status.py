@@ -8,7 +8,7 @@ from tests.bench.cost import least, python_ms, row
 from tests.fakes.folder import folder_host
 from trialboot.core.trial.state import Trial
 from trialboot.report import state_file
-from trialboot.report.state import StateSources, build_state_json
+from trialboot.report.state_json import StateFileInputs, build_state_json
 
 _ROUNDS: Final = 15
 _COMMAND: Final = """
@@ -24,7 +24,7 @@ def figures() -> list[dict[str, Any]]:
     """Return the CPU time beside that of a Python that does nothing."""
     with tempfile.TemporaryDirectory(prefix="trialboot-bench-") as name:
         host = folder_host(Path(name))
-        view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), next_boot=None)
+        view = StateFileInputs(at=host.timestamp(), mode="observe", trial=Trial(), next_boot=None)
         state_file.write_state_and_login_message(host, build_state_json(view))
         own = least(_ROUNDS, lambda: python_ms(_COMMAND, name))
     bare = least(_ROUNDS, lambda: python_ms("pass"))

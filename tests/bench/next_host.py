@@ -16,16 +16,16 @@ from tests.fakes.module_files import PACK, SIGNATURE, depmod, install, load, mod
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import INITRAMFS, Mkconfig
 from tests.unit.workers.debian_host import ARGUMENTS, BOOT, NEW, OLD
-from trialboot.core.shared_terms import KNOWN_GOOD
+from trialboot.core.status_enums import KNOWN_GOOD
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
-from trialboot.features.rehearsal.next_boot import read_next_boot
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
 from trialboot.loaders.grub import Grub
 from trialboot.records import trial_records
 from trialboot.snapshot import snapshot
 from trialboot.workers import snapshot as snapshot_worker
 from trialboot.writers import hash_cache
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 LOADED: Final = 150
@@ -172,7 +172,7 @@ def _make_known_good(root: Path) -> None:
     host = folder_host(root, run=update_grub, call=bus)
     cache = hash_cache.load(host)
     next_boot = read_next_boot(host, Trial(), snapshot.take_snapshot(host, cache), cache)
-    assert isinstance(next_boot.running, BootTarget), next_boot.running
+    assert isinstance(next_boot.running, BootSetWithEntry), next_boot.running
     good = next_boot.running.boot_set
     sources = BootSetSources(
         kernel=f"/boot/vmlinuz-{good.release}",
@@ -181,7 +181,7 @@ def _make_known_good(root: Path) -> None:
         modules=f"/lib/modules/{good.release}",
     )
     boot_sets.keep_boot_set(host, good, sources, cache)
-    Grub(host).install(parts.boot_files(host, good.fingerprint))
+    Grub(host).install(kept_parts.boot_files(host, good.fingerprint))
     Grub(host).make_default(KNOWN_GOOD)
     hash_cache.save(host, cache)
     trial = flat_trial(known_good=good, pinned=True, running=next_boot.running)

@@ -17,19 +17,19 @@ from typing import Any, Final, TypeVar
 import pytest
 
 from tests.unit.core.checks.samples import boot_set
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.protection import Protection
+from trialboot.core.protection_level import Protection
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.shared_terms import Level, Outcome
+from trialboot.core.status_enums import Outcome, ProtectionLevel
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import boot_records, trial_records, verdict_records
+from trialboot.records import next_and_past_boot_records, trial_records, verdict_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 
 HERE: Final = Path(__file__).parent
@@ -40,7 +40,7 @@ SNAPSHOT, VERIFY, PIN, NODE, RENDER, KEEP_OBJECTS = (
     for name in ("snapshot", "verify", "pin", "node", "render", "keep-objects")
 )
 GOOD, NEW, OLDER = (
-    BootTarget(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name))
+    BootSetWithEntry(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name))
     for name in ("good", "new", "older")
 )
 APT: Final = 777
@@ -80,8 +80,8 @@ def record(value: object) -> str:
 
 
 def next_boot(
-    running: BootTarget | Unknown = GOOD,
-    wanted: BootTarget | Unknown = GOOD,
+    running: BootSetWithEntry | Unknown = GOOD,
+    wanted: BootSetWithEntry | Unknown = GOOD,
     *,
     once: bool = False,
     **more: Any,
@@ -94,10 +94,10 @@ def next_boot(
         wanted=wanted,
         next_entry=EntryId("entry-good"),
         once_pending=once,
-        protection=Protection(level=Level.FULL),
+        protection=Protection(level=ProtectionLevel.FULL),
         **{"changes": (), "sentence": "The next boot changes nothing.", **more},
     )
-    return {"files": {boot_records.NEXT_BOOT: record(seen)}}
+    return {"files": {next_and_past_boot_records.NEXT_BOOT: record(seen)}}
 
 
 def judgement(outcome: Outcome, *reasons: str) -> dict[str, Any]:

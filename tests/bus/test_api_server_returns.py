@@ -4,7 +4,7 @@ import pytest
 
 from tests.bus.conftest import GOOD, NEW, Machine, failing, judgement, next_boot, wait_for
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.state import Decision
 
 pytestmark = pytest.mark.bus

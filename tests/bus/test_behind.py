@@ -3,8 +3,8 @@
 import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, Machine, next_boot, wait_for
-from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
-from trialboot.records import status_records
+from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
+from trialboot.records import duration_and_counter_records
 
 pytestmark = pytest.mark.bus
 
@@ -13,10 +13,15 @@ def test_observing_node_is_behind_until_its_update_is_removed(machine: Machine) 
     machine.configure('mode = "observe"\n')
     machine.script(snapshot=[next_boot(GOOD, NEW)])
     machine.runs()
-    assert status_records.load_pending_update(machine.host) == PendingUpdate(
-        since=AT, release=NEW.boot_set.release, reason=Wait.REBOOT, why="it waits for a reboot"
+    assert duration_and_counter_records.load_pending_update(machine.host) == PendingUpdate(
+        since=AT,
+        release=NEW.boot_set.release,
+        reason=PendingUpdateReason.REBOOT,
+        why="it waits for a reboot",
     )
     assert machine.state()["behind"]["since"] == AT
     machine.script(snapshot=[next_boot()])
     machine.ask("Reload")
-    wait_for("the end of the wait", lambda: not machine.host.exists(status_records.BEHIND))
+    wait_for(
+        "the end of the wait", lambda: not machine.host.exists(duration_and_counter_records.BEHIND)
+    )

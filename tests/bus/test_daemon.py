@@ -37,10 +37,10 @@ from tests.bus.conftest import (
 from tests.bus.trial_steps import EARNED, note, on_trial, todo
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import todo_of
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.errors import HostError
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.shared_terms import NOT_LOOKED_AT, Area, Outcome, Phase
+from trialboot.core.status_enums import NOT_LOOKED_AT, ChangeArea, Outcome, Phase
 from trialboot.core.trial.actions import (
     BootOnce,
     ForgetOnce,
@@ -49,15 +49,20 @@ from trialboot.core.trial.actions import (
     Reboot,
     SecureRollback,
 )
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import BootPartitionFull, Judgement
 from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
-from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Failure
-from trialboot.core.update.change import Change
+from trialboot.core.trial.state_types import Failure
+from trialboot.core.update.next_boot_change import Change
 from trialboot.features.notify import queue
 from trialboot.host import records
-from trialboot.records import boot_records, node_records, request_records, verdict_records
+from trialboot.records import (
+    next_and_past_boot_records,
+    node_object_records,
+    request_records,
+    verdict_records,
+)
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 
 pytestmark = pytest.mark.bus
@@ -150,7 +155,7 @@ def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> 
 
 
 def test_may_reboot_says_no_until_first_verdict_if_next_boot_differs(machine: Machine) -> None:
-    rows = (Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2"),)
+    rows = (Change(area=ChangeArea.KERNEL, subject="release", before="6.1", after="6.2"),)
     machine.script(
         snapshot=[next_boot(GOOD, NEW, changes=rows)],
         verify=[{**judgement(Outcome.SOUND), "delay": 1.5}],
@@ -235,7 +240,7 @@ def test_notice_about_new_kernel_is_written_before_change_is_armed(
     machine: Machine,
 ) -> None:
     machine.runs()
-    rows = (Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2"),)
+    rows = (Change(area=ChangeArea.KERNEL, subject="release", before="6.1", after="6.2"),)
     machine.script(snapshot=[next_boot(GOOD, NEW, changes=rows, sentence="It is another kernel.")])
     before = len(machine.starts(SNAPSHOT))
     apt_runs(machine, "linux-image-6.2 - - none < 6.2 amd64 none /a.deb")
@@ -438,8 +443,8 @@ def test_worse_verdict_at_rest_cordons_if_configured_but_does_not_reboot(
     wait_for("the verdict", lambda: machine.state()["verdict"]["outcome"] == "worse")
     machine.rests()
     assert machine.state()["cluster"]["cordon_wished"] is cordons
-    found = node_records.load_desired_state(machine.host)
-    assert isinstance(found, DesiredState)
+    found = node_object_records.load_desired_state(machine.host)
+    assert isinstance(found, DesiredNodeState)
     assert (found.reason, found.condition, len(found.notices)) == ("NetworkWorse", "False", 1)
     assert (machine.state()["phase"], machine.reboots()) == ("steady", [])
     assert len(machine.starts(PIN)) == pins
@@ -828,7 +833,7 @@ def test_observe_mode_gives_verdict_without_pin_reboot_or_cordon(
     assert machine.state()["mode"] == "observe"
     assert machine.state()["verdict"]["outcome"] == outcome
     assert (machine.starts(PIN), machine.reboots()) == ([], [])
-    assert node_records.load_desired_state(machine.host) is None
+    assert node_object_records.load_desired_state(machine.host) is None
 
 
 def test_failing_trial_is_not_rolled_back_in_observe_mode(machine: Machine) -> None:
@@ -883,7 +888,7 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
 ) -> None:
     machine.configure(config)
     machine.remembers(Decision(trial=EARNED))
-    records.save(machine.host, boot_records.UNKNOWN_SINCE, AT)
+    records.save(machine.host, next_and_past_boot_records.UNKNOWN_SINCE, AT)
     machine.script(snapshot=[next_boot(GOOD, Unknown("GRUB_DEFAULT is odd"))], pin=[refused])
     machine.runs()
     state = machine.state()
@@ -892,8 +897,8 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
     assert told.startswith(HELD)
     assert told.endswith(f": {why}")
     assert machine.decision().todo == ()
-    desired = node_records.load_desired_state(machine.host)
-    assert isinstance(desired, DesiredState)
+    desired = node_object_records.load_desired_state(machine.host)
+    assert isinstance(desired, DesiredNodeState)
     assert "6.1-good" in desired.message
     machine.script(pin=[{}])
     machine.later(3601)
@@ -1120,10 +1125,10 @@ def fill_disk(machine: Machine) -> list[Path]:
 
 def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
-    ahead = DesiredState(
+    ahead = DesiredNodeState(
         cordoned=True, reason="TrialAhead", message="m", condition="F", boot="b", at=AT
     )
-    node_records.save_desired_state(machine.host, ahead)
+    node_object_records.save_desired_state(machine.host, ahead)
     drafts = fill_disk(machine)
     daemon = machine.runs()
     (reboot,) = machine.reboots()
@@ -1348,15 +1353,15 @@ def test_enabling_node_updates_starts_node_worker_without_new_verdict(machine: M
 
 def test_desired_node_state_of_earlier_boot_is_replaced(machine: Machine) -> None:
     machine.configure(ARMED.replace("false", "true"))
-    desired = DesiredState(
+    desired = DesiredNodeState(
         cordoned=True, reason="TrialAhead", message="m", condition="F", boot="b", at=AT
     )
-    node_records.save_desired_state(machine.host, desired)
+    node_object_records.save_desired_state(machine.host, desired)
     machine.script(node=[{"deliver": True}])
     machine.start()
     wait_for("the delivery", lambda: machine.state()["cluster"]["seen_at"])
-    found = node_records.load_delivered_state(machine.host)
-    assert isinstance(found, node_records.DeliveredNodeState)
+    found = node_object_records.load_delivered_state(machine.host)
+    assert isinstance(found, node_object_records.DeliveredNodeState)
     assert (found.desired.boot, found.cordoned) == (BOOT, False)
 
 
@@ -1364,7 +1369,7 @@ def test_node_worker_never_starts_when_node_updates_are_disabled(machine: Machin
     machine.runs()
     machine.passes(400)
     assert machine.starts(NODE) == []
-    assert isinstance(node_records.load_desired_state(machine.host), DesiredState)
+    assert isinstance(node_object_records.load_desired_state(machine.host), DesiredNodeState)
     assert machine.state()["cluster"]["waiting"] is False
 
 
@@ -1378,9 +1383,9 @@ def test_rollback_reason_reaches_api_server_before_reboot(
     (reboot,) = machine.reboots()
     calls = machine.calls()
     assert NODE in {call.get("unit") for call in calls[: calls.index(reboot)]}
-    found = node_records.load_desired_state(machine.host)
-    assert isinstance(found, DesiredState)
-    assert (found.reason, node_records.is_desired_state_delivered(machine.host)) == (
+    found = node_object_records.load_desired_state(machine.host)
+    assert isinstance(found, DesiredNodeState)
+    assert (found.reason, node_object_records.is_desired_state_delivered(machine.host)) == (
         "TrialFailed",
         True,
     )
@@ -1396,7 +1401,7 @@ def test_unreachable_api_server_delays_rollback_only_briefly(machine: Machine) -
     machine.start()
     wait_for(
         "the last word",
-        lambda: node_records.load_desired_state(machine.host) and machine.starts(NODE),
+        lambda: node_object_records.load_desired_state(machine.host) and machine.starts(NODE),
     )
     machine.rests()
     assert machine.reboots() == []

@@ -9,9 +9,9 @@ from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, ne
 from tests.bus.trial_steps import EARNED, on_trial, todo
 from tests.unit.core.trial.flat import flat_replace
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import NOT_LOOKED_AT, Outcome
+from trialboot.core.status_enums import NOT_LOOKED_AT, Outcome
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Failure, Hold
+from trialboot.core.trial.state_types import Failure, Hold
 from trialboot.records.request_records import RETRY_REQUEST
 
 pytestmark = pytest.mark.bus

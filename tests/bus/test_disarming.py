@@ -17,7 +17,7 @@ from tests.bus.conftest import (
 )
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from trialboot.config import PATH
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision
 

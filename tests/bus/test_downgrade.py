@@ -19,12 +19,12 @@ from tests.fakes.folder import folder_host
 from tests.unit.core.trial.flat import flat_trial
 from tests.vm.released import RELEASES, Release
 from trialboot.cli import commands as cli
-from trialboot.core.facts import BootId
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Failure, Hold
+from trialboot.core.trial.state_types import Failure, Hold
 from trialboot.features.history.history_file import HISTORY, read_history
-from trialboot.features.history.rules.boots import End, PastBoot
+from trialboot.features.history.rules.boots import BootResult, PastBoot
 from trialboot.features.notify import queue
 from trialboot.host import records
 
@@ -42,7 +42,9 @@ FAILED: Final = flat_trial(
     hold=Hold(at=AT, why="the freeze"),
 )
 """0.1.0 knows no hold."""
-BLESSED: Final = PastBoot(boot=BootId("earlier"), at=AT, release="6.1", end=End.BLESSED, away=90.0)
+BLESSED: Final = PastBoot(
+    boot=BootId("earlier"), at=AT, release="6.1", end=BootResult.BLESSED, away=90.0
+)
 """0.2.0 knows no time out of service."""
 NOTIFIER: Final = "etc/trialboot/notify.d/10-mail"
 KEPT: Final = ("phase", "known_good", "pinned", "condemned", "hold")
@@ -115,7 +117,7 @@ def _start(machine: Machine, older: Older) -> subprocess.Popen[str]:
     return daemon
 
 
-def _boots(machine: Machine) -> list[tuple[BootId, End]]:
+def _boots(machine: Machine) -> list[tuple[BootId, BootResult]]:
     history = read_history(machine.host)
     assert isinstance(history, tuple)
     return [(past.boot, past.end) for past in history]

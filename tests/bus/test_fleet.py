@@ -6,12 +6,12 @@ from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, next_boot, record, wa
 from tests.bus.trial_steps import EARNED
 from tests.unit.core.trial.flat import flat_replace
 from trialboot.core import daemon_paths
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission
-from trialboot.core.shared_terms import Answer, Phase
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.core.trial.state import Decision
-from trialboot.features.fleet.rules.poll import PollState
-from trialboot.features.fleet.stored_state import LOOKED
+from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.stored_board_answers import LOOKED
 from trialboot.records import fleet_records
 
 pytestmark = pytest.mark.bus
@@ -21,7 +21,7 @@ LATER = "2099-01-01T00:00:00Z"
 
 def answers(permission, **more):
     """Script a look that finds this answer for the new boot set."""
-    asked = LastAnswer(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
+    asked = LastBoardAnswer(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
     files = {
         fleet_records.LAST_ANSWER: asked,
         fleet_records.MEMBERSHIP: BoardMembership(seen=True, looked_at=LATER),
@@ -41,7 +41,9 @@ def member(machine: Machine) -> Machine:
 def test_may_reboot_is_denied_while_fleet_withholds_permission(
     member: Machine,
 ) -> None:
-    member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
+    member.script(
+        fleet=[answers(Permission(answer=BoardAnswer.WAIT, why="worker-1 tries it first"))]
+    )
     member.runs()
     state = wait_for("the answer", lambda: member.state()["fleet"] and member.state())
     assert state["fleet"]["answer"] == "wait"
@@ -53,7 +55,9 @@ def test_may_reboot_is_denied_while_fleet_withholds_permission(
 
 
 def test_go_alone_command_permits_reboot_without_fleet_approval(member: Machine) -> None:
-    member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
+    member.script(
+        fleet=[answers(Permission(answer=BoardAnswer.WAIT, why="worker-1 tries it first"))]
+    )
     member.runs()
     wait_for("the answer", lambda: member.state()["fleet"]["answer"])
     member.ask("GoAlone", "a fix in a hurry")
@@ -63,7 +67,7 @@ def test_go_alone_command_permits_reboot_without_fleet_approval(member: Machine)
 
 
 def test_fleet_permission_creates_reboot_required_file(member: Machine) -> None:
-    go = Permission(answer=Answer.GO, why="this node tries it first")
+    go = Permission(answer=BoardAnswer.GO, why="this node tries it first")
     calls = PollState(boot="boot-now", calls=True)
     member.script(fleet=[answers(go, **{LOOKED: calls})])
     member.runs()
@@ -79,7 +83,7 @@ def test_board_is_not_polled_when_node_updates_are_disabled(machine: Machine) ->
 
 def test_firmware_that_failed_on_another_node_starts_a_snapshot(member: Machine) -> None:
     failure = FirmwareFailure(parts=("firmware a 1",), is_proven=True, release="", node="worker-1")
-    stopped = Permission(answer=Answer.FAILED, why="it failed")
+    stopped = Permission(answer=BoardAnswer.FAILED, why="it failed")
     member.script(fleet=[answers(stopped)])
     member.runs()
 

@@ -4,9 +4,9 @@ import pytest
 
 from tests.bus.conftest import Machine
 from tests.bus.trial_steps import on_trial
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.features.history.history_file import read_history
-from trialboot.features.history.rules.boots import End
+from trialboot.features.history.rules.boots import BootResult
 
 pytestmark = pytest.mark.bus
 
@@ -18,6 +18,6 @@ def test_failed_trial_is_written_to_history_before_reboot(machine: Machine) -> N
     history = read_history(machine.host)
     assert isinstance(history, tuple)
     (past,) = history
-    assert (past.end, past.trial, past.release) == (End.CONDEMNED, True, "6.1-new")
+    assert (past.end, past.trial, past.release) == (BootResult.CONDEMNED, True, "6.1-new")
     assert past.verdicts[0].verdict.reasons == ("eBPF is missing",)
     assert past.seconds == 507.5

@@ -4,7 +4,7 @@ import pytest
 
 from tests.bus.conftest import GOOD, PIN, SNAPSHOT, Machine, next_boot, wait_for
 from tests.unit.core.trial.flat import flat_trial
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.state import Decision
 

@@ -5,10 +5,10 @@ import pytest
 from tests.bus.conftest import Machine, next_boot, wait_for
 from tests.bus.trial_steps import EARNED, on_trial
 from tests.unit.features.notify.queued import waiting
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.notifications import NOTIFY
-from trialboot.daemon.reboots import NOTIFY_LIMIT
+from trialboot.daemon.rollback_reboot import NOTIFY_LIMIT
 
 pytestmark = pytest.mark.bus
 

@@ -12,10 +12,10 @@ from tests.bus.conftest import AT, GOOD, NEW, Machine, next_boot
 from tests.fakes.recipes import recipes_of
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.vm.released import RELEASES
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Failure, Hold
-from trialboot.core.update.change import Kind, make_change
+from trialboot.core.trial.state_types import Failure, Hold
+from trialboot.core.update.next_boot_change import ChangeKind, make_change
 
 pytestmark = pytest.mark.bus
 
@@ -79,7 +79,7 @@ def test_documented_reboot_scripts_of_older_releases_still_work(
     ):
         machine.write(f"/bin/{name}", text)
         (machine.root / "bin" / name).chmod(0o755)
-    rows = (make_change(Kind.KERNEL_SWITCHED, "kernel", "6.1-good", "6.1-new"),)
+    rows = (make_change(ChangeKind.KERNEL_SWITCHED, "kernel", "6.1-good", "6.1-new"),)
     machine.remembers(Decision(trial=NODES[node]))
     machine.script(snapshot=[next_boot(wanted=NEW, changes=rows)])
     machine.runs()

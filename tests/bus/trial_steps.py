@@ -6,7 +6,7 @@ from tests.bus.conftest import APT, BOOT, GOOD, NEW, Machine, judgement, next_bo
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import words
 from trialboot.core.record_codec import parse_record
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.state import Decision
 
 EARNED = flat_trial(known_good=GOOD.boot_set, pinned=True)

@@ -2,7 +2,7 @@
 
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.host.host import Host
-from trialboot.readers.hook_notes import read_package_hook_notes, remove_package_hook_notes
+from trialboot.readers.package_hook_notes import read_package_hook_notes, remove_package_hook_notes
 
 
 def take_notes(host: Host) -> tuple[HookNote, ...]:

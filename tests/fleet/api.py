@@ -4,17 +4,17 @@ from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from trialboot.core.rollout.board import Board, NodeFacts
-from trialboot.core.rollout.entries import Entry, Failed
+from trialboot.core.rollout.board import Board, NodeObjectFacts
+from trialboot.core.rollout.board_entries import Entry, Failed
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.board_entry import ThisNode
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
-from trialboot.features.fleet.rules.poll import (
+from trialboot.features.fleet.rules.board_poll import (
     derive_node_facts,
     must_list_nodes,
 )
-from trialboot.features.fleet.rules.pruning import find_obsolete_entries
-from trialboot.features.fleet.rules.settings import SHIPPED
+from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
 
 if TYPE_CHECKING:
     from tests.fleet.member import Member
@@ -65,9 +65,9 @@ class Api:
                 member.hear_of(news)
         return True
 
-    def read(self, this: ThisNode, now: Timestamp) -> Board:
+    def read(self, this: OwnNodeFacts, now: Timestamp) -> Board:
         """Return the board, with what a node would look up of the other Nodes."""
-        nodes = NodeFacts()
+        nodes = NodeObjectFacts()
         if must_list_nodes(self.board, this, now):
             nodes = derive_node_facts(self.board, this, self.ready, now)
         if this.is_control_plane:

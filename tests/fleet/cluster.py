@@ -20,10 +20,10 @@ from tests.fleet.rebooters import Rebooter as Rebooter  # noqa: PLC0414  a story
 from tests.fleet.site import Site
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.rollout.board import BoardUpdate
-from trialboot.core.rollout.entries import Proven
-from trialboot.core.trial.boot_end import Ending
+from trialboot.core.rollout.board_entries import Proven
+from trialboot.core.trial.how_boots_ended import BootEndKind
 from trialboot.features.fleet.rules.board_format import parse_board
-from trialboot.features.fleet.rules.settings import SHIPPED
+from trialboot.features.fleet.rules.board_settings import SHIPPED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,7 +47,7 @@ class Story:
     """How many of them belong to the control plane."""
     has_load: bool = True
     node_groups: int = 1
-    is_silent: bool = False
+    is_node_report_overdue: bool = False
     """Who boots the bad update is never heard of again."""
     liars: int = 0
     """More nodes, which say that it is sound, and do nothing else."""
@@ -106,7 +106,7 @@ class Rollout(Site):
     def __init__(self, story: Story) -> None:
         super().__init__(story.seed)
         self._story = story
-        bad = Fault.KILLS if story.is_silent else Fault.LOST_DRIVER
+        bad = Fault.KILLS if story.is_node_report_overdue else Fault.LOST_DRIVER
         self._update = Update(1, bad if story.is_bad else None)
         self._proven: dict[Host, float] = {}
         self._set_rules()
@@ -161,7 +161,7 @@ class Rollout(Site):
             crash = (
                 partial(self.hang, host)
                 if self._story.hangs
-                else partial(self.reset, host, Ending.PANIC)
+                else partial(self.reset, host, BootEndKind.PANIC)
             )
             self.in_this_boot(host, self._story.crashes_after, crash)
 

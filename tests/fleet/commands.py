@@ -16,8 +16,8 @@ from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.host.host import Host
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.report.state import StateSources, build_state_json
-from trialboot.writers import reboot_flag
+from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.writers import reboot_required_file
 
 
 class CommandMember(Member):
@@ -51,10 +51,10 @@ class CommandMember(Member):
             sleep=clock.sleep,
         )
         if self.is_reboot_requested:
-            write(self.root, reboot_flag.FLAG)
-            write(self.root, reboot_flag.PACKAGES, "libc6\n")
+            write(self.root, reboot_required_file.FLAG)
+            write(self.root, reboot_required_file.PACKAGES, "libc6\n")
         else:
-            host.path(reboot_flag.FLAG).unlink(missing_ok=True)
+            host.path(reboot_required_file.FLAG).unlink(missing_ok=True)
         self._api.count_days_with_update(self._agenda.seconds)
         if self._polled[:1] != (self.trial,):  # the daemon would not have skipped this poll
             self.poll()
@@ -66,10 +66,10 @@ class CommandMember(Member):
             self.poll(reserve=self._host.exists(REBOOT_INTENT), was_yes=True)
         return json.dumps(build_state_json(self._list_sources())) if words[3] == "Status" else ""
 
-    def _list_sources(self) -> StateSources:
+    def _list_sources(self) -> StateFileInputs:
         trial, asked, is_member = self.trial, self.asked, self.membership.seen
         no_permission = find_fleet_refusal(trial, asked, seen=is_member)
-        return StateSources(
+        return StateFileInputs(
             at=self._agenda.timestamp(),
             mode="armed",
             trial=trial,

@@ -9,9 +9,9 @@ from typing import Final
 from tests.unit.core.checks.cluster_views import DNS, down, pod, refused, unready, view
 from tests.unit.core.checks.host_states import SERVER, card, gpu, kernel, mirror
 from tests.unit.core.checks.nodes import FLANNEL
-from trialboot.core.checks.network.pings import Group, Ping
+from trialboot.core.checks.network.pings import Ping, PingGroup
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
-from trialboot.core.sample.facts import Observation
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.timestamp import Timestamp
 
 
@@ -64,7 +64,7 @@ class Scene:
     has_peers: bool = True
 
 
-def observe(scene: Scene) -> Observation:
+def observe(scene: Scene) -> NodeSample:
     """Return a sample of the host. Its gateway answers, so the verification sends it nothing."""
     host = SERVER
     if Fault.LOCKUP in scene.faults:
@@ -81,7 +81,7 @@ def observe(scene: Scene) -> Observation:
     if scene.faults & _WITHOUT_NETWORK:
         node = replace(node.without_link("flannel.1"), tunnels=())
     cni = replace(node.cni, agents=()) if scene.faults & STARTS_NO_POD else node.cni
-    return Observation(network=node.network, cni=cni, modules=node.modules, host=host)
+    return NodeSample(network=node.network, cni=cni, modules=node.modules, host=host)
 
 
 def ping(scene: Scene) -> tuple[Ping, ...]:
@@ -89,9 +89,9 @@ def ping(scene: Scene) -> tuple[Ping, ...]:
     has_network = not scene.faults & _WITHOUT_NETWORK
     answer = has_network and Fault.PEERS_SILENT not in scene.faults
     peers = {"10.244.2.0": answer, "10.244.3.0": answer and Fault.PEER_GONE not in scene.faults}
-    asked = [(Group.NODES, *peer) for peer in peers.items() if scene.has_peers]
+    asked = [(PingGroup.NODES, *peer) for peer in peers.items() if scene.has_peers]
     if Fault.DNS_DRAINED not in scene.faults:
-        asked.append((Group.DNS, DNS.address, has_network))
+        asked.append((PingGroup.DNS, DNS.address, has_network))
     return tuple(
         Ping(group=group, family="IPv4", names=(name,), answered=answered)
         for group, name, answered in asked

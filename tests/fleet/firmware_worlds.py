@@ -15,8 +15,8 @@ from tests.fleet.hosts import Host, Update
 from tests.fleet.worlds import Bug, Layout, World, draw_layout
 from tests.histories.files import Files
 from tests.histories.snapshots import FilesMember
-from trialboot.core import facts
-from trialboot.core.trial.values import BootTarget
+from trialboot.core import basic_host_facts
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 FILE, MICROCODE = "firmware ice.pkg", "microcode 06-55-07"
 
@@ -35,7 +35,7 @@ class FirmwareMember(FilesMember):
 
     host: Host
 
-    def add_entry(self, files: Files) -> BootTarget:
+    def add_entry(self, files: Files) -> BootSetWithEntry:
         entry = super().add_entry(files)
         self.host.menu.setdefault(entry.entry, Update(files.kernel, firmware=_version(files)))
         return entry
@@ -65,7 +65,7 @@ class FirmwareWorld(World):
         node.host = host
         return node
 
-    def _unpack(self, host: Host, update: Update) -> BootTarget:
+    def _unpack(self, host: Host, update: Update) -> BootSetWithEntry:
         is_file = self.package.subject == FILE
         files = Files(
             kernel=update.number,
@@ -76,7 +76,9 @@ class FirmwareWorld(World):
             initrd=f"{host.name} {update.number}",
         )
         host.node.packages = (
-            facts.Package(name="linux-firmware", architecture="all", version=str(update.firmware)),
+            basic_host_facts.Package(
+                name="linux-firmware", architecture="all", version=str(update.firmware)
+            ),
         )
         return host.node.unpacks(files)
 

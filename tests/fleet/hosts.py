@@ -7,7 +7,7 @@ from tests.fleet.agenda import MINUTE
 from tests.fleet.faults import STARTS_NO_POD, Fault
 from tests.fleet.node import Node
 from tests.fleet.pods import Pod
-from trialboot.core.trial.values import AT_REST
+from trialboot.core.trial.state_types import AT_REST
 from trialboot.features.fleet.rules.soak import SoakObservation
 
 

@@ -7,21 +7,21 @@ from typing import Any
 
 from tests.fleet.agenda import Agenda
 from trialboot.config import Config
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import TrialbootError
-from trialboot.core.facts import BootId
 from trialboot.core.record_codec import stored_class_name
-from trialboot.core.shared_terms import FleetRefusal
+from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
-from trialboot.daemon.fleet import FleetPollScheduler
-from trialboot.daemon.loop import DueTime
+from trialboot.daemon.board_polling import FleetPollScheduler
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Scheduler
-from trialboot.daemon.state import StatePublisher
+from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
-from trialboot.report.state import StateSources
+from trialboot.report.state_json import StateFileInputs
 from trialboot.workers import fleet as poll_worker
 
 _JOB = "/job"
@@ -83,9 +83,9 @@ class Looks:
         uptime = self._agenda.seconds - self._started
         self._host.path("/proc/uptime").write_text(f"{uptime:.2f} 0.00\n")
 
-    def _view(self) -> StateSources:
+    def _view(self) -> StateFileInputs:
         decision, next_boot, _ = self._present()
-        return StateSources(
+        return StateFileInputs(
             at=self._host.timestamp(), mode="armed", trial=decision.trial, next_boot=next_boot
         )
 

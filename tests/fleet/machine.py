@@ -14,28 +14,33 @@ from tests.fleet.agenda import Agenda
 from tests.fleet.looks import Looks
 from tests.fleet.node import Node
 from tests.unit.core.trial.samples import target
-from trialboot.cluster.api import STRATEGIC, Api
+from trialboot.cluster.api import STRATEGIC, ApiClient
 from trialboot.config import read_config
 from trialboot.core.errors import ClusterError, HostError
-from trialboot.core.rollout.board import BoardMembership, BoardUpdate, LastAnswer, WaitingOneShot
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardUpdate,
+    LastBoardAnswer,
+    OneShotAwaitingTurn,
+)
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Event, SnapshotTaken
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.update.parts import short_digest
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.changed_parts import short_digest
 from trialboot.core.update.update import Update
 from trialboot.core.verdict import Verdict
 from trialboot.records import (
-    boot_records,
     fleet_records,
-    node_records,
+    next_and_past_boot_records,
+    node_object_records,
     request_records,
     trial_records,
 )
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import node
-from trialboot.writers import reboot_flag
+from trialboot.writers import reboot_required_file
 
 UPDATE: Final = ("kernel 6.12.117 #1 SMP Debian 6.12.117-1",)
 """What the update changes, as other nodes know it."""
@@ -86,8 +91,8 @@ class Machine(Node):
         """Install `new`."""
         self.installs(self.new, self._candidate.parts)
 
-    def installs(self, wanted: BootTarget, parts: tuple[str, ...]) -> None:
-        write(self.host.root, reboot_flag.FLAG, "*** System restart required ***\n")
+    def installs(self, wanted: BootSetWithEntry, parts: tuple[str, ...]) -> None:
+        write(self.host.root, reboot_required_file.FLAG, "*** System restart required ***\n")
         super().installs(wanted, parts)
 
     def _advance(self, event: Event) -> None:
@@ -121,7 +126,7 @@ class Machine(Node):
         return self._is_reboot_useful_and_safe(self._looks.refusal)
 
     def is_reboot_required(self) -> bool:
-        return self.host.exists(reboot_flag.FLAG)
+        return self.host.exists(reboot_required_file.FLAG)
 
     def _start_daemon(self) -> None:
         if self._boots > 1:
@@ -144,22 +149,22 @@ class Machine(Node):
     def _report_boot(self) -> None:
         """Write this boot's id to the Node, as the kubelet does. Only a soak reads it."""
         patch = {"status": {"nodeInfo": {"bootID": self.boot}}}
-        with suppress(ClusterError), Api(self.host) as api:
+        with suppress(ClusterError), ApiClient(self.host) as api:
             api.patch(f"/api/v1/nodes/{self.name}/status", patch, STRATEGIC)
 
-    def _ask_at_shutdown(self) -> LastAnswer | None:
+    def _ask_at_shutdown(self) -> LastBoardAnswer | None:
         self._looks.pass_time()
         ask_worker.work(self.host)
         self._read_board()
         answer = fleet_records.PERMISSION.load(self.host)
-        return answer if isinstance(answer, LastAnswer) else None
+        return answer if isinstance(answer, LastBoardAnswer) else None
 
     def _read_next_boot(self) -> NextBoot:
         next_boot = super()._read_next_boot()
-        boot_records.NEXT_BOOT.save(self.host, next_boot)
+        next_and_past_boot_records.NEXT_BOOT.save(self.host, next_boot)
         return next_boot
 
-    def _set_waiting(self, waiting: WaitingOneShot | None) -> None:
+    def _set_waiting(self, waiting: OneShotAwaitingTurn | None) -> None:
         super()._set_waiting(waiting)
         if waiting:
             fleet_records.WAITING.save(self.host, waiting)
@@ -170,8 +175,8 @@ class Machine(Node):
         trial_records.save_decision(self.host, decision)
         self.decision = decision
 
-    def set_desired_state(self, desired: DesiredState) -> None:
-        node_records.save_desired_state(self.host, desired)
+    def set_desired_state(self, desired: DesiredNodeState) -> None:
+        node_object_records.save_desired_state(self.host, desired)
 
 
 def _systemctl(argv: Sequence[str], **_: Any) -> str:

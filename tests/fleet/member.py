@@ -12,68 +12,74 @@ from typing import Final
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.api import Api, list_digests
 from tests.fleet.node import Node
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
-from trialboot.core.facts import Unknown
-from trialboot.core.known_workloads import KnownWorkloads, list_application_results
+from trialboot.core.remembered_pods import KnownWorkloads, list_application_results
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     find_fleet_refusal,
-    wanted_boot_set_as_fleet_candidate,
+    wanted_update_as_named_on_board,
 )
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardUpdate,
-    ClaimedTurn,
-    LastAnswer,
+    LastBoardAnswer,
+    LastTakenTurn,
     Permission,
 )
-from trialboot.core.rollout.entries import ComparisonReport, Entry, Failed, Proven, Soaking
+from trialboot.core.rollout.board_entries import (
+    ApplicationComparisonReport,
+    Entry,
+    Failed,
+    Proven,
+    Soaking,
+)
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.shared_terms import Answer, FleetRefusal, ReportKind
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, FleetRefusal
 from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.values import AT_REST, BootTarget
-from trialboot.daemon.fleet import FIRST_PAUSE
+from trialboot.core.trial.desired_node_state import DesiredNodeState
+from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
+from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.rules import poll_times
 from trialboot.features.fleet.rules import turn_reservation as reserving
-from trialboot.features.fleet.rules.board_entry import ThisNode
-from trialboot.features.fleet.rules.broken_nodes import is_boot_report
-from trialboot.features.fleet.rules.poll import PollState, build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_poll import PollState, build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
+from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
+from trialboot.features.fleet.rules.evidence_on_update import (
+    RECENT_DAYS,
+    find_next_trial_of_other_node,
+    is_soak_waiting_for_load,
+)
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    collect_own_node_facts,
+    decide_poll,
+    decide_shutdown,
+    decide_shutdown_without_board,
+    has_soaked,
+    must_request_reboot,
+    must_reserve_turn,
+)
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SHORTEST,
     SOON,
     LocalFleetState,
-    do_others_wait,
+    do_others_wait_for_own_report,
 )
 from trialboot.features.fleet.rules.recall import (
     make_recall_event,
     why_recall_impossible,
 )
-from trialboot.features.fleet.rules.report_evidence import (
-    RECENT_DAYS,
-    find_following_trial,
-    is_soak_waiting_for_load,
-)
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, add_passed_applications
-from trialboot.features.fleet.rules.without_budget import MAX_DAYS
-from trialboot.features.fleet.rules.worker_steps import (
-    decide_poll,
-    decide_shutdown,
-    decide_unanswered_shutdown,
-    describe_this_node,
-    has_soaked,
-    must_request_reboot,
-    must_reserve_turn,
-)
 
-_AWAY: Final = Permission(answer=Answer.AWAY, why="the API server does not answer")
+_AWAY: Final = Permission(answer=BoardAnswer.AWAY, why="the API server does not answer")
 
 
 def _is_pending(report: Entry) -> bool:
-    return report.said in {ReportKind.TRYING, ReportKind.NEXT} and not isinstance(
-        report, ComparisonReport
+    return report.said in {BoardReportKind.TRYING, BoardReportKind.NEXT} and not isinstance(
+        report, ApplicationComparisonReport
     )
 
 
@@ -99,7 +105,7 @@ class Member(Node):
         self.baseline: SoakBaseline | None = None
         self._membership = BoardMembership()
         self._last: PollState | None = None
-        self._reservation: reserving.Reservation | None = None
+        self._reservation: reserving.TurnReservation | None = None
         self._polled: tuple[object, ...] = ()
         """The trial and the work that the last poll has seen."""
         self._is_open = False
@@ -115,18 +121,18 @@ class Member(Node):
     def membership(self) -> BoardMembership:
         return self._membership
 
-    def installs(self, wanted: BootTarget, parts: tuple[str, ...]) -> None:
+    def installs(self, wanted: BootSetWithEntry, parts: tuple[str, ...]) -> None:
         self._has_flag = True
         super().installs(wanted, parts)
 
-    def set_desired_state(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredNodeState) -> None:
         """Apply the limit on a broken node's cordon. The cluster reads the rest from the trial."""
         has_room = not desired.needs_room or self._api.has_room(self.name)
         self.lacks_room = not has_room and (self.lacks_room or not self._has_cordon)
         self._has_cordon = desired.cordoned and not self.lacks_room
 
     def _start_daemon(self) -> None:
-        self.asked: LastAnswer | None = None
+        self.asked: LastBoardAnswer | None = None
         self._has_flag = self.is_undrainable = False
         self.booted = self._agenda.timestamp() if self._boots > 1 else NEVER
         """The first boot has begun long before the simulation."""
@@ -151,7 +157,7 @@ class Member(Node):
         asked = self.poll(reserve=reserve)
         quorum = FleetRefusal(asked.quorum_waits) if asked.quorum_waits else None
         if refusal := find_fleet_refusal(self.trial, asked, seen=True) or quorum:
-            has_failed = asked.permission.answer is Answer.FAILED
+            has_failed = asked.permission.answer is BoardAnswer.FAILED
             self._api.refused[kind] = now + (6 * HOUR if has_failed else 9 * MINUTE)
         return self._is_reboot_useful_and_safe(refusal)
 
@@ -167,7 +173,7 @@ class Member(Node):
         return self.name if is_special or self._is_server else (self._candidate(),)
 
     def _candidate(self) -> BoardUpdate | None:
-        return wanted_boot_set_as_fleet_candidate(self.next_boot) if self.next_boot else None
+        return wanted_update_as_named_on_board(self.next_boot) if self.next_boot else None
 
     # --- when it polls --------------------------------------------------------------------------
 
@@ -278,7 +284,7 @@ class Member(Node):
         board = self._api.board
         return self in self._api.idle and all(
             not _is_pending(one)
-            and not (is_soak_waiting_for_load(one) and find_following_trial(board, one))
+            and not (is_soak_waiting_for_load(one) and find_next_trial_of_other_node(board, one))
             for one in board.reports_by(self.name)
         )
 
@@ -290,14 +296,14 @@ class Member(Node):
 
     # --- the workers ----------------------------------------------------------------------------
 
-    def poll(self, *, reserve: bool = False, was_yes: bool = False) -> LastAnswer:
+    def poll(self, *, reserve: bool = False, was_yes: bool = False) -> LastBoardAnswer:
         """Poll the board as trialboot-fleet.service does; return the answer.
 
         `reserve` takes the turn after a yes: this poll's, or with `was_yes` that of a command.
         """
         now, candidate = self._agenda.timestamp(), candidate_if_armed(self.trial)
         fingerprint = candidate.boot_set.fingerprint if candidate else None
-        asked = LastAnswer(at=now, permission=_AWAY, fingerprint=fingerprint)
+        asked = LastBoardAnswer(at=now, permission=_AWAY, fingerprint=fingerprint)
         if self._api.is_away():
             self.asked, self._polled = asked, ()
             self._timer += 1
@@ -308,19 +314,19 @@ class Member(Node):
         if asked.recall and not why_recall_impossible(self.trial, asked.recall):
             self._recall(make_recall_event(asked.recall, now))
             self._stirred = self._agenda.seconds
-        pause = SHORTEST if do_others_wait(self._last) else FIRST_PAUSE
+        pause = SHORTEST if do_others_wait_for_own_report(self._last) else FIRST_PAUSE
         self._not_before = self._agenda.seconds + pause
         self._schedule()
         return asked
 
-    def _this_node(self, known: LocalFleetState) -> ThisNode:
+    def _this_node(self, known: LocalFleetState) -> OwnNodeFacts:
         wanted = (candidate_if_armed(self.trial) and known.wanted) or Unknown("nothing is armed")
         now = self._agenda.timestamp()
-        return describe_this_node(
+        return collect_own_node_facts(
             self.name, known, now, wanted=wanted, is_control_plane=self._is_server
         )
 
-    def _update_entry(self, *, reserve: bool, was_yes: bool) -> LastAnswer:
+    def _update_entry(self, *, reserve: bool, was_yes: bool) -> LastBoardAnswer:
         now, known, seen = self._agenda.timestamp(), self._known(), self._observe()
         this, held = self._this_node(known), known.reservation
         uptime = self._agenda.seconds - self.started
@@ -356,7 +362,7 @@ class Member(Node):
             isinstance(one, Soaking)
             or is_soak_waiting_for_load(one)
             or _is_pending(one)
-            or is_boot_report(one)
+            or is_report_on_boot_without_trial(one)
             for one in reports
         )
         api.idle.pop(self, None)
@@ -369,10 +375,10 @@ class Member(Node):
             age = seconds_between(max(last.at, last.since), self._agenda.timestamp())
             api.counting[self] = self._agenda.seconds + DAY - age % DAY + RARELY
 
-    def _ask_at_shutdown(self) -> LastAnswer | None:
+    def _ask_at_shutdown(self) -> LastBoardAnswer | None:
         """Ask as trialboot-ask.service does. A server has stopped its own API server by then."""
         asked, trial = self._ask_for_trial(), self.trial
-        is_plain = not asked or asked.permission.answer in {Answer.WAIT, Answer.FAILED}
+        is_plain = not asked or asked.permission.answer in {BoardAnswer.WAIT, BoardAnswer.FAILED}
         is_heard = self._membership.seen and not (self._is_server or self._api.is_away())
         if is_plain and is_heard and trial.phase in AT_REST:
             board, now = self._api.board, self._agenda.timestamp()
@@ -380,14 +386,16 @@ class Member(Node):
             self._is_open = True
         return asked
 
-    def _ask_for_trial(self) -> LastAnswer | None:
+    def _ask_for_trial(self) -> LastBoardAnswer | None:
         known, armed, now = self._known(), candidate_if_armed(self.trial), self._agenda.timestamp()
         if not (armed and known.wanted and self._is_waiting()):
             return None
         self._api.count_days_with_update(self._agenda.seconds)
-        claim = ClaimedTurn(fingerprint=armed.boot_set.fingerprint, candidate=known.wanted, at=now)
+        claim = LastTakenTurn(
+            fingerprint=armed.boot_set.fingerprint, candidate=known.wanted, at=now
+        )
         if self._is_server or self._api.is_away():
-            permission, self._reservation = decide_unanswered_shutdown(
+            permission, self._reservation = decide_shutdown_without_board(
                 known, armed, _AWAY.why, now, is_unreached=True
             )
         else:
@@ -398,4 +406,4 @@ class Member(Node):
                 self._reservation = reserving.release_reservation(known.reservation)
         if permission.is_granted:
             self._membership = replace(self._membership, claim=claim)
-        return LastAnswer(at=now, permission=permission, fingerprint=claim.fingerprint)
+        return LastBoardAnswer(at=now, permission=permission, fingerprint=claim.fingerprint)

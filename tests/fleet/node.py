@@ -12,27 +12,33 @@ from tests.fleet.agenda import Agenda
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from trialboot.cli.kured_wait import why_kured_must_not_start
 from trialboot.config import Config, Mode
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
-from trialboot.core.facts import BootId, EntryId
 from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
-from trialboot.core.rollout.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
-from trialboot.core.shared_terms import FleetRefusal, Phase
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
+from trialboot.core.rollout.turn_at_shutdown import (
+    OneShotAction,
+    ShutdownFacts,
+    decide_candidate_at_shutdown,
+)
+from trialboot.core.status_enums import FleetRefusal, Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
-from trialboot.core.trial.boot_end import BootEnd, Ending
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Event, Judgement, Recalled, SnapshotTaken
-from trialboot.core.trial.machine.probation_guard import updated_snapshot_if_guard_ended
-from trialboot.core.trial.next_boot import NextBoot, make_booted_event
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
+from trialboot.core.trial.next_boot_summary import NextBoot, make_booted_event
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.next_reboot import will_next_boot_set_differ
 from trialboot.core.trial.queries.pending_update import PendingUpdate, track_pending_update
-from trialboot.core.trial.state import Decision, Trial, desired_loader
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state import Decision, Trial, desired_loader_state
+from trialboot.core.trial.state_machine.probation_one_shot import (
+    snapshot_after_probation_one_shot_ended,
+)
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
 from trialboot.daemon import perform_actions
-from trialboot.report.state import StateSources, build_state_json
+from trialboot.report.state_json import StateFileInputs, build_state_json
 
 POLICY: Final = Config(mode=Mode.ARMED).policy
 _ENDS_KEPT: Final = 16
@@ -52,10 +58,10 @@ class Node(ABC):
         self._agenda = agenda
         self._wants_reboot = reboot
         self.decision = Decision(trial=Trial())
-        self._menu: dict[EntryId, BootTarget] = {}
+        self._menu: dict[EntryId, BootSetWithEntry] = {}
         self._parts: dict[Fingerprint, tuple[str, ...]] = {}
         self._once: EntryId | None = None
-        self._waiting: WaitingOneShot | None = None
+        self._waiting: OneShotAwaitingTurn | None = None
         self.behind: PendingUpdate | None = None
         self._boots = 0
         self._ends: tuple[BootEnd, ...] = ()
@@ -75,7 +81,7 @@ class Node(ABC):
 
     # --- what happens to it ---------------------------------------------------------------------
 
-    def installs(self, wanted: BootTarget, parts: tuple[str, ...]) -> None:
+    def installs(self, wanted: BootSetWithEntry, parts: tuple[str, ...]) -> None:
         """Add a boot set to the menu; `parts` are all that other nodes would know it by."""
         self.wanted = self._menu[wanted.entry] = wanted
         self._parts[wanted.boot_set.fingerprint] = parts
@@ -83,7 +89,7 @@ class Node(ABC):
             self._snapshot()
             self.wake()
 
-    def starts(self, running: BootTarget) -> None:
+    def starts(self, running: BootSetWithEntry) -> None:
         """Boot: what is in /run is gone, and a new daemon learns what runs."""
         self._boots += 1
         self.boot = BootId(f"{self.name}-{self._boots}")
@@ -106,7 +112,7 @@ class Node(ABC):
             self._snapshot()
         self.wake()
 
-    def goes_down(self) -> BootTarget:
+    def goes_down(self) -> BootSetWithEntry:
         """Reboot in order: ask, then point the boot loader; return what boots then."""
         self.hangs()
         answer, candidate = self._ask_at_shutdown(), armed_candidate_if_pinned(self.decision)
@@ -126,20 +132,22 @@ class Node(ABC):
         if turn.move is OneShotAction.TAKE and candidate:
             self._once = candidate.entry
             self._set_waiting(None)
-        return self._load(self.boot, self.running, Ending.ORDERLY)
+        return self._load(self.boot, self.running, BootEndKind.ORDERLY)
 
-    def panics(self, how: Ending = Ending.PANIC) -> BootTarget:
+    def panics(self, how: BootEndKind = BootEndKind.PANIC) -> BootSetWithEntry:
         """End without a shutdown, by default with a log in pstore; return what boots then."""
         self.hangs()
         return self._load(self.boot, self.running, how)
 
-    def fails_to_start(self, boots: BootTarget, how: Ending) -> BootTarget:
+    def fails_to_start(self, boots: BootSetWithEntry, how: BootEndKind) -> BootSetWithEntry:
         """End a boot before any of our programs has run; return what boots then."""
         return self._load(BootId(""), boots, how)
 
-    def _load(self, boot: BootId, ran: BootTarget, how: Ending) -> BootTarget:
+    def _load(self, boot: BootId, ran: BootSetWithEntry, how: BootEndKind) -> BootSetWithEntry:
         """Choose as the boot loader does: the one-shot, which is then gone, or the default."""
-        lines = ("Kernel panic - not syncing: Fatal exception",) if how is Ending.PANIC else ()
+        lines = (
+            ("Kernel panic - not syncing: Fatal exception",) if how is BootEndKind.PANIC else ()
+        )
         at, release = self._agenda.timestamp(), ran.boot_set.release
         if boot or lines:
             end = BootEnd(
@@ -149,7 +157,7 @@ class Node(ABC):
         once, self._once = self._once, None
         if once:
             return self._menu[once]
-        default = desired_loader(self.trial).default or self.wanted.boot_set
+        default = desired_loader_state(self.trial).default or self.wanted.boot_set
         return next(one for one in reversed(self._menu.values()) if one.boot_set == default)
 
     # --- its fleet ------------------------------------------------------------------------------
@@ -176,7 +184,7 @@ class Node(ABC):
 
     def holds_kured(self) -> bool:
         """Return whether «kured wait» goes on waiting."""
-        sources = StateSources(
+        sources = StateFileInputs(
             at=self._agenda.timestamp(), mode="armed", trial=self.trial, next_boot=None
         )
         return bool(why_kured_must_not_start(build_state_json(sources), self.boot))
@@ -186,13 +194,13 @@ class Node(ABC):
         """Answer what unattended-upgrades asks."""
 
     @abstractmethod
-    def set_desired_state(self, desired: DesiredState) -> None: ...
+    def set_desired_state(self, desired: DesiredNodeState) -> None: ...
 
     @abstractmethod
     def _start_daemon(self) -> None: ...
 
     @abstractmethod
-    def _ask_at_shutdown(self) -> LastAnswer | None: ...
+    def _ask_at_shutdown(self) -> LastBoardAnswer | None: ...
 
     def _is_reboot_useful_and_safe(self, refusal: FleetRefusal | None) -> bool:
         trial, next_boot = self.trial, self.next_boot
@@ -212,7 +220,7 @@ class Node(ABC):
         membership = self.membership
         return is_awaiting_permission(self.trial, self._waiting, membership, asks=membership.seen)
 
-    def _set_waiting(self, waiting: WaitingOneShot | None) -> None:
+    def _set_waiting(self, waiting: OneShotAwaitingTurn | None) -> None:
         self._waiting = waiting
 
     # --- the daemon -----------------------------------------------------------------------------
@@ -228,7 +236,7 @@ class Node(ABC):
         while seen and not self.is_going_back:
             before = self.trial
             self._advance(seen)
-            seen = updated_snapshot_if_guard_ended(before, self.trial, seen)
+            seen = snapshot_after_probation_one_shot_ended(before, self.trial, seen)
         self.behind = track_pending_update(self.behind, self.trial, next_boot)
 
     def _read_next_boot(self) -> NextBoot:
@@ -280,7 +288,7 @@ class Node(ABC):
             match action:
                 case BootOnce(entry) if candidate and self.membership.seen:
                     fingerprint = candidate.boot_set.fingerprint
-                    self._set_waiting(WaitingOneShot(entry=entry, fingerprint=fingerprint))
+                    self._set_waiting(OneShotAwaitingTurn(entry=entry, fingerprint=fingerprint))
                 case BootOnce(entry):
                     self._once = entry
                 case ForgetOnce(spent=False):

@@ -20,8 +20,8 @@ from tests.fleet.rebooters import WITH_WINDOW
 from tests.fleet.shapes import draw_shapes
 from tests.fleet.troubles import TROUBLES
 from tests.fleet.worlds import Bug, Layout, World, draw_layout
-from trialboot.core.rollout.entries import Failed
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board_entries import Failed
+from trialboot.core.status_enums import BoardAnswer
 
 LAWS: Final = ("bound", "losses", "repair", "progress", "person", "resets", "quorum")
 _SIZES: Final = (*3 * (1, 2, 3, 3, 3, 4, 5, 6, 6, 8), 9, 9, 12, 12, 21)
@@ -157,7 +157,7 @@ class OrdinaryWorld(World):
             return False
         final = {one.fingerprint for one in node.trial.condemned if not one.in_doubt}
         is_failed = node.wanted.boot_set.fingerprint in final
-        return is_failed or node.poll().permission.answer is Answer.FAILED
+        return is_failed or node.poll().permission.answer is BoardAnswer.FAILED
 
     def play(self) -> Result:
         result = Result(self.find_broken_laws())

@@ -21,7 +21,7 @@ from tests.fleet.faults import Fault, Scene
 from tests.fleet.hosts import Host, Update
 from tests.fleet.rebooters import NIGHT, Kured, Rebooter
 from tests.fleet.site import Site
-from trialboot.core.trial.values import AT_REST
+from trialboot.core.trial.state_types import AT_REST
 
 SCRIPT: Final = "a script"
 """Each night it reboots node after node if «may-reboot» agrees, and ignores their verdicts."""

@@ -11,7 +11,10 @@ from tests.fleet.agenda import MINUTE
 from tests.fleet.faults import LONG_AGO
 from tests.fleet.pods import CRASHES, NO_SECRET, SEALED, Pod
 from tests.unit.core.checks.cluster_views import view
-from trialboot.cluster.view import parse_pods_that_should_run, parse_tasks
+from trialboot.cluster.read_node_and_pods import (
+    parse_never_restarting_pods,
+    parse_pods_that_should_run,
+)
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.timestamp import to_timestamp
 
@@ -89,7 +92,7 @@ def view_of_pods(pods: tuple[Shown, ...]) -> ClusterView:
 @lru_cache(4096)
 def _parse(pod: Shown) -> tuple[tuple[NodePod, ...], tuple[NodePod, ...]]:
     listed = {"items": [build_pod(pod)]}
-    return parse_pods_that_should_run(listed, "me"), parse_tasks(listed, "me")
+    return parse_pods_that_should_run(listed, "me"), parse_never_restarting_pods(listed, "me")
 
 
 def build_pod(pod: Shown) -> Body:

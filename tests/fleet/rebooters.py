@@ -14,10 +14,10 @@ from tests.fleet.faults import OF_DAEMONSET, Fault
 from tests.fleet.hosts import Host
 from tests.fleet.member import Member
 from tests.fleet.site import Site
-from trialboot.core.drain import DRAIN_PAUSE, must_leave_lock_to_others
+from trialboot.core.drain_blockers import DRAIN_PAUSE, must_pause_after_blocked_drain
 from trialboot.core.duration import parse_duration
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.state import is_last_failure_a_shared_fault
 
@@ -241,7 +241,7 @@ class Kured:
     def _ask_sentinel(self, host: Host) -> bool:
         if not host.is_at_rest or host.is_drained or self._site.api.is_away():
             return False
-        if must_leave_lock_to_others(self._given_up.get(host), self._site.agenda.timestamp()):
+        if must_pause_after_blocked_drain(self._given_up.get(host), self._site.agenda.timestamp()):
             return False
         return host.node.answers_kured(self._values["rebootSentinelCommand"])
 

@@ -18,13 +18,13 @@ from tests.fleet.pod_objects import show_pod, view_of_pods
 from tests.fleet.pods import TOLERATION, App, Pod, Scheduler
 from tests.unit.core.trial.samples import target
 from trialboot.core.checks.application_health import START_SECONDS
-from trialboot.core.shared_terms import Outcome, Phase
-from trialboot.core.trial.boot_end import Ending
-from trialboot.core.trial.node_state import leaves_room_for_pods
-from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.trial.desired_node_state import would_half_of_nodes_stay_in_service
+from trialboot.core.trial.how_boots_ended import BootEndKind
+from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import is_soak_new
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
-from trialboot.features.fleet.rules.worker_steps import is_soak_new
 
 REPEAT: Final = 10 * MINUTE
 """Seconds between two verifications. Only those after a change are played."""
@@ -108,7 +108,7 @@ class Site:
             for one in self.hosts
         }
         is_drained = any(one.is_drained for one in self.hosts if one.name == name)
-        return is_drained or leaves_room_for_pods(serves, name)
+        return is_drained or would_half_of_nodes_stay_in_service(serves, name)
 
     # --- hosts and updates ----------------------------------------------------------------------
 
@@ -168,7 +168,7 @@ class Site:
         elif host in self.hosts:
             self.agenda.after(HOUR, partial(self.install, host))
 
-    def _unpack(self, host: Host, update: Update) -> BootTarget:
+    def _unpack(self, host: Host, update: Update) -> BootSetWithEntry:
         wanted = target(f"{update.number}-{host.name}")  # each host builds its own initrd
         wanted = replace(
             wanted, boot_set=replace(wanted.boot_set, release=f"6.12.{update.number}")
@@ -185,12 +185,12 @@ class Site:
             self.overlaps += host.is_server and not all(one.is_at_rest for one in self.servers)
             self.idle_reboots += self.reboot(host) != host.node.wanted
 
-    def reboot(self, host: Host) -> BootTarget:
+    def reboot(self, host: Host) -> BootSetWithEntry:
         boots = host.node.goes_down()
         self._restart(host, boots)
         return boots
 
-    def reset(self, host: Host, how: Ending = Ending.UNKNOWN) -> None:
+    def reset(self, host: Host, how: BootEndKind = BootEndKind.UNKNOWN) -> None:
         """End a boot without a shutdown; by default as a power cut does."""
         if host.is_up:
             self._restart(host, host.node.panics(how))
@@ -204,7 +204,7 @@ class Site:
         self.agenda.after(_NOT_READY_AFTER, partial(self._publish_nodes, host))
         self.changed(host)
 
-    def _restart(self, host: Host, boots: BootTarget) -> None:
+    def _restart(self, host: Host, boots: BootSetWithEntry) -> None:
         self.hang(host)
         update = host.menu[boots.entry]
         self.note(host.name, f"reboots into kernel {update.number}")
@@ -217,10 +217,10 @@ class Site:
         seconds = self.random.uniform(2 * MINUTE, 6 * MINUTE)
         self.in_this_boot(host, seconds, partial(self._come_up, host, boots))
 
-    def _come_up(self, host: Host, boots: BootTarget) -> None:
+    def _come_up(self, host: Host, boots: BootSetWithEntry) -> None:
         host.runs = host.menu[boots.entry]
         if host.runs.fault is Fault.PANIC:
-            self._restart(host, host.node.fails_to_start(boots, Ending.PANIC))
+            self._restart(host, host.node.fails_to_start(boots, BootEndKind.PANIC))
             return
         if host in self._trying:
             self.on_trial(host)

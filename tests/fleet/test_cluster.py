@@ -10,8 +10,8 @@ from tests.fakes.apiserver import ApiServer
 from tests.fleet.agenda import MINUTE
 from tests.fleet.cluster import Cluster, Rebooter, Rollout, Story, make_keys, play
 from tests.mutation.mutants import mutants_of
-from trialboot.features.fleet.rules import decision
-from trialboot.features.fleet.rules.settings import SHIPPED
+from trialboot.features.fleet.rules import turn_decision
+from trialboot.features.fleet.rules.board_settings import SHIPPED
 
 NODES = 4
 GOOD = Story(rebooter=Rebooter.PLAY, days=2, nodes=NODES, spread=0.1)
@@ -57,7 +57,7 @@ def test_recall_rolls_back_all_nodes():
 
 
 def test_rollout_stops_if_first_node_never_reports_its_trial():
-    assert play(replace(BAD, is_silent=True)).tried == 1
+    assert play(replace(BAD, is_node_report_overdue=True)).tried == 1
 
 
 def test_bad_update_does_not_spread_if_one_node_falsely_reports_success():
@@ -95,9 +95,9 @@ def test_only_one_node_tries_update_when_all_reboot_at_once(keys, tmp_path):
 
 
 def test_simulation_detects_injected_bug_that_allows_concurrent_trials():
-    mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
+    mutants = {mutant.name: mutant for mutant in mutants_of(turn_decision)}
     with mutants[
-        "decision._holds_turn: return other.is_under_way or "
+        "turn_decision._holds_turn: return other.is_under_way or "
         "_has_requested_reboot_first(asked, other) -> return ()"
     ].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2)).tried > 1

@@ -11,8 +11,8 @@ from tests.fleet.ordinary import OrdinaryWorld, draw_ordinary_layout
 from tests.fleet.pods import App
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout, World
-from trialboot.core.rollout.board import Rules
-from trialboot.core.rollout.entries import Proven
+from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.rollout.board_entries import Proven
 
 
 def make_world(nodes, fault, app, hosts, *, is_alone=False, is_local=True):
@@ -108,7 +108,7 @@ def test_law_of_repair_finds_an_application_that_stays_broken():
 def test_kernel_that_kills_one_node_each_night_stops_at_twice_the_budget(has_budget):
     world = OrdinaryWorld(replace(draw_ordinary_layout(100000, is_late=True), bad_kernels=1))
     if not has_budget:
-        world.api.board = replace(world.api.board, rules=Rules())
+        world.api.board = replace(world.api.board, rules=BoardSettings())
     world.run_bad_kernels()
     assert (len(world.lost[1]) == 4, not world.find_broken_law_of_losses()) == (has_budget,) * 2
 

@@ -11,7 +11,7 @@ from tests.fleet.hosts import Host, Update
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.year import Year
 from tests.unit.recorded import compare_block
-from trialboot.core.rollout.entries import Failed, Proven, Soaking, Stalled
+from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled
 
 PAGE: Final = Path(__file__).parents[2] / "docs/operations/rollouts.md"
 NAMES: Final = ("server-1", "server-2", "server-3", "worker-1", "worker-2", "worker-3")

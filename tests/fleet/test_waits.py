@@ -9,14 +9,14 @@ from tests.fleet.node import POLICY
 from tests.fleet.rebooters import PACKAGING, kured_values
 from tests.fleet.year import behind_alert_after
 from trialboot.core.duration import parse_duration
-from trialboot.core.rollout.board import Rules
-from trialboot.core.shared_terms import IN_VAIN
-from trialboot.core.trial.machine.second_trial import UNWELL_PAUSE
-from trialboot.core.trial.queries.pending_update import Wait
-from trialboot.features.fleet.rules.decision import NEXT_LASTS
-from trialboot.features.fleet.rules.failures import PAUSE, RETRY_LASTS
+from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.status_enums import IN_VAIN
+from trialboot.core.trial.queries.pending_update import PendingUpdateReason
+from trialboot.core.trial.state_machine.second_trial import UNWELL_PAUSE
+from trialboot.features.fleet.rules.failures_that_stop_update import PAUSE, RETRY_LASTS
 from trialboot.features.fleet.rules.server_majority import YIELD_LASTS
-from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.turn_decision import NEXT_LASTS
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 STEERING = (PACKAGING.parent / "docs/operations/steering.md").read_text()
 PAGE = STEERING.split("\n## What an update waits for\n")[1].partition("\n## ")[0]
@@ -27,7 +27,7 @@ ROWS = [
 ]
 REASONS = " ".join(row[0] for row in ROWS)
 QUOTES = re.findall(r'"(.+?)"', REASONS)
-SENTENCES = [*(re.sub("[«»]", "'", wait.value) for wait in FleetWait), IN_VAIN]
+SENTENCES = [*(re.sub("[«»]", "'", wait.value) for wait in BoardWaitReason), IN_VAIN]
 ALERTS = set(re.findall(r"Trialboot[A-Z]\w+", PAGE))
 
 
@@ -38,7 +38,7 @@ def seconds_in(text):
 
 
 def test_each_reason_of_a_node_has_one_row():
-    assert sorted(re.findall(r"`(\w+)`", REASONS)) == sorted(Wait)
+    assert sorted(re.findall(r"`(\w+)`", REASONS)) == sorted(PendingUpdateReason)
 
 
 def test_each_sentence_of_the_board_has_one_row():
@@ -54,7 +54,7 @@ def test_each_wait_has_an_end():
     ("reason", "limits"),
     [
         ("`doubt`", [POLICY.pause_seconds, UNWELL_PAUSE]),
-        ("is still in its soak", [Rules().soak]),
+        ("is still in its soak", [BoardSettings().soak]),
         ("a second time", [RETRY_LASTS]),
         ("was inconclusive", [PAUSE]),
         ("is to be rebooted first", [NEXT_LASTS]),

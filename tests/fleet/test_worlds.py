@@ -9,7 +9,7 @@ from tests.fleet.faults import Fault
 from tests.fleet.hosts import Update
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout, World
-from trialboot.core.rollout.board import Rules
+from trialboot.core.rollout.board import BoardSettings
 
 KURED, TIMER = Rebooter.KURED, Rebooter.TIMER
 HANGS, BREAKS = (Bug(each, only_in_zone=True) for each in (Fault.KILLS, Fault.APPS_CRASH))
@@ -24,7 +24,7 @@ def after_bad_kernels(layout, kind=World):
 
 def test_law_of_the_bound_finds_a_board_without_a_budget():
     world = World(replace(LATE_ZONE, rebooter=TIMER, zone_lag=4 * DAY, period=6 * DAY))
-    world.api.board = replace(world.api.board, rules=Rules())
+    world.api.board = replace(world.api.board, rules=BoardSettings())
     assert [law.partition(":")[0] for law in world.find_broken_laws()] == ["bound"]
 
 

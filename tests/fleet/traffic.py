@@ -17,8 +17,8 @@ from tests.fleet.hosts import Host
 from tests.fleet.member import Member
 from tests.fleet.node import Node
 from tests.fleet.rebooters import Rebooter
-from trialboot.core.rollout.answer_age import has_permission_expired, sentinel_poll_interval
 from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board_answer_age import has_permission_expired, sentinel_poll_interval
 from trialboot.features.fleet.board_client import LARGE
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_times import RECALL_WATCH

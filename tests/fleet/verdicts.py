@@ -19,23 +19,23 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.samples import GOOD, NEW, OTHER
 from trialboot.config import Config, VerifyConfig
 from trialboot.core import daemon_paths
-from trialboot.core.checks.network.active_proof import Proof
-from trialboot.core.facts import ApiServer, BootId, Unknown
+from trialboot.core.basic_host_facts import ApiServerContact, BootId, Unknown
+from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.sample.cluster_view import NodePod
-from trialboot.core.sample.facts import Observation
-from trialboot.core.shared_terms import Phase
+from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import AT_REST, Failure
+from trialboot.core.trial.state_types import AT_REST, Failure
 from trialboot.core.verdict import Verdict
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import node_records, trial_records
+from trialboot.records import node_object_records, trial_records
 from trialboot.records.baseline_records import BASELINES
-from trialboot.records.proof_records import PROOF
-from trialboot.records.shared_records import VIEW
+from trialboot.records.cluster_view_records import VIEW
+from trialboot.records.ping_records import PROOF
 from trialboot.verification import baseline_store, verification
 
 Learned: TypeAlias = tuple[tuple[str, str], ...]
@@ -151,8 +151,9 @@ class _Verification:
             write(host.root, f"{daemon_paths.STATE}/{name}", text)
         trial_records.save_decision(host, Decision(trial=trial))
         ahead = desired_state_before_trial(trial, NEW, LONG_AGO)
-        node_records.DELIVERED.save(
-            host, node_records.DeliveredNodeState(desired=ahead, cordoned=True, foreign=False)
+        node_object_records.DELIVERED.save(
+            host,
+            node_object_records.DeliveredNodeState(desired=ahead, cordoned=True, foreign=False),
         )
         judgement, seen = verification.verify_this_boot(host, _CONFIG, lambda _: None, self._look)
         baseline = baseline_store.learn_and_store_baseline(host, judgement, seen)
@@ -170,14 +171,14 @@ class _Verification:
             ),
         )
 
-    def _look(self, host: Host) -> Observation:
+    def _look(self, host: Host) -> NodeSample:
         course, seconds = self._course, self._clock.seconds
         over = {fault for fault, end in course.ends if end <= seconds}
         self._scene = replace(course.scene, faults=course.scene.faults - over)
         write(host.root, "/proc/uptime", f"{course.uptime + seconds:.2f} 0.00\n")
         if Fault.API_AWAY in course.scene.faults:
-            server = ApiServer(address="api", answered=Fault.API_AWAY in over, is_own=False)
-            node_records.API_SERVER.save(host, server)
+            server = ApiServerContact(address="api", answered=Fault.API_AWAY in over, is_own=False)
+            node_object_records.API_SERVER.save(host, server)
         pods = view_of(self._scene).pods
         for pid, pod in enumerate(pods, 100):
             if pod not in self._pods or not pod.is_ready:
@@ -200,7 +201,7 @@ class _Verification:
     def _systemd(self, *words: Any, **_: Any) -> Any:
         match words[3:]:
             case ("StartUnit", "trialboot-prove.service", _):
-                PROOF.save(self._host, Proof(pods=(), pings=ping(self._scene)))
+                PROOF.save(self._host, ProofResult(pods=(), pings=ping(self._scene)))
             case ("StartUnit", "trialboot-view-cluster.service", _):
                 is_away = Fault.API_AWAY in self._scene.faults
                 view = Unknown("no answer") if is_away else view_of(self._scene)

@@ -19,9 +19,9 @@ from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Site
-from trialboot.core.rollout.board import Rules
-from trialboot.core.trial.boot_end import Ending
-from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
+from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.trial.how_boots_ended import BootEndKind
+from trialboot.features.fleet.rules.unhealthy_in_soak import describe_soak_trouble
 
 _FAULTS: Final = (
     *(Fault.LOST_DRIVER, Fault.PEERS_SILENT, Fault.BACKEND_DOWN),
@@ -52,7 +52,7 @@ class Bug:
     @property
     def is_late(self) -> bool:
         """Whether it can strike a node that has passed its soak, so that no budget bounds it."""
-        return self.after > Rules().soak
+        return self.after > BoardSettings().soak
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,7 +119,7 @@ class World(Site):
         super().__init__(layout.seed)
         self.layout = layout
         if not layout.has_keys:
-            self.api.board = replace(self.api.board, rules=Rules())
+            self.api.board = replace(self.api.board, rules=BoardSettings())
         self.hit: list[Host] = []
         """The host of each boot that has shown the bug."""
         self.most_exposed = self.most_broken = self.most_servers_dead = self.most_resets = 0
@@ -227,7 +227,7 @@ class World(Site):
 
     def _end(self, host: Host) -> None:
         if self.layout.bug.panics:
-            self.reset(host, Ending.PANIC)
+            self.reset(host, BootEndKind.PANIC)
         else:
             self.hang(host)
         self._strike(host, is_dead=not self.layout.bug.panics)
@@ -250,7 +250,7 @@ class World(Site):
         self.most_resets = max(self.most_resets, self._resets[host])
         self._dead.discard(host)
         host.is_drained = False
-        self._restart(host, host.node.panics(Ending.UNKNOWN))
+        self._restart(host, host.node.panics(BootEndKind.UNKNOWN))
 
     def _measure(self, host: Host | None) -> None:
         """Count the hosts that are down or faulty. Applications fail only where there are some."""

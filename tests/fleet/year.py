@@ -14,7 +14,7 @@ from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host, Update
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Site
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import seconds_between
 
 PERIOD: Final = 2 * WEEK

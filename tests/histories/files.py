@@ -7,10 +7,10 @@ from hashlib import sha256
 from typing import Final, TypeAlias
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import Tree, hash_file_tree
-from trialboot.core.update.facts import Module, ModuleFile, ModuleTree
-from trialboot.core.update.firmware_substitution import Substitution
-from trialboot.core.update.snapshot import BootDetail
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
+from trialboot.core.update.host_snapshot import BootSetDetails
+from trialboot.core.update.modules_and_devices import Module, ModuleFile, ModuleTree
+from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
 
 Folder: TypeAlias = Mapping[str, str]
 """Path -> content. That of a link is `LINK` and its target."""
@@ -36,10 +36,10 @@ class Files:
     """What tells this initrd from another build of it."""
 
     @cached_property
-    def detail(self) -> BootDetail:
+    def detail(self) -> BootSetDetails:
         release, firmware = f"6.12.{self.kernel}", make_tree(self.installed)
         used = (ModuleFile(name=x, path=x, firmware=asked) for x, asked in self.drivers.items())
-        return BootDetail(
+        return BootSetDetails(
             boot_set=BootSet(
                 release=release,
                 kernel=str(self.kernel),
@@ -65,7 +65,7 @@ class Files:
     def loaded(self) -> tuple[Module, ...]:
         return tuple(Module(name=name, firmware=asked) for name, asked in self.drivers.items())
 
-    def with_plan(self, plan: Substitution, source: "Files") -> "Files":
+    def with_plan(self, plan: FirmwareSubstitution, source: "Files") -> "Files":
         """Return what the pin worker would keep."""
         old = {path: source.installed.get(path) for path in plan.files}
         old |= {path: source.in_initrd.get(copy) for path, copy in plan.from_initrd}
@@ -80,9 +80,9 @@ class Files:
         )
 
 
-def make_tree(folder: Folder) -> Tree:
+def make_tree(folder: Folder) -> HashedFileTree:
     pairs = sorted(folder.items())
-    return Tree(
+    return HashedFileTree(
         files=tuple((path, _hash(content)) for path, content in pairs),
         links=tuple((path, x.removeprefix(LINK)) for path, x in pairs if x.startswith(LINK)),
     )

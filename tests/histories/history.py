@@ -16,12 +16,12 @@ from tests.histories.files import (
 )
 from tests.histories.snapshots import FilesMember
 from tests.histories.updates import Bug, Symptom, Updates
-from trialboot.core.facts import Package
-from trialboot.core.shared_terms import Answer, Phase
-from trialboot.core.trial.boot_end import Ending
+from trialboot.core.basic_host_facts import Package
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.events import Retried
-from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.how_boots_ended import BootEndKind
+from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.features.fleet.rules.soak import SoakObservation
 
 PACKAGE_RUNS: Final = 6
@@ -72,7 +72,7 @@ class Host(FilesMember):
         if self.trial is not self._looked or open_inconclusive_failures(self.trial):
             self._snapshot()
             self._looked = self.trial
-        if self.asked and self.asked.permission.answer is Answer.WAIT:
+        if self.asked and self.asked.permission.answer is BoardAnswer.WAIT:
             self._answered = None
 
     def asks(self) -> bool:
@@ -175,7 +175,7 @@ class History:
         self._poll(host)
         return True
 
-    def _try(self, host: Host, boots: BootTarget) -> None:
+    def _try(self, host: Host, boots: BootSetWithEntry) -> None:
         files, dice = host.files[boots.boot_set.fingerprint], self._dice
         bugs = self._updates.find_bugs(files)
         part = next((part for part, bug in bugs.items() if dice.random() < bug.chance), "")
@@ -192,7 +192,9 @@ class History:
             self._in_company |= dict.fromkeys(new, Reason.IDLE_FILE)
         self._remember_failure(new, part, bug)
         if accident == "power cut" or (bug and bug.symptom is Symptom.PANIC):
-            host.starts(host.fails_to_start(boots, Ending.PANIC if bug else Ending.UNKNOWN))
+            host.starts(
+                host.fails_to_start(boots, BootEndKind.PANIC if bug else BootEndKind.UNKNOWN)
+            )
             is_noisy = False
         else:
             host.starts(boots)

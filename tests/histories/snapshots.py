@@ -5,18 +5,18 @@ from functools import lru_cache
 
 from tests.fleet.member import Member
 from tests.histories.files import Files, make_tree
-from trialboot.core.board_update import BoardUpdate
+from trialboot.core.basic_host_facts import EntryId, Package
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import EntryId, Package
-from trialboot.core.rollout.board import LastAnswer
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.trial.boot_set_to_try import FirmwareFacts, derive_wanted_boot
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import usable_previous_known_good
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.trial.wanted import FirmwareFacts, derive_wanted_boot
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.changed_parts import describe_update, list_current_dependency_versions
 from trialboot.core.update.firmware_changes import firmware_changes
-from trialboot.core.update.initrd_copies import BootFirmware
-from trialboot.core.update.parts import describe_update, name_dependencies
+from trialboot.core.update.firmware_in_initrd import BootSetWithInitrdFirmware
+from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.update_identity import identify_changed_parts
 
@@ -36,21 +36,21 @@ class FilesMember(Member):
         super().__init__(*given, **named)
         self.files: dict[Fingerprint, Files] = {}
 
-    def unpacks(self, own: Files) -> BootTarget:
+    def unpacks(self, own: Files) -> BootSetWithEntry:
         """Install files, and return the host's own entry."""
         self.own, entry = own, self.add_entry(own)
         self.installs(entry, self._parts[entry.boot_set.fingerprint])
         return entry
 
-    def add_entry(self, files: Files) -> BootTarget:
+    def add_entry(self, files: Files) -> BootSetWithEntry:
         boot_set = files.detail.boot_set
         name = boot_set.fingerprint
         self.files[name], self._parts[name] = files, (name,)
         return self._menu.setdefault(
-            EntryId(name), BootTarget(entry=EntryId(name), boot_set=boot_set)
+            EntryId(name), BootSetWithEntry(entry=EntryId(name), boot_set=boot_set)
         )
 
-    def poll(self, *, reserve: bool = False) -> LastAnswer:
+    def poll(self, *, reserve: bool = False) -> LastBoardAnswer:
         asked = super().poll(reserve=reserve)
         if not self._api.is_away():
             now = self._agenda.timestamp()
@@ -90,7 +90,7 @@ class FilesMember(Member):
     def _apply(self, plan) -> Files:
         return self.own.with_plan(plan, self.files[plan.source.fingerprint]) if plan else self.own
 
-    def _derive(self, good: Files) -> tuple[BootTarget, tuple[str, ...]]:
+    def _derive(self, good: Files) -> tuple[BootSetWithEntry, tuple[str, ...]]:
         """Return the wanted boot set, and its parts on the board."""
         previous, loaded = usable_previous_known_good(self.trial), good.loaded
         unpacked = (*good.unpacked, *self.own.unpacked)
@@ -108,13 +108,17 @@ class FilesMember(Member):
         entry, boots = self.add_entry(self._apply(wanted.plan)), (wanted.base, wanted.detail)
         assert entry.boot_set == wanted.detail.boot_set, "the boot store would refuse it"
         rows = tuple(firmware_changes(*boots, loaded))
-        present = name_dependencies(facts.own.detail, loaded, [("cilium-agent", self.image)])
+        present = list_current_dependency_versions(
+            facts.own.detail, loaded, [("cilium-agent", self.image)]
+        )
         update = describe_update(*boots, rows, loaded, present)
         return replace(entry, update=update), self._identify(*boots, rows).parts
 
 
 @lru_cache(maxsize=256)
-def with_copies(files: Files, unpacked: tuple[tuple[str, str], ...] = ()) -> BootFirmware:
-    return BootFirmware(
+def with_copies(
+    files: Files, unpacked: tuple[tuple[str, str], ...] = ()
+) -> BootSetWithInitrdFirmware:
+    return BootSetWithInitrdFirmware(
         replace(files.detail, unpacked=unpacked), make_tree(files.in_initrd), files.early
     )

@@ -4,10 +4,10 @@ from dataclasses import replace
 from typing import Final
 
 from tests.histories.updates import Bug, Symptom
-from trialboot.core.check_name import CheckName
+from trialboot.core.check_table import CheckName
 from trialboot.core.failure_cause import KERNEL_REPORTS
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.verdict import Finding, Verdict, make_check
+from trialboot.core.status_enums import Outcome
+from trialboot.core.verdict import BrokenItemFinding, Verdict, make_check
 
 _NOISE: Final = "ice 0000:3b:00.0: ice.pkg has no section for this port"
 _LINES: Final = {
@@ -29,7 +29,7 @@ def judge(bug: Bug | None, *, is_noisy: bool) -> Verdict:
     return Verdict(
         outcome=Outcome.WORSE,
         reasons=(*(f"{KERNEL_REPORTS}{line}" for line in lines), words),
-        checks=(make_check(name, [Finding(words, words)]),),
+        checks=(make_check(name, [BrokenItemFinding(words, words)]),),
         in_doubt=not (bug or lines),
         kernel_errors=lines,
         rests_on_log=is_noisy and not bug,

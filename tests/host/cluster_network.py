@@ -16,7 +16,7 @@ from typing import Literal
 
 from tests.host.conftest import sh
 from tests.host.net_processes import machine, within
-from trialboot.core.sample.cluster_view import Backend, ClusterView, Service
+from trialboot.core.sample.cluster_view import ClusterView, Service, ServiceEndpoint
 from trialboot.host.host import Host
 from trialboot.host.netns import enter_namespace, read_process_network_namespace
 
@@ -83,10 +83,14 @@ class Cluster:
 
     def view(self) -> ClusterView:
         """Return what the API server reports."""
-        pods = tuple(Backend(address=f"10.244.{n}.2", node=f"n{n}") for n in self.dns_nodes)
+        pods = tuple(
+            ServiceEndpoint(address=f"10.244.{n}.2", node=f"n{n}") for n in self.dns_nodes
+        )
         return ClusterView(
             is_of_this_boot=True,
-            api_service=Service(address=API, port=443, backends=(Backend(address="10.0.0.1"),)),
+            api_service=Service(
+                address=API, port=443, backends=(ServiceEndpoint(address="10.0.0.1"),)
+            ),
             dns_service=Service(address=DNS, port=53, backends=pods),
         )
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from tests.fakes.folder import folder_host
 from tests.host.checkpoint_flow import seen
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.menus.grub_environment import parse_variables_or_empty
 from trialboot.loaders.boot_files import GRUB_ENVIRONMENT
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock

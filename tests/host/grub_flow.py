@@ -10,8 +10,8 @@ import sys
 from pathlib import Path
 from typing import ClassVar
 
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.grub import parse_menu
 from trialboot.core.menus.menu import (
@@ -26,7 +26,7 @@ from trialboot.core.menus.menu import (
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 
 PACKAGING = Path(__file__).parents[2] / "packaging"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")
@@ -127,7 +127,7 @@ def arm(grub: Grub, work: Path) -> dict[str, object]:
     )
     sources = boot_sets.BootSetSources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))
     boot_sets.keep_boot_set(grub.host, boot_set, sources)
-    grub.install(parts.boot_files(grub.host, boot_set.fingerprint))
+    grub.install(kept_parts.boot_files(grub.host, boot_set.fingerprint))
     candidate = EntryId(told(grub.state())[1])
     grub.make_default(KNOWN_GOOD)
     grub.boot_once(candidate)

@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 
 from tests.host.conftest import own_sysfs, sh
-from trialboot.core.sample.facts import Network
+from trialboot.core.sample.network_facts import Network
 from trialboot.host.host import Host
 from trialboot.verification.sample import take_network_sample
 

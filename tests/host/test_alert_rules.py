@@ -37,9 +37,9 @@ from tests.unit.packaging.fleet import (
     waits_for_fleet,
 )
 from tests.vm.released import RELEASES
-from trialboot.core.packages.transaction import RunState
-from trialboot.core.shared_terms import Answer, ComparisonResult, Level, Phase
-from trialboot.core.trial.queries.pending_update import Wait
+from trialboot.core.packages.transaction import PackageRunState
+from trialboot.core.status_enums import BoardAnswer, KnownGoodComparison, Phase, ProtectionLevel
+from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 from trialboot.core.verdict import Verdict
 
 RUNBOOK: Final = ROOT / "docs/operations/alerts.md"
@@ -138,12 +138,15 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootNoKnownGood": (60, [(70, STATES["unkept"])]),
     "TrialbootNextBootUnknown": (60, [(70, STATES["unknown"])]),
     "TrialbootBootSetRefused": (60, [(70, STATES["refused"])]),
-    "TrialbootPackageRunFailed": (60, [(70, package_run(RunState.INTERRUPTED))]),
+    "TrialbootPackageRunFailed": (60, [(70, package_run(PackageRunState.INTERRUPTED))]),
     "TrialbootDaemonDead": (10, [(20, DEAD)]),
     "TrialbootTrouble": (30, [(40, STATES["trouble"])]),
-    "TrialbootNodeBehind": (111, [(80, behind(Wait.FLEET)), (50, behind(Wait.HOLD))]),
+    "TrialbootNodeBehind": (
+        111,
+        [(80, behind(PendingUpdateReason.FLEET)), (50, behind(PendingUpdateReason.HOLD))],
+    ),
     "TrialbootGone": (20, [(30, GONE)]),
-    "TrialbootProtectionLowered": (30, [(40, protected(Level.PANIC_ONLY))]),
+    "TrialbootProtectionLowered": (30, [(40, protected(ProtectionLevel.PANIC_ONLY))]),
 }
 """For each alert about one node: after how many minutes it fires, and what the node shows."""
 
@@ -210,9 +213,9 @@ def test_alert_for_bad_kernel_release_fires_only_after_two_nodes_have_failed(
 def test_alert_for_bad_kernel_release_does_not_fire_for_shared_faults(
     tmp_path: Path,
 ) -> None:
-    doubts = compared(Phase.CONDEMNED, ComparisonResult.DOUBTED)
+    doubts = compared(Phase.CONDEMNED, KnownGoodComparison.DOUBTED)
     stories = {
-        "worker-7": [(9, doubts), (9, compared(Phase.STRANDED, ComparisonResult.NODE))],
+        "worker-7": [(9, doubts), (9, compared(Phase.STRANDED, KnownGoodComparison.NODE))],
         "worker-8": [(9, doubts), (9, STATES["unproven"])],
     }
     fired = ["TrialbootStranded worker-7", "TrialbootUnproven worker-8"]
@@ -232,7 +235,7 @@ def test_alert_fires_once_per_cluster_if_broken_nodes_hold_reboots(tmp_path: Pat
 
 def test_alert_fires_if_fleet_hears_no_trial_result_for_an_hour(tmp_path: Path) -> None:
     """The others know since when it tries, so that a look at one page is enough."""
-    early = waits_for_fleet(Answer.WAIT, trying_since="2026-01-01T11:01:00Z")
+    early = waits_for_fleet(BoardAnswer.WAIT, trying_since="2026-01-01T11:01:00Z")
     story = [(10, early), (20, STATES["silent"])]
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=9, then=["TrialbootFleetSilent"])
 
@@ -241,10 +244,10 @@ def test_alert_fires_after_node_has_waited_a_week_for_fleet_despite_reboots(
     tmp_path: Path,
 ) -> None:
     day = 24 * 60
-    waits, away = (waits_for_fleet(answer) for answer in (Answer.WAIT, Answer.AWAY))
+    waits, away = (waits_for_fleet(answer) for answer in (BoardAnswer.WAIT, BoardAnswer.AWAY))
     not_asked = node(Phase.ARMED, is_member=True, no_permission="not asked yet")
     waiting = [(5 * day, waits), (15, GONE), (20, not_asked), (3 * day, away)]
-    had_its_turn = [(5 * day, waits), (10, waits_for_fleet(Answer.GO)), (3 * day, waits)]
+    had_its_turn = [(5 * day, waits), (10, waits_for_fleet(BoardAnswer.GO)), (3 * day, waits)]
     stories = {"worker-7": waiting, "worker-8": had_its_turn}
     play(tmp_path, stories, quiet=7 * day - 15, then=["TrialbootFleetWaits worker-7"], every=15)
 
@@ -277,7 +280,7 @@ PATIENT: Final = node(judged=None, trouble=("node: away",), waiting=True)
 HEALTHY_STORIES: Final[Mapping[str, Story]] = {
     "reboot": [(2, DEAD), *STARTS, (10, PATIENT), (90, HEALTHY)],
     "trial": [
-        (15, package_run(RunState.OPEN)),
+        (15, package_run(PackageRunState.OPEN)),
         (90, ARMED),
         (2, DEAD),
         *STARTS,
@@ -285,11 +288,11 @@ HEALTHY_STORIES: Final[Mapping[str, Story]] = {
         (5, node(running=NEW, known_good=NEW, trial={"pinned": False})),
         (90, STATES["upgraded"]),
     ],
-    "first doubt": [
+    "first inconclusive failure": [
         (5, ON_TRIAL),
         (5, in_doubt(Phase.CONDEMNED)),
         (30, in_doubt(Phase.RECOVERED)),
-        (30, in_doubt(Phase.RECOVERED, ComparisonResult.OVER)),
+        (30, in_doubt(Phase.RECOVERED, KnownGoodComparison.OVER)),
         (30, ARMED),
     ],
     "restart of the daemon": [(2, DEAD), (1, JUST_STARTED), (90, HEALTHY)],
@@ -304,7 +307,7 @@ def test_no_alert_fires_during_healthy_reboot_trial_or_restart(tmp_path: Path, n
 
 
 def test_node_that_nobody_reboots_is_reported_as_soon_as_any_other(tmp_path: Path) -> None:
-    stories = {"worker-7": [(200, behind(Wait.REBOOT))]}
+    stories = {"worker-7": [(200, behind(PendingUpdateReason.REBOOT))]}
     fired = ["TrialbootFleetWaits worker-7", "TrialbootNodeBehind worker-7"]
     play(tmp_path, stories, quiet=180, then=fired)
 
@@ -339,7 +342,13 @@ def test_alert_keeps_its_name_while_its_node_waits_for_a_rollback(
 
 
 def test_late_node_stays_reported_when_its_alert_gives_way_to_an_old_kured(tmp_path: Path) -> None:
-    rows = [*series("worker-7", [(200, behind(Wait.FAILED)), (9, behind(Wait.REBOOT))], 1)]
+    rows = [
+        *series(
+            "worker-7",
+            [(200, behind(PendingUpdateReason.FAILED)), (9, behind(PendingUpdateReason.REBOOT))],
+            1,
+        )
+    ]
     firing = 'group by (alertname) (ALERTS{alertstate="firing"})'
     check(tmp_path, [*rows, OLD_KURED], 200, {firing: '{alertname="TrialbootFleetWaits"}'})
 
@@ -375,9 +384,24 @@ def test_advice_pauses_no_kured(tmp_path: Path, pausing: str, name: str) -> None
 
 
 NEEDED_REBOOTS: Final = {
-    "the fix has come": (behind(Wait.FAILED), behind(Wait.REBOOT), HEALTHY, "warning"),
-    "another node goes first": (behind(Wait.FLEET), behind(Wait.FLEET), ARMED, "warning"),
-    "one node is held": (behind(Wait.HOLD), behind(Wait.HOLD), ARMED, "warning"),
+    "the fix has come": (
+        behind(PendingUpdateReason.FAILED),
+        behind(PendingUpdateReason.REBOOT),
+        HEALTHY,
+        "warning",
+    ),
+    "another node goes first": (
+        behind(PendingUpdateReason.FLEET),
+        behind(PendingUpdateReason.FLEET),
+        ARMED,
+        "warning",
+    ),
+    "one node is held": (
+        behind(PendingUpdateReason.HOLD),
+        behind(PendingUpdateReason.HOLD),
+        ARMED,
+        "warning",
+    ),
     "worse, recalled": (STATES["worse"], returning(WORSE, recalled=True), HEALTHY, "critical"),
     "unsure, recalled": (HEALTHY, returning(UNSURE, recalled=True), HEALTHY, "critical"),
     "bad soak": (HEALTHY, returning(SOUND, recalled=False), HEALTHY, "critical"),

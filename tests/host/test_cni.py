@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.host.conftest import Inside, sh
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Cni
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import Cni
 from trialboot.host.host import Host
 from trialboot.host.processes import find_live_processes_by_name
 from trialboot.readers.cni.inventory import read_cni_inventory

@@ -12,8 +12,8 @@ import pytest
 from tests.host import bpf_loader
 from tests.host.bpf_loader import XDP_SKB_MODE, Attach, ProgType, TcParent
 from tests.host.conftest import Inside, own_sysfs, sh
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Attachment, BpfObjects
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import AttachedBpfProgram, BpfObjects
 from trialboot.host.host import Host
 from trialboot.readers.ebpf import parse_cgroup_root, read_bpf_attachments
 from trialboot.readers.ebpf_objects import read_bpf_objects
@@ -29,7 +29,7 @@ ip link set eth1 up
 """
 
 
-def _read(cgroup: Path | None = None) -> list[Attachment]:
+def _read(cgroup: Path | None = None) -> list[AttachedBpfProgram]:
     read = read_bpf_attachments(_HOST, cgroup=str(cgroup) if cgroup else None)
     assert not isinstance(read, Unknown), read.why
     # Of the machine that the tests run on: its root cgroup, and its sockmaps and netfilter links.
@@ -51,10 +51,12 @@ def _link(program: int, target: int, attach: Attach, flags: int = 0) -> None:
         pytest.skip(f"this kernel has no {attach.name} links: {error.strerror}")
 
 
-def _seen(inside: Inside, attach: Callable[[int], object], commands: str = "") -> list[Attachment]:
+def _seen(
+    inside: Inside, attach: Callable[[int], object], commands: str = ""
+) -> list[AttachedBpfProgram]:
     """Attach something by a function that is given the index of eth0; return what is read then."""
 
-    def read() -> list[Attachment]:
+    def read() -> list[AttachedBpfProgram]:
         sh(_PAIR + commands)
         attach(socket.if_nametoindex("eth0"))
         return _read()
@@ -62,8 +64,10 @@ def _seen(inside: Inside, attach: Callable[[int], object], commands: str = "") -
     return inside(read)
 
 
-def _on(place: str, hook: str, direction: str, program: str, via: str) -> Attachment:
-    return Attachment(place=place, hook=hook, direction=direction, program=program, via=via)
+def _on(place: str, hook: str, direction: str, program: str, via: str) -> AttachedBpfProgram:
+    return AttachedBpfProgram(
+        place=place, hook=hook, direction=direction, program=program, via=via
+    )
 
 
 def test_tc_filters_are_read_back(inside: Inside) -> None:
@@ -146,7 +150,7 @@ def _own_cgroup() -> Iterator[Path]:
 
 
 def test_cgroup_programs_attached_directly_or_by_link_are_read_back(inside: Inside) -> None:
-    def read() -> list[Attachment]:
+    def read() -> list[AttachedBpfProgram]:
         with _own_cgroup() as cgroup:
             target = os.open(cgroup, os.O_RDONLY)
             old = _load(ProgType.CGROUP_SOCK_ADDR, "cil_sock4", Attach.CGROUP_INET4_CONNECT)
@@ -162,7 +166,7 @@ def test_cgroup_programs_attached_directly_or_by_link_are_read_back(inside: Insi
 
 
 def test_attachments_are_readable_from_real_cgroup_root(inside: Inside) -> None:
-    def read() -> tuple[Attachment, ...] | Unknown:
+    def read() -> tuple[AttachedBpfProgram, ...] | Unknown:
         return read_bpf_attachments(_HOST)
 
     assert isinstance(inside(read), tuple)
@@ -178,7 +182,7 @@ def test_attachments_are_readable_from_real_cgroup_root(inside: Inside) -> None:
 def test_network_namespace_programs_are_read_back(
     inside: Inside, kind: ProgType, attach: Attach, name: str
 ) -> None:
-    def read() -> list[Attachment]:
+    def read() -> list[AttachedBpfProgram]:
         target = os.open("/proc/self/ns/net", os.O_RDONLY)
         _link(_load(kind, "mine", attach), target, attach)
         return _read()
@@ -196,7 +200,7 @@ def test_network_namespace_programs_are_read_back(
 def test_programs_of_a_sockmap_are_read_back(
     inside: Inside, kind: ProgType, attach: Attach, verdict: str
 ) -> None:
-    def read() -> list[Attachment]:
+    def read() -> list[AttachedBpfProgram]:
         target = bpf_loader.map_create(bpf_loader.SOCKMAP, "trialboot_00123")
         bpf_loader.prog_attach(target, _load(kind, "redirect"), attach, flags=0)
         return _read()
@@ -206,7 +210,7 @@ def test_programs_of_a_sockmap_are_read_back(
 
 
 def test_netfilter_programs_are_read_back(inside: Inside) -> None:
-    def read() -> list[Attachment]:
+    def read() -> list[AttachedBpfProgram]:
         try:
             program = _load(ProgType.NETFILTER, "my_filter", Attach.NETFILTER)
             bpf_loader.netfilter_link(program, socket.AF_INET6, 3, 100)
@@ -222,7 +226,7 @@ def test_netfilter_programs_are_read_back(inside: Inside) -> None:
 
 
 def test_both_netkit_programs_are_read_back_on_primary_device(inside: Inside) -> None:
-    def read() -> list[Attachment]:
+    def read() -> list[AttachedBpfProgram]:
         try:
             sh("ip link add nk0 type netkit")
         except AssertionError as error:
@@ -262,7 +266,7 @@ def test_host_without_attachments_gives_empty_result_not_unknown(inside: Inside)
 
 
 def test_attachments_are_unknown_without_capabilities(inside: Inside) -> None:
-    def read() -> tuple[Attachment, ...] | Unknown:
+    def read() -> tuple[AttachedBpfProgram, ...] | Unknown:
         _read()  # imports pyroute2 while its files can still be read
         os.setresuid(65534, 65534, 65534)
         return read_bpf_attachments(_HOST)

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from tests.host.conftest import Inside, sh
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Gateway
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import Gateway
 from trialboot.host.host import Host
 from trialboot.readers.links_and_routes import read_network, trigger_gateway_mac_resolution
 

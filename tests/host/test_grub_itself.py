@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 
 from tests.fakes.module_files import program
 from tests.host.grub_emulator import PRINT, printed_by_grub
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.grub import format_environment, parse_menu
 from trialboot.core.menus.grub_script import parse_script
 from trialboot.core.menus.menu import Menu, ResolvedEntry, resolve_next_boot_entry

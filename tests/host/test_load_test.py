@@ -17,18 +17,18 @@ import pytest
 from tests.bpf.objects import TOO_LARGE, build
 from tests.fakes.folder import folder_host
 from tests.unit.readers.cni.nodes import Node
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Verdict
-from trialboot.features.load_test import libbpf, load_test, object_store
+from trialboot.features.load_test import bpf_object_store, libbpf, load_test
+from trialboot.features.load_test.kernel_feature_probes import run_feature_probes
 from trialboot.features.load_test.load_test import load_object_in_child_process
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
-from trialboot.features.load_test.probes import run_feature_probes
-from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
+from trialboot.features.load_test.rules.result import Accepted, KeptObjectsManifest, RefusedProgram
 from trialboot.host import child_process, records
 from trialboot.host.host import Host
-from trialboot.host.programs import ProgramResult, run_program_with_limits
+from trialboot.host.run_programs import ProgramResult, run_program_with_limits
 from trialboot.records import verdict_records
 from trialboot.workers import keep_objects
 
@@ -293,15 +293,15 @@ def test_unused_and_duplicate_bpf_objects_in_cni_image_are_not_kept(
     with _loaded(shipped["a.o"]):
         for _ in range(2):  # there is nothing left to do for the second one
             keep_objects.work(host)
-            kept = records.load(host, load_test.MANIFEST, Manifest)
-            assert isinstance(kept, Manifest)
+            kept = records.load(host, load_test.MANIFEST, KeptObjectsManifest)
+            assert isinstance(kept, KeptObjectsManifest)
             assert [Path(one.name).name for one in kept.objects] == ["bpf_sock.o", "a.o"]
             assert kept.left_out == (
                 "1 objects that the CNI does not use",
                 "1 objects whose programs in use others hold too",
             )
             assert "left out: 1 objects that the CNI does not use\n" in capsys.readouterr().out
-            copies = {path.name for path in host.path(object_store.FOLDER).iterdir()}
+            copies = {path.name for path in host.path(bpf_object_store.FOLDER).iterdir()}
             assert copies == {one.digest for one in kept.objects}
 
 

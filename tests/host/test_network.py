@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.host.conftest import Inside, own_sysfs, sh
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Address, Neighbour, Network, Route, Rule
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import Address, Neighbour, Network, Route, RoutingRule
 from trialboot.host.host import Host
 from trialboot.readers.links_and_routes import read_network
 
@@ -141,7 +141,7 @@ def test_rules_are_read_back(read: Read) -> None:
         (2, 0), (2, 9), (2, 200), (2, 32766), (2, 32767), (10, 0), (10, 77), (10, 32766),
     ]  # fmt: skip
     assert rules[2, 0].table == 255
-    assert rules[2, 9] == Rule(
+    assert rules[2, 9] == RoutingRule(
         family=2,
         priority=9,
         source="10.1.0.0/24",

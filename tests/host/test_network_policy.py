@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from tests.host.conftest import Inside, sh
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.host import netlink
 from trialboot.host.host import Host
 from trialboot.readers.network_policy import read_policy_enforcers

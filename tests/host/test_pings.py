@@ -12,7 +12,7 @@ from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
 from trialboot.config import Config, ProveConfig
 from trialboot.core.checks.network.active_proof import (
-    Proof,
+    ProofResult,
     check_active_proof,
     judge_each_traffic_kind,
     update_reachability_baseline,
@@ -22,8 +22,8 @@ from trialboot.core.checks.network.pings import baseline_lines_for_pings
 from trialboot.core.verdict import CheckAnswer
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records.proof_records import PING_ORDER
-from trialboot.records.shared_records import REACHED
+from trialboot.records.cluster_view_records import REACHED
+from trialboot.records.ping_records import PING_ORDER
 from trialboot.verification import proof as proving
 
 pytestmark = pytest.mark.host
@@ -32,7 +32,7 @@ Change: TypeAlias = Callable[[Cluster], object]
 SECONDS = 1.0
 
 
-def send_pings(cluster: Cluster, ignore: tuple[str, ...] = ()) -> Proof:
+def send_pings(cluster: Cluster, ignore: tuple[str, ...] = ()) -> ProofResult:
     records.save(Host(), PING_ORDER, build_ping_request(cluster.view(), ignore))
     return proving.run_active_proof(Host(), Config(prove=ProveConfig(seconds=SECONDS)))
 
@@ -43,10 +43,10 @@ def nothing(_: Cluster) -> None:
 
 def compare(
     inside: Inside, routing: Routing, change: Change, prepare: Change = nothing
-) -> tuple[tuple[str, ...], Proof, float]:
+) -> tuple[tuple[str, ...], ProofResult, float]:
     """Return what a sound boot stores, the pings after a change, and how long these took."""
 
-    def run() -> tuple[tuple[str, ...], Proof, float]:
+    def run() -> tuple[tuple[str, ...], ProofResult, float]:
         with ExitStack() as stack:
             cluster = Cluster(stack, routing)
             cluster.start()
@@ -58,11 +58,11 @@ def compare(
             began = time.monotonic()
             return before, send_pings(cluster), time.monotonic() - began
 
-    result: tuple[tuple[str, ...], Proof, float] = inside(run)
+    result: tuple[tuple[str, ...], ProofResult, float] = inside(run)
     return result
 
 
-def broken(before: tuple[str, ...], now: Proof) -> set[str]:
+def broken(before: tuple[str, ...], now: ProofResult) -> set[str]:
     failed = (
         k
         for k, answer in judge_each_traffic_kind(now, before).items()

@@ -32,7 +32,7 @@ from tests.unit.packaging.fleet import (
     program_of,
     returning,
 )
-from trialboot.core.trial.queries.pending_update import Wait
+from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 
 ROOT: Final = Path(__file__).parents[2]
 RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
@@ -48,7 +48,7 @@ NODES: Final = {
     "returning": returning(WORSE, recalled=True),
     "bad-soak": returning(WORSE, recalled=False),
     "old-kured": returning(WORSE, recalled=False),
-    "not-rebooted": behind(Wait.REBOOT),
+    "not-rebooted": behind(PendingUpdateReason.REBOOT),
     **STATES,
 }
 UNIFORM: Final = ("one", "two", "three")

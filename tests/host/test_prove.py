@@ -14,7 +14,7 @@ from tests.host.conftest import Inside, sh
 from tests.host.net_processes import machine, within
 from trialboot.config import Config, ProveConfig
 from trialboot.core.checks.network.active_proof import (
-    Proof,
+    ProofResult,
     check_active_proof,
     update_reachability_baseline,
 )
@@ -116,17 +116,17 @@ SERVICE = {
 }
 
 
-def tried(*targets: str, seconds: float = 0.4) -> Proof:
+def tried(*targets: str, seconds: float = 0.4) -> ProofResult:
     asked = ProveConfig(enabled=True, pings=False, targets=targets, seconds=seconds)
     return run_active_proof(Host(), Config(prove=asked))
 
 
-def answers(proof: Proof) -> dict[str, str]:
+def answers(proof: ProofResult) -> dict[str, str]:
     return {reach.target: reach.why for reach in proof.reaches}
 
 
 def test_all_targets_are_reached_from_healthy_pod(on_node: OnNode) -> None:
-    def look(made: Node) -> tuple[Proof, Any, str]:
+    def look(made: Node) -> tuple[ProofResult, Any, str]:
         made.add_pod("lxc1a2b", environment=SERVICE)
         proof = tried(*TARGETS, CLOSED)
         files = [path.read_text() for path in Path("/run/trialboot").iterdir()]
@@ -220,7 +220,7 @@ def test_remote_vxlan_endpoints_are_pinged_through_tunnel(on_node: OnNode) -> No
 def test_proof_fails_when_only_pod_traffic_to_other_node_is_dropped(
     on_node: OnNode,
 ) -> None:
-    def look(made: Node) -> tuple[Proof, Proof]:
+    def look(made: Node) -> tuple[ProofResult, ProofResult]:
         made.add_pod("lxc1a2b", environment=SERVICE)
         before = tried("gateway", OTHER, PING)
         within(made.other, "ip route replace blackhole 10.1.0.0/16")
@@ -241,7 +241,7 @@ def _has_ping() -> bool:
 
 
 def test_unreachable_targets_are_reported_with_reason(on_node: OnNode) -> None:
-    def look(made: Node) -> Proof:
+    def look(made: Node) -> ProofResult:
         made.add_pod("lxc1a2b")
         sh("ip link set up0 down")
         return tried("service", OTHER, PING, "tcp://[fd00::1]:1")
@@ -257,7 +257,7 @@ def test_unreachable_targets_are_reported_with_reason(on_node: OnNode) -> None:
 
 
 def test_target_counts_as_reached_if_any_address_answers(on_node: OnNode) -> None:
-    def look(made: Node) -> Proof:
+    def look(made: Node) -> ProofResult:
         made.add_pod("lxc1a2b")
         return tried(f"ping://10.9.0.77 {OTHER}", "ping://10.9.0.77 ping://10.9.0.78")
 
@@ -302,7 +302,7 @@ def test_ipv6_only_gateway_is_reached(on_node: OnNode) -> None:
 
 
 def test_proof_tries_at_most_three_pods_with_cilium_health_endpoint_first(on_node: OnNode) -> None:
-    def look(made: Node) -> Proof:
+    def look(made: Node) -> ProofResult:
         for number, link in enumerate(("lxc3a", "lxc1a", "lxc_health", "lxc2a")):
             made.add_pod(link, number)
         # All but the last of the three are cut off: one that reaches it is enough.
@@ -330,7 +330,7 @@ def test_pod_of_nested_node_is_ignored_despite_matching_ifindex(on_node: OnNode)
 
 
 def test_proof_skips_namespaces_of_non_pod_interfaces(on_node: OnNode) -> None:
-    def look(made: Node) -> tuple[Any, Proof]:
+    def look(made: Node) -> tuple[Any, ProofResult]:
         made.add_pod("docker7")
         return read_pod_network_endpoints(Host()), tried("gateway")
 

@@ -11,7 +11,7 @@ import pytest
 from tests.host import bpf_loader
 from tests.host.bpf_loader import ProgType, TcParent
 from tests.host.conftest import Inside, sh
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.host import bpf, netlink
 from trialboot.host.host import Host
 from trialboot.readers import ebpf

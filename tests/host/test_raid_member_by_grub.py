@@ -9,9 +9,9 @@ import pytest
 
 from tests.host.carrier_scripts import START, disk, own_block
 from tests.host.grub_emulator import printed_by_grub
-from trialboot.core.formats.small_fat import (
+from trialboot.core.formats.small_fat_image import (
     SIZE,
-    SmallFat,
+    SmallFatContent,
     build_small_fat_image,
     parse_small_fat_image,
 )
@@ -25,7 +25,7 @@ terminal_output console
 echo "+default=$default once=$boot_once"
 halt
 """
-MEMBER = SmallFat("1A2B-3C4D", format_environment({"trialboot_once": "one>two"}))
+MEMBER = SmallFatContent("1A2B-3C4D", format_environment({"trialboot_once": "one>two"}))
 
 
 def boot(
@@ -48,7 +48,7 @@ def test_grub_consumes_one_shot_and_changes_nothing_else_on_disk(tmp_path: Path)
     ours = parse_small_fat_image(left[START * 512 :][:SIZE])
     assert ours is not None
     assert parse_environment(ours.content) == {"trialboot_once": ""}
-    assert left == disk(build_small_fat_image(SmallFat(MEMBER.serial, ours.content)))
+    assert left == disk(build_small_fat_image(SmallFatContent(MEMBER.serial, ours.content)))
     assert "+default= once=" in boot(tmp_path, image)
 
 

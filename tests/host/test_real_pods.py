@@ -11,9 +11,9 @@ import pytest
 from tests.host.conftest import run_inside
 from tests.host.pod_node import Boot, Pod, boot
 from trialboot.core.baseline.baseline import Baseline, BaselineCni, learn_baseline
-from trialboot.core.checks.compare import build_network_checks
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.compare_with_baseline import build_network_checks
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
 from trialboot.core.verdict import CheckAnswer
 
 pytestmark = [

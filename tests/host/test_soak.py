@@ -15,11 +15,11 @@ from tests.host import bpf_loader
 from tests.host.bpf_loader import Attach, ProgType, TcParent
 from tests.host.conftest import Inside, sh
 from trialboot.core.baseline.baseline import Baseline, learn_baseline
-from trialboot.core.checks.compare import build_network_checks
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import classify_pod_link
-from trialboot.core.sample.facts import Network
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.compare_with_baseline import build_network_checks
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.sample.cni_profiles import classify_pod_link
+from trialboot.core.sample.network_facts import Network
 from trialboot.core.verdict import CheckAnswer
 from trialboot.host.host import Host
 from trialboot.verification.sample import take_network_sample

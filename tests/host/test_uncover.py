@@ -17,7 +17,12 @@ from tests.fakes import module_files
 from tests.fakes.folder import write
 from tests.host.conftest import Inside, sh
 from tests.unit.packaging.scripts import ROOT, with_places, write_program
-from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
+from trialboot.core.formats.cpio_archive import (
+    HEADER,
+    CpioMember,
+    decode_member_name,
+    parse_member_header,
+)
 
 pytestmark = pytest.mark.host
 

@@ -16,37 +16,37 @@ from tests.host.conftest import run_inside, sh
 from tests.unit.core.trial.flat import flat_trial
 from trialboot.config import PATH, Config, NodeConfig
 from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.basic_host_facts import ApiServerContact, BootId, Unknown
 from trialboot.core.errors import ConfigError
-from trialboot.core.facts import ApiServer, BootId, Unknown
-from trialboot.core.sample.facts import Observation
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verdict import Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Accepted,
-    KeptObject,
-    LoadTest,
-    Manifest,
+    KeptBpfObject,
+    KeptObjectsManifest,
+    LoadTestResults,
     ObjectLoadResult,
     RefusedProgram,
 )
 from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import record_repair, records
 from trialboot.host.host import Host
-from trialboot.host.programs import ProgramResult
-from trialboot.records import node_records, trial_records, verdict_records
+from trialboot.host.run_programs import ProgramResult
+from trialboot.records import node_object_records, trial_records, verdict_records
 from trialboot.verification import baseline_store as learning
-from trialboot.verification.judge_readings import PendingVerdict
+from trialboot.verification.judge_samples import SampleWithoutVerdict
 from trialboot.workers import verify
 
 pytestmark = pytest.mark.host
 
 T = TypeVar("T")
 BASELINES: Final = "var/lib/trialboot/contracts.json"
-WISH: Final = DesiredState(
+WISH: Final = DesiredNodeState(
     cordoned=False, reason="", message="", condition="", boot="", at="", notices=()
 )
 
@@ -60,7 +60,7 @@ class Watched:
 
     root: Path
     clock: float = 1000.0
-    said: list[PendingVerdict] = field(default_factory=list)
+    said: list[SampleWithoutVerdict] = field(default_factory=list)
     years: Iterator[int] = field(default_factory=lambda: cycle((2026, 1970, 2099, 2001)))
     while_asleep: Callable[[], None] = lambda: None
 
@@ -85,7 +85,7 @@ class Watched:
         self.clock += seconds
         self.while_asleep()
 
-    def verify(self, config: Config | None = None) -> tuple[Judgement, Observation]:
+    def verify(self, config: Config | None = None) -> tuple[Judgement, NodeSample]:
         found = verify_with_load_test(self.host, config or Config(), self.said.append)
         assert not isinstance(found[1].network.attachments, Unknown), found[1].network.attachments
         return found
@@ -354,15 +354,16 @@ def test_candidate_is_sound_only_after_api_server_has_answered(
     def flow(watched: Watched) -> tuple[Judgement, float]:
         host = watched.host
         trial_records.save_decision(host, Decision(trial=flat_trial(phase=phase)))
-        node_records.save_delivered_state(
-            host, node_records.DeliveredNodeState(desired=WISH, cordoned=False, foreign=False)
+        node_object_records.save_delivered_state(
+            host,
+            node_object_records.DeliveredNodeState(desired=WISH, cordoned=False, foreign=False),
         )
-        silent = ApiServer(address="https://10.1.0.9:6443", answered=False)
-        records.save(host, node_records.API_SERVER, silent)
+        silent = ApiServerContact(address="https://10.1.0.9:6443", answered=False)
+        records.save(host, node_object_records.API_SERVER, silent)
 
         def answer() -> None:
             if answers_at and watched.clock >= answers_at:
-                records.save(host, node_records.API_SERVER, replace(silent, answered=True))
+                records.save(host, node_object_records.API_SERVER, replace(silent, answered=True))
 
         watched.while_asleep = answer
         return watched.judge(Config(node=node)), watched.clock
@@ -387,13 +388,13 @@ def test_worse_verdict_identifies_bpf_programs_refused_by_kernel(
     def flow(watched: Watched) -> Verdict:
         host = watched.host
         no = RefusedProgram(program="from_netdev", error="E2BIG", log=("program is too large",))
-        kept = KeptObject(name="bpf.o", digest="d", size=1, shipped=False, control=Accepted())
-        manifest = Manifest(
+        kept = KeptBpfObject(name="bpf.o", digest="d", size=1, shipped=False, control=Accepted())
+        manifest = KeptObjectsManifest(
             boot=BootId("before"), release=compiled_on, version="", seen="these programs",
             objects=(kept,),
         )  # fmt: skip
         tried = ObjectLoadResult(name="bpf.o", digest="d", result=no)
-        found = LoadTest(boot=host.boot_id(), release="6.12", objects=(tried,))
+        found = LoadTestResults(boot=host.boot_id(), release="6.12", objects=(tried,))
         records.save(host, load_test.MANIFEST, manifest)
         records.save(host, load_test.RESULT, found)
         return watched.judge().verdict

@@ -14,7 +14,7 @@ import pytest
 from tests.host.conftest import Inside, sh
 from tests.unit.boot_hosts import FEDORA_OLD, MACHINE, controlled_fedora
 from tests.unit.loaders.machines import Machine, of_fedora
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.host import file_system_journals
 

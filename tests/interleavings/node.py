@@ -18,15 +18,15 @@ from typing import Any, Final
 import dbus
 
 from tests.tour.node import SimulatedNode
+from trialboot.core.basic_host_facts import ApiServerContact
 from trialboot.core.errors import TrialbootError
-from trialboot.core.facts import ApiServer
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.process import Daemon
 from trialboot.features.notify.queue import FOLDER
 from trialboot.host.host import Host, utc_now
-from trialboot.records import fleet_records, node_records, trial_records
+from trialboot.records import fleet_records, node_object_records, trial_records
 from trialboot.workers import pin, service, snapshot, verify
 
 Story = Iterator[None]
@@ -83,7 +83,9 @@ class ExploredNode(SimulatedNode):
     def _look(self) -> None:
         self.booted_at, self.firmware = self.clock, self._load_firmware()
         self._sleep(25)
-        node_records.API_SERVER.save(self.host, ApiServer(address="127.0.0.1", answered=True))
+        node_object_records.API_SERVER.save(
+            self.host, ApiServerContact(address="127.0.0.1", answered=True)
+        )
 
     # --- playing a story
 
@@ -232,18 +234,18 @@ def _worker_of(unit: str) -> str:
 
 
 def _deliver_desired_state(host: Host) -> None:
-    desired = node_records.load_desired_state(host)
-    delivered = node_records.DeliveredNodeState(
+    desired = node_object_records.load_desired_state(host)
+    delivered = node_object_records.DeliveredNodeState(
         desired=desired, cordoned=desired.cordoned, foreign=False
     )
-    node_records.save_delivered_state(host, delivered)
+    node_object_records.save_delivered_state(host, delivered)
 
 
 def _find_no_board(host: Host) -> None:
     candidate = trial_records.read_trial(host).candidate
-    answer = LastAnswer(
+    answer = LastBoardAnswer(
         at=host.timestamp(),
-        permission=Permission(answer=Answer.OFF, why="no board"),
+        permission=Permission(answer=BoardAnswer.OFF, why="no board"),
         fingerprint=candidate and candidate.boot_set.fingerprint,
     )
     fleet_records.LAST_ANSWER.save(host, answer)

@@ -38,17 +38,17 @@ SUBJECTS: Final = (
     ),
     _subject("workers/stage_kexec.py host/kexec_load.py", "packaging/kexec", "kexec"),
     _subject(
-        "snapshot/firmware_substitution.py readers/initrd_firmware.py",
+        "snapshot/firmware_to_try.py readers/initrd_firmware.py",
         "packaging/boot packaging/initramfs",
         "e100 modules",
     ),
     _subject(
-        "workers/standstill.py workers/late_start.py writers/power.py",
+        "workers/standstill.py workers/late_start.py writers/reboot.py",
         "packaging/watchdog",
         "watchdog emergency dead-volume",
     ),
     _subject(
-        "core/trial/machine snapshot/boot_ends.py",
+        "core/trial/state_machine snapshot/how_boots_ended.py",
         "",
         "rules probation cut-candidate-starts cut-on-trial cut-known-good-starts"
         " cut-known-good-is-verified",
@@ -56,8 +56,8 @@ SUBJECTS: Final = (
     _subject("daemon core/trial/execution", "", "interleavings"),
     _subject(
         "verification core/checks core/baseline core/sample"
-        " records/observation_records.py records/packet_records.py"
-        " records/proof_records.py records/shared_records.py",
+        " records/earlier_verification_records.py records/pod_probe_records.py"
+        " records/ping_records.py records/cluster_view_records.py",
         "",
         "rules cluster churn silent-network lost-disks",
     ),

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.host import grub_flow
 from tests.system.packages import Installed
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.grub import format_environment, parse_environment
 
 CFG = "/boot/grub/grub.cfg"

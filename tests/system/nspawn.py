@@ -14,7 +14,7 @@ from tests.system import roots
 from tests.system.switch import Switch
 from tests.vm import command
 from tests.vm.errors import CommandFailed, InfrastructureError
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 
 # A container that asks nspawn for a reboot makes it end with this code.
 _REBOOT = 133

@@ -4,7 +4,7 @@ from typing import TypeVar
 
 from tests.fakes.folder import folder_host
 from tests.system.nspawn import Machine
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Verdict
 from trialboot.host import records

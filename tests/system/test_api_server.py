@@ -13,9 +13,9 @@ from tests.fakes.kube_cluster import BOARD_PATH, MERGE
 from tests.system.kubeserver import MANIFEST
 from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from tests.unit.features.fleet.board_requests import entry
-from trialboot.cluster.api import Api, ConflictError
+from trialboot.cluster.api import ApiClient, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import (
     read_board,
     supports_admission_policies,
@@ -23,7 +23,7 @@ from trialboot.features.fleet.board_client import (
 )
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, serialize_entry
 from trialboot.host.host import utc_now
-from trialboot.records import node_records
+from trialboot.records import node_object_records
 from trialboot.workers import node
 
 
@@ -36,16 +36,16 @@ def host(tmp_path, kube):
     made.path("/proc/sys/kernel/random").mkdir(parents=True)
     made.path("/proc/sys/kernel/random/boot_id").write_text(TRIAL.boot)
     made.path("/proc/uptime").write_text("1000.00 0.00\n")
-    with Api(made) as api:
+    with ApiClient(made) as api:
         labels = {"kubernetes.io/hostname": "node-a"}
         api.request("POST", "/api/v1/nodes", {"metadata": {"name": "node-a", "labels": labels}})
     return made
 
 
 def deliver(host, desired):
-    node_records.save_desired_state(host, desired)
+    node_object_records.save_desired_state(host, desired)
     node.work(host)
-    return node_records.load_delivered_state(host)
+    return node_object_records.load_delivered_state(host)
 
 
 def found(kube, kind="node"):
@@ -80,7 +80,7 @@ def test_manual_kubectl_cordon_is_not_removed_after_trial(host, kube):
 
 
 def test_node_patch_with_stale_resource_version_raises_conflict(host, kube):
-    with Api(host) as api:
+    with ApiClient(host) as api:
         seen = api.get("/api/v1/nodes/node-a")["metadata"]["resourceVersion"]
         kube.kubectl("label", "node", "node-a", "a=b")
         patch = {"metadata": {"resourceVersion": seen}, "spec": {"unschedulable": True}}
@@ -91,7 +91,7 @@ def test_node_patch_with_stale_resource_version_raises_conflict(host, kube):
 def test_expired_client_certificate_is_rejected_until_rotated(host, kube):
     kube.keys.issue_node("node-a", name="ended", days=0)
     kubelet.rotate(host, kube.keys, name="ended")
-    with Api(host) as api:
+    with ApiClient(host) as api:
         with pytest.raises(ClusterAwayError, match=r"401: Unauthorized.*is still refused"):
             api.get("/api/v1/nodes/node-a")
         kubelet.rotate(host, kube.keys, name="client")
@@ -99,7 +99,7 @@ def test_expired_client_certificate_is_rejected_until_rotated(host, kube):
 
 
 def test_kubelet_credential_reads_other_nodes_but_writes_neither_them_nor_its_role(host):
-    with Api(host) as api:
+    with ApiClient(host) as api:
         assert [one["metadata"]["name"] for one in api.get("/api/v1/nodes")["items"]] == ["node-a"]
         assert api.request("POST", "/api/v1/nodes", {"metadata": {"name": "node-b"}}).status == 403
         labels = {"metadata": {"labels": {"node-role.kubernetes.io/worker": ""}}}
@@ -112,7 +112,7 @@ def test_kubelet_credential_reads_other_nodes_but_writes_neither_them_nor_its_ro
 
 def test_reapplying_manifest_keeps_board_entries(host, kube):
     kube.kubectl("apply", "--filename", MANIFEST)
-    with Api(host) as api:
+    with ApiClient(host) as api:
         assert supports_admission_policies(api)
         board = write_entry(api, read_board(api), "node-a", entry())
         kube.kubectl("apply", "--filename", MANIFEST)
@@ -122,12 +122,12 @@ def test_reapplying_manifest_keeps_board_entries(host, kube):
 
 OWN, OTHER = "node.node-a", "node.node-b"
 DATA = {OWN: "mine", OTHER: "theirs", "gate": "asks"}
-DATA |= {f"node.{said}": serialize_entry(entry(said)) for said in ReportKind}
+DATA |= {f"node.{said}": serialize_entry(entry(said)) for said in BoardReportKind}
 DATA |= {
     "note.sound": DATA["node.sound"],
-    "node.unwell": serialize_entry(replace(entry(ReportKind.SOUND), unwell=True)),
+    "node.unwell": serialize_entry(replace(entry(BoardReportKind.SOUND), unwell=True)),
     "node.earlier": serialize_entry(
-        replace(entry(ReportKind.SOUND), earlier=(entry(ReportKind.WORSE),))
+        replace(entry(BoardReportKind.SOUND), earlier=(entry(BoardReportKind.WORSE),))
     ),
 }
 PROTECTED = ("trying", "worse", "refused", "unwell", "earlier")

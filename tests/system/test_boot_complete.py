@@ -8,7 +8,7 @@ import pytest
 from tests.system.nspawn import Machine
 from tests.system.ours import judge
 from tests.system.packages import Installed
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 
 GATE = "trialboot-boot-check.service"
 CONFIGURATION = "etc/trialboot/trialboot.toml"

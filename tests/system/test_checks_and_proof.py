@@ -8,11 +8,11 @@ from tests.system.nspawn import Machine
 from tests.system.one_pod import start_pod
 from tests.system.ours import start
 from tests.system.packages import Installed
-from trialboot.core.checks.network.ping_plan import PingOrder
+from trialboot.core.checks.network.ping_plan import PingRequest
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.sample.cluster_view import Backend, Service
+from trialboot.core.sample.cluster_view import Service, ServiceEndpoint
 from trialboot.readers.cilium_nodes import PATH as CILIUM_NODES
-from trialboot.records.proof_records import PING_ORDER
+from trialboot.records.ping_records import PING_ORDER
 
 pytestmark = on_each_suite
 
@@ -132,8 +132,8 @@ def test_every_ping_kind_works_inside_service_sandboxes(
     machine.run(("systemd-run", *outside, "python3", "/srv/servers.py"))
     pid = machine.run(("systemctl", "show", "--value", "--property=MainPID", "outside")).strip()
     machine.run(("sh", "-ec", OUTSIDE, "-", pid))
-    backends = (Backend(address="10.1.0.2"),)
-    order = PingOrder(
+    backends = (ServiceEndpoint(address="10.1.0.2"),)
+    order = PingRequest(
         api=Service(address="10.96.0.1", port=443, backends=backends),
         dns=Service(address="10.96.0.1", port=53, backends=backends),
     )

@@ -10,7 +10,7 @@ from tests.system.nspawn import Machine
 from tests.system.packages import Installed
 from tests.unit.cluster.desired_states import TRIAL
 from trialboot.host.host import Host
-from trialboot.records import node_records
+from trialboot.records import node_object_records
 
 PORT = 6443
 PLUGIN = "/home/kubernetes/bin/gke-exec-auth-plugin"
@@ -61,7 +61,7 @@ def test_node_is_cordoned_using_gke_exec_credential_plugin(
         machine.run(("systemctl", "stop", "trialbootd.service"))
         machine.run(("systemctl", "start", "apiserver.service"))
         machine.run(("bash", "-c", f"until : <>/dev/tcp/127.0.0.1/{PORT}; do sleep 0.1; done"))
-        node_records.save_desired_state(
+        node_object_records.save_desired_state(
             Host(root=debian.place), replace(TRIAL, boot=machine.boot_id())
         )
         code, _ = machine.try_run(("systemctl", "start", "trialboot-node.service"), timeout=90)

@@ -14,10 +14,10 @@ from tests.system.service_checks import runs
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.stalled_trial import GOOD, NEW
 from tests.vm import command
-from trialboot.core.facts import EntryId
-from trialboot.core.shared_terms import Phase
+from trialboot.core.basic_host_facts import EntryId
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.records import trial_records
 
 WARNING = "the older release may not be able to read this node's record"
@@ -38,7 +38,7 @@ def arm(host: Installed, python: str = "python3") -> None:
     armed_grub.furnish(host)
     armed_grub.arm(host, python)
     entry = environment(host)["next_entry"]
-    candidate = BootTarget(entry=EntryId(entry), boot_set=NEW)
+    candidate = BootSetWithEntry(entry=EntryId(entry), boot_set=NEW)
     trial = flat_trial(phase=Phase.ARMED, known_good=GOOD, pinned=True, candidate=candidate)
     trial_records.save_decision(folder_host(host.place), Decision(trial=trial))
 

@@ -13,7 +13,12 @@ import pytest
 from tests.system import roots, toys
 from tests.system.packages import Installed, apt
 from tests.unit.loaders.host_folder import make_node
-from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
+from trialboot.core.formats.cpio_archive import (
+    HEADER,
+    CpioMember,
+    decode_member_name,
+    parse_member_header,
+)
 from trialboot.writers.boot_store import boot_sets
 
 PACKAGES = ("dracut-core", "cpio", "kmod", "mount", "udev")

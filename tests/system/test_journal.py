@@ -10,20 +10,20 @@ from tests.fakes.folder import folder_host
 from tests.system import toys
 from tests.system.conftest import on_each_suite
 from tests.system.packages import Installed, apt
-from trialboot.core.facts import BootId, Package
-from trialboot.core.packages.change import diff_packages
+from trialboot.core.basic_host_facts import BootId, Package
 from trialboot.core.packages.hook_note import HookNote
+from trialboot.core.packages.package_changes import diff_packages
+from trialboot.core.packages.package_run_journal import (
+    apply_notes_to_package_journal,
+    merge_database_diff_into_journal,
+)
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     ClockReading,
     Journal,
-    RunState,
+    PackageRunState,
     Transaction,
     describe_transaction,
-)
-from trialboot.core.packages.transactions import (
-    apply_notes_to_package_journal,
-    merge_database_diff_into_journal,
 )
 from trialboot.host.host import Host
 from trialboot.readers.packages import read_dpkg_database
@@ -83,7 +83,7 @@ class Daemon:
             alive=frozenset(),
             locked=False,
         )
-        assert all(each.state is not RunState.OPEN for each in self._journal)
+        assert all(each.state is not PackageRunState.OPEN for each in self._journal)
         return list(self._journal[known:])
 
     def _numbered(self, note: HookNote) -> HookNote:
@@ -102,7 +102,7 @@ def test_apt_run_is_recorded_with_command_and_changed_packages(debian: Installed
     daemon = Daemon(debian)
     debian.apt("install", "toy-b=1.0", "toy-a=1.0")
     (one,) = daemon.look()
-    assert (one.state, one.cycles, one.leader.name) == (RunState.CLOSED, 1, "apt-get")
+    assert (one.state, one.cycles, one.leader.name) == (PackageRunState.CLOSED, 1, "apt-get")
     assert changes(one) == {"toy-a": "→1.0", "toy-b": "→1.0"}
     assert describe_transaction(one) == (
         "apt (apt-get -q -y install toy-b=1.0 toy-a=1.0): 2 packages changed, closed"
@@ -130,7 +130,11 @@ def test_dpkg_or_aptitude_run_is_recorded_as_one_transaction(
     daemon = Daemon(debian)
     debian.run(*words.split())
     (one,) = daemon.look()
-    assert (one.manager, one.state, one.cycles) == (words.partition(" ")[0], RunState.CLOSED, 1)
+    assert (one.manager, one.state, one.cycles) == (
+        words.partition(" ")[0],
+        PackageRunState.CLOSED,
+        1,
+    )
     assert changes(one) == changed
 
 
@@ -149,7 +153,7 @@ def test_unattended_upgrades_run_is_recorded_as_one_transaction(
     )
     debian.run("unattended-upgrade", "--verbose")
     (one,) = daemon.look()
-    assert (one.manager, one.state) == ("unattended-upgrades", RunState.CLOSED)
+    assert (one.manager, one.state) == ("unattended-upgrades", PackageRunState.CLOSED)
     assert least <= one.cycles <= most
     assert changes(one) == dict.fromkeys(load, "1.0→2.0")
 
@@ -161,13 +165,13 @@ def test_broken_install_is_recorded_as_failed_and_later_fix_as_completed(
     debian.write(toys.FAIL, "")
     debian.try_run(*apt("install", "toy-fails"))
     (failed,) = daemon.look()
-    assert failed.state is RunState.FAILED
+    assert failed.state is PackageRunState.FAILED
     assert failed.why.startswith("toy-fails is half-configured; apt says: Sub-process")
     assert daemon.events == RUN
     debian.run("rm", toys.FAIL)
     debian.apt("install", "--fix-broken")
     (repaired,) = daemon.look()
-    assert (repaired.state, repaired.why, changes(repaired)) == (RunState.CLOSED, "", {})
+    assert (repaired.state, repaired.why, changes(repaired)) == (PackageRunState.CLOSED, "", {})
     assert daemon.events == RUN
 
 
@@ -181,13 +185,13 @@ def test_killed_apt_is_recorded_as_interrupted_and_later_fix_as_completed(
         terminal.kill("apt-get")
         debian.write(toys.WAKE, "")
     (killed,) = daemon.look()
-    assert (killed.state, changes(killed)) == (RunState.INTERRUPTED, {"toy-sleeps": "→2.0"})
+    assert (killed.state, changes(killed)) == (PackageRunState.INTERRUPTED, {"toy-sleeps": "→2.0"})
     assert killed.why.startswith("apt-get (process ")
     assert killed.command == "apt-get -q -y install toy-sleeps"
     assert daemon.events == ["begin"]
     debian.run("dpkg", "--configure", "-a")
     (repaired,) = daemon.look()
-    assert (repaired.manager, repaired.state) == ("dpkg", RunState.CLOSED)
+    assert (repaired.manager, repaired.state) == ("dpkg", PackageRunState.CLOSED)
     assert daemon.events == DPKG_RUN
     assert debian.audit() == ""
 
@@ -200,7 +204,7 @@ def test_transaction_is_marked_failed_if_dpkg_is_killed_during_apt_run(debian: I
         terminal.kill("dpkg")
         terminal.wait_for("code=100")
     (failed,) = daemon.look()
-    assert failed.state is RunState.FAILED
+    assert failed.state is PackageRunState.FAILED
     assert failed.why.startswith("toy-sleeps is ")
     assert "dpkg was interrupted while updating its database; apt says: Sub-process" in failed.why
     assert daemon.events == RUN
@@ -214,7 +218,7 @@ def test_killed_standalone_dpkg_is_recorded_as_interrupted(debian: Installed) ->
         terminal.kill("dpkg")
         terminal.wait_for("code=137")
     (killed,) = daemon.look()
-    assert (killed.manager, killed.state) == ("dpkg", RunState.INTERRUPTED)
+    assert (killed.manager, killed.state) == ("dpkg", PackageRunState.INTERRUPTED)
     assert daemon.events == ["dpkg-begin"]
 
 
@@ -228,9 +232,9 @@ def test_apt_run_aborted_by_third_party_hook_is_recorded_as_interrupted(
     (vetoed,) = daemon.look()
     debian.apt("install", "toy-a")
     (closed,) = daemon.look()
-    assert (vetoed.state, vetoed.planned) == (RunState.INTERRUPTED, ("toy-a",))
+    assert (vetoed.state, vetoed.planned) == (PackageRunState.INTERRUPTED, ("toy-a",))
     assert changes(vetoed) == {}
-    assert (closed.state, changes(closed)) == (RunState.CLOSED, {"toy-a": "→2.0"})
+    assert (closed.state, changes(closed)) == (PackageRunState.CLOSED, {"toy-a": "→2.0"})
 
 
 def test_dpkg_run_without_hooks_is_detected_from_package_database(debian: Installed) -> None:
@@ -240,7 +244,7 @@ def test_dpkg_run_without_hooks_is_detected_from_package_database(debian: Instal
     (one,) = daemon.look()
     assert (one.manager, one.state, changes(one)) == (
         NO_REPORT,
-        RunState.CLOSED,
+        PackageRunState.CLOSED,
         {"toy-a": "→1.0"},
     )
     assert daemon.look() == []

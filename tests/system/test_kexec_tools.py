@@ -25,7 +25,7 @@ AS_THE_DAEMON = (
 )
 UNITS = ("kexec-load.service", "kexec.service")
 CALL = (
-    "from trialboot.host.host import Host; from trialboot.writers.power import "
+    "from trialboot.host.host import Host; from trialboot.writers.reboot import "
     "mask_kexec_units, request_reboot_from_logind, reboot_without_logind; {0}(Host())"
 )
 

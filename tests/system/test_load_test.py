@@ -15,22 +15,22 @@ from tests.system.nspawn import Machine
 from tests.system.ours import host_of, judge, load, start
 from tests.system.packages import Installed
 from tests.unit.report.states import AT, next_boot
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import CheckAnswer
-from trialboot.features.load_test import object_store
+from trialboot.features.load_test import bpf_object_store
 from trialboot.features.load_test.load_test import MANIFEST, RESULT
 from trialboot.features.load_test.rules.result import (
     Accepted,
-    KeptObject,
-    LoadTest,
-    Manifest,
+    KeptBpfObject,
+    KeptObjectsManifest,
+    LoadTestResults,
     RefusedProgram,
     judge_load_test,
 )
 from trialboot.host import records
-from trialboot.report import state as report
+from trialboot.report import state_json as report
 from trialboot.report.state_file import write_state_and_login_message
 
 OTHER_KERNEL = "4.19.0-other"
@@ -91,7 +91,7 @@ def compile_objects(machine: Machine) -> None:
 
 def comes_from_another_kernel(machine: Machine) -> None:
     """Let all that is kept have been taken by a kernel before this one, what is too large too."""
-    before = load(machine, MANIFEST, Manifest)
+    before = load(machine, MANIFEST, KeptObjectsManifest)
     kept = (
         replace(one, control=Accepted()) if isinstance(one.control, RefusedProgram) else one
         for one in before.objects
@@ -111,7 +111,7 @@ def test_bpf_objects_and_load_results_are_saved_only_after_sound_verdict(
 
     judge(machine, Outcome.SOUND)
     start(machine, "keep-objects")
-    kept = load(machine, MANIFEST, Manifest)
+    kept = load(machine, MANIFEST, KeptObjectsManifest)
     assert (kept.boot, kept.left_out) == (machine.boot_id(), ())
     controls = {Path(one.name).stem: one.control for one in kept.objects}
     assert controls.keys() == set(COMPILED)
@@ -132,7 +132,7 @@ def test_shutdown_saves_bpf_objects_only_if_next_boot_may_differ(
     compile_objects(machine)
     judge(machine, Outcome.SOUND)
     for upcoming, is_kept in ((next_boot(changes=()), False), (next_boot(), True)):
-        view = report.StateSources(at=AT, mode="observe", trial=Trial(), next_boot=upcoming)
+        view = report.StateFileInputs(at=AT, mode="observe", trial=Trial(), next_boot=upcoming)
         write_state_and_login_message(host_of(machine), report.build_state_json(view))
         machine.run(("systemctl", "restart", "trialboot-before-reboot.service"))
         assert host_of(machine).exists(MANIFEST) is is_kept
@@ -151,14 +151,14 @@ def test_load_test_on_new_kernel_loads_all_kept_objects_and_cleans_up(
     judge(machine, Outcome.SOUND)
     start(machine, "keep-objects")
     start(machine, "load-test")
-    why = load(machine, RESULT, LoadTest).not_needed
+    why = load(machine, RESULT, LoadTestResults).not_needed
     assert why == "the kernel is the one that they were tried on"
 
     comes_from_another_kernel(machine)
     start(machine, "load-test")
-    found = load(machine, RESULT, LoadTest)
+    found = load(machine, RESULT, LoadTestResults)
     assert {Path(one.name).stem for one in found.objects} == set(COMPILED)
-    check = judge_load_test(load(machine, MANIFEST, Manifest), found, machine.boot_id())
+    check = judge_load_test(load(machine, MANIFEST, KeptObjectsManifest), found, machine.boot_id())
     assert (check.answer, check.conclusive) == (CheckAnswer.FAIL, True)
     (reason,) = (line for line in check.reasons if "too_large.o" in line)
     assert "program cil_too_large is refused" in reason
@@ -179,7 +179,7 @@ def test_bpf_objects_in_agent_image_are_kept_only_if_in_use(
     machine.run(("sh", "-exc", AGENT))
     judge(machine, Outcome.SOUND)
     start(machine, "keep-objects")
-    kept = load(machine, MANIFEST, Manifest)
+    kept = load(machine, MANIFEST, KeptObjectsManifest)
     (shipped,) = kept.objects
     assert (shipped.name, shipped.shipped) == ("calico-node:/usr/lib/calico/bpf/to_hep.o", True)
     assert "cil_from_test" in {program.name for program in shipped.used}
@@ -197,7 +197,7 @@ def test_kubelet_starts_after_load_test_even_on_refusal_or_timeout(machine: Mach
 
     machine.reboot()
     assert ended(machine) == ("success", True)
-    found = load(machine, RESULT, LoadTest)
+    found = load(machine, RESULT, LoadTestResults)
     refused = [one.name for one in found.objects if isinstance(one.result, RefusedProgram)]
     assert refused == ["bpf_xdp.o"], found.objects
     assert all(not isinstance(probe.result, Unknown) for probe in found.probes), found.probes
@@ -218,9 +218,11 @@ def keep_from_another_kernel(machine: Machine, objects: dict[str, bytes]) -> Non
     host, kept = host_of(machine), []
     for name, raw in objects.items():
         about = {"name": name, "size": len(raw), "shipped": False, "control": Accepted()}
-        kept.append(KeptObject(digest=object_store.store_object(host, raw), **about))
+        kept.append(KeptBpfObject(digest=bpf_object_store.store_object(host, raw), **about))
     other = {"release": OTHER_KERNEL, "version": OTHER_KERNEL, "seen": ""}
-    records.save(host, MANIFEST, Manifest(boot=BootId("before"), objects=tuple(kept), **other))
+    records.save(
+        host, MANIFEST, KeptObjectsManifest(boot=BootId("before"), objects=tuple(kept), **other)
+    )
 
 
 def ended(machine: Machine) -> tuple[str, bool]:

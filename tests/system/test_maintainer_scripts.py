@@ -9,7 +9,7 @@ from tests.system.armed_grub import CFG, THEIRS, arm, boots_as_ever, environment
 from tests.system.conftest import OLDER, PACKAGE, on_each_suite
 from tests.system.packages import STARTED_BY_BOOT, STARTED_BY_OTHERS, Installed, apt, units
 from trialboot import __version__
-from trialboot.writers import apt_protection, dropins
+from trialboot.writers import apt_protection, doctor_setting_files
 
 STALLED = "/var/lib/toy-stalled"
 
@@ -144,14 +144,16 @@ def test_removal_deletes_apt_autoremove_protection(debian: Installed) -> None:
 
 def test_removal_deletes_only_drop_ins_written_by_doctor(debian: Installed) -> None:
     own = furnish(debian)
-    for drop_in in dropins.DROP_INS.values():
-        debian.write(drop_in.path, f"{dropins.MARK} (doctor)\n{drop_in.lines}")
-    theirs = dropins.DROP_INS[dropins.DoctorSetting.WATCHDOG].path
+    for drop_in in doctor_setting_files.DROP_INS.values():
+        debian.write(drop_in.path, f"{doctor_setting_files.MARK} (doctor)\n{drop_in.lines}")
+    theirs = doctor_setting_files.DROP_INS[doctor_setting_files.DoctorSetting.WATCHDOG].path
     debian.write(theirs, "[Manager]\nRuntimeWatchdogSec=60\n")
     debian.run("update-grub")
     assert debian.read(CFG).count("panic=10") > own.count("panic=10")
     debian.apt("remove", "trialboot")
-    assert [d.path for d in dropins.DROP_INS.values() if debian.exists(d.path)] == [theirs]
+    assert [d.path for d in doctor_setting_files.DROP_INS.values() if debian.exists(d.path)] == [
+        theirs
+    ]
     boots_as_ever(debian, own)
 
 

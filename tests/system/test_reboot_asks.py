@@ -8,11 +8,11 @@ from tests.fakes.folder import folder_host
 from tests.system.nspawn import Machine
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.next_boots import NEXT_BOOT
-from trialboot.core.rollout.board import BoardMembership, LastAnswer
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.state import Decision
 from trialboot.host import records
-from trialboot.records import boot_records, fleet_records, trial_records
+from trialboot.records import fleet_records, next_and_past_boot_records, trial_records
 from trialboot.records.worker_trouble import Trouble
 
 UNITS = "/etc/systemd/system"
@@ -49,7 +49,11 @@ def arm(machine):
     host = folder_host(machine.inside())
     host.path("/etc/trialboot/trialboot.toml").write_text('mode = "armed"\n')
     records.save(host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
-    records.save(host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, parts=("kernel",), like="ice"))
+    records.save(
+        host,
+        next_and_past_boot_records.NEXT_BOOT,
+        replace(NEXT_BOOT, parts=("kernel",), like="ice"),
+    )
     trial_records.save_decision(host, Decision(trial=trials.WAITING))
 
 
@@ -62,8 +66,8 @@ def test_shutdown_asks_fleet_while_network_is_up_and_sets_one_shot_later(machine
     assert set(order[2:4]) == set(OTHERS)
     assert order[4:] == ["trialboot-take", "trialboot-kexec"]
     host = folder_host(machine.place)
-    asked = records.load(host, "/srv/trialboot-ask/leave", LastAnswer)
-    assert asked.permission.answer is Answer.AWAY
+    asked = records.load(host, "/srv/trialboot-ask/leave", LastBoardAnswer)
+    assert asked.permission.answer is BoardAnswer.AWAY
     assert "no kubelet credential found" in asked.permission.why
     trouble = records.load(host, "/srv/trialboot-take/take-turn.trouble", Trouble)
     assert "what this reboot boots is not known: " in trouble.why, "there is no boot loader here"

@@ -15,15 +15,18 @@ from tests.system.ours import judge, load, start
 from tests.vm import image as images
 from tests.vm.rehearsing import RehearsingNode, kernel_of, next_boot_of
 from tests.vm.stories import BAD, GOOD
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.update.compare import list_objections
-from trialboot.features.load_test.object_store import MANIFEST
-from trialboot.features.load_test.rules.result import Accepted, Manifest
+from trialboot.core.status_enums import Outcome
+from trialboot.core.update.compare_boots import list_failed_pre_checks
+from trialboot.features.load_test.bpf_object_store import MANIFEST
+from trialboot.features.load_test.rules.result import Accepted, KeptObjectsManifest
 from trialboot.features.rehearsal.last_result import RECORD
-from trialboot.features.rehearsal.rules.guest import FOLDER
-from trialboot.features.rehearsal.rules.result import Rehearsal, list_rehearsal_failures_as_changes
+from trialboot.features.rehearsal.rules.result import (
+    RehearsalResult,
+    list_rehearsal_failures_as_changes,
+)
+from trialboot.features.rehearsal.rules.virtual_machine import FOLDER
 from trialboot.host import records
-from trialboot.records import boot_records
+from trialboot.records import next_and_past_boot_records
 
 pytestmark = pytest.mark.long
 
@@ -76,18 +79,18 @@ def test_rehearsal_fails_if_next_kernel_refuses_old_cilium_program(
     judge(machine, Outcome.SOUND)
     start(machine, "keep-objects")
     # They were tried on the kernel of this test's host, which may be newer than the next one.
-    kept = load(machine, MANIFEST, Manifest)
+    kept = load(machine, MANIFEST, KeptObjectsManifest)
     accepted = tuple(replace(each, control=Accepted()) for each in kept.objects)
     MANIFEST.save(node.host, replace(kept, release=image.kernels[GOOD], objects=accepted))
 
     next_boot = next_boot_of(node.runs, node.wants, machine.boot_id())
-    records.save(node.host, boot_records.NEXT_BOOT, next_boot, mode=0o644)
+    records.save(node.host, next_and_past_boot_records.NEXT_BOOT, next_boot, mode=0o644)
     start(machine, "rehearse")
-    found = load(machine, RECORD, Rehearsal)
+    found = load(machine, RECORD, RehearsalResult)
     assert [each.program for each in found.refused] == ["cil_set_retval"], found
     assert "R1 is not a scalar" in found.refused[0].why
     assert (found.taken, found.untried) == (1, "")
-    assert list_objections(list_rehearsal_failures_as_changes(found))
+    assert list_failed_pre_checks(list_rehearsal_failures_as_changes(found))
     assert (machine.inside() / "var/lib/trialboot/root.ext4").exists()
     assert not (machine.inside() / FOLDER[1:]).exists()
     assert machine.run(("systemctl", "--failed", "--no-legend")) == ""

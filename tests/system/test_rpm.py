@@ -10,7 +10,7 @@ from tests.system import roots, rpms
 from tests.system.conftest import Lend, templates
 from tests.system.packages import SPOOL, STARTED_BY_BOOT, STARTED_BY_OTHERS, units
 from tests.system.rpms import FAIL, KILL, TRIGGERED, RpmHost, file_name
-from trialboot.core.facts import Package
+from trialboot.core.basic_host_facts import Package
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.hook_note import find_package_manager_process
 from trialboot.core.packages.transaction import PackageDatabaseState

@@ -15,7 +15,7 @@ from tests.system.rpms import RpmHost
 from tests.system.service_checks import nothing_failed, runs
 from tests.vm import command
 from tests.vm.node import REPOSITORY
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.records import verdict_records
 

@@ -206,7 +206,8 @@ def test_orderly_restarts_never_reach_the_start_limit_but_crashes_do(
 ASK = """\
 [Service]
 ExecStartPre=/usr/bin/python3 -I -c "from trialboot.host.host import Host; \\
-    from trialboot.writers.reboot_flag import set_reboot_required; set_reboot_required(Host())"
+    from trialboot.writers.reboot_required_file import set_reboot_required; \\
+    set_reboot_required(Host())"
 """
 
 

@@ -6,8 +6,8 @@ from tests.system.nspawn import Machine
 LOCK = ("systemd-run", "systemd-inhibit", "--what=shutdown", "--who=backup", "sleep", "infinity")
 WITHOUT_CAPABILITIES = ("systemd-run", "--quiet", "--property=CapabilityBoundingSet=")
 REQUEST = (
-    "from trialboot.host.host import Host; from trialboot.writers import power; "
-    "power.request_reboot_from_logind(Host(), past_locks=True)"
+    "from trialboot.host.host import Host; from trialboot.writers import reboot; "
+    "reboot.request_reboot_from_logind(Host(), past_locks=True)"
 )
 
 

@@ -15,18 +15,22 @@ from tests.system.conftest import Lend
 from tests.system.nspawn import Machine
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.workers.standing import stand
-from trialboot.core.command_line import normalize_command_line
-from trialboot.core.facts import BootId
-from trialboot.core.kernel import Kernel
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.kernel_command_line import normalize_command_line
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.queries.boot_marks import find_other_job_that_used_a_boot
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.queries.boot_marker_evidence import find_maintenance_that_used_a_boot
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host.host import Host
 from trialboot.readers import kernel
 from trialboot.records import trial_records
-from trialboot.records.boot_mark_records import FORETOLD
-from trialboot.snapshot.boot_marks import MARKS, read_marks, read_predicted_boot_entry
+from trialboot.records.expected_boot_records import FORETOLD
+from trialboot.snapshot.boot_marker_files import (
+    MARKS,
+    read_boot_markers,
+    read_predicted_boot_entry,
+)
 from trialboot.workers.standstill import GRACE
 
 UNITS = "etc/systemd/system"
@@ -203,7 +207,7 @@ on_bookworm = pytest.mark.parametrize("machine", ["bookworm"], indirect=True)
 def test_boot_writes_mark_and_shutdown_records_predicted_next_entry(machine: Machine) -> None:
     host = folder_host(machine.place)
     machine.start()
-    (mark,) = read_marks(host, NOBODY)
+    (mark,) = read_boot_markers(host, NOBODY)
     assert mark.boot == machine.boot_id()
     assert mark.needed_by == ""
     assert machine.run(("systemctl", "show", "-PResult", "trialboot-mark.service")) == "success\n"
@@ -253,6 +257,6 @@ def test_offline_update_is_not_interrupted_or_counted_as_failed_trial(machine: M
     assert trial.phase is Phase.ARMED
     assert trial.condemned == ()
     assert (
-        find_other_job_that_used_a_boot(read_marks(folder_host(machine.place), NOBODY))
+        find_maintenance_that_used_a_boot(read_boot_markers(folder_host(machine.place), NOBODY))
         == "an offline update"
     )

@@ -10,15 +10,15 @@ from tests.fakes.kube_cluster import BOARD_PATH, MERGE
 from tests.fleet.traffic import ENTRY_TEXT, VERSION_BYTES, board_bytes, table_bytes
 from tests.system.kubeserver import kube_server
 from tests.unit.features.fleet.rules.nodes import waiting_node
-from trialboot.cluster.api import Api
+from trialboot.cluster.api import ApiClient
 from trialboot.core.rollout.board import BoardUpdate
-from trialboot.core.rollout.entries import Proven
+from trialboot.core.rollout.board_entries import Proven
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.board_client import FULL, read_board, read_board_version
-from trialboot.features.fleet.large_board import prune_board
-from trialboot.features.fleet.node_facts import read_node_facts
+from trialboot.features.fleet.large_cluster_polls import prune_board
+from trialboot.features.fleet.read_other_nodes import read_node_facts
 from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
-from trialboot.features.fleet.rules.pruning import MAX_AT_ONCE
+from trialboot.features.fleet.rules.deleted_node_entries import MAX_AT_ONCE
 from trialboot.host.host import utc_now
 
 pytestmark = pytest.mark.long
@@ -68,7 +68,7 @@ def fill_board(server, count):
 
 def measure(host):
     """Return the bytes of the board's version, the board, and the table of Nodes."""
-    with Api(host) as api:
+    with ApiClient(host) as api:
         assert read_board_version(api)
         version, board = api.received, read_board(api)
         both = api.received
@@ -89,7 +89,7 @@ def test_sizes_are_those_of_the_simulation_and_a_full_board_is_pruned(tmp_path):
             assumed += VERSION_BYTES, board_bytes(entries), table_bytes(nodes)
 
         fill_board(server, FULL // ENTRY_TEXT + 1)
-        with Api(host) as api:
+        with ApiClient(host) as api:
             full = read_board(api)
             prune_board(host, api, replace(full, nodes=read_node_facts(api, full, waiting_node())))
             assert len(read_board(api).entries) == len(full.entries) - MAX_AT_ONCE

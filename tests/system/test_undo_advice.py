@@ -25,14 +25,14 @@ from tests.unit.core.changed import (
 )
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.vm import command
-from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.change import diff_packages
-from trialboot.core.packages.likely_causes import build_undo_command
+from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.packages.package_changes import diff_packages
+from trialboot.core.packages.suspect_packages import build_undo_command
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.update_origin import BootSetOrigin, find_boot_set_origin
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
-from trialboot.features.doctor.rules.facts import DoctorRow, Severity
-from trialboot.features.doctor.rules.updates import check_host_receives_kernel_updates
+from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
+from trialboot.features.doctor.rules.kernel_updates import check_host_receives_kernel_updates
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
 

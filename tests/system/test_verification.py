@@ -12,7 +12,7 @@ from tests.system.one_pod import start_pod
 from tests.system.ours import host_of, load, start
 from tests.system.packages import Installed
 from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Verdict
 from trialboot.host import records

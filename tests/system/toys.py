@@ -12,7 +12,7 @@ from tests.system.made_once import made_once
 from tests.unit.workers.debian_host import kernel_image
 from tests.vm import command
 from tests.vm.image import cache
-from trialboot.core.formats.newc import build_archive
+from trialboot.core.formats.cpio_archive import build_archive
 
 VERSIONS: Final = ("1.0", "2.0")
 # Where a root finds the repository, and the name that unattended-upgrades is told to trust.

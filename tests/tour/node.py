@@ -26,10 +26,10 @@ from tests.unit.scenarios.node import ICE, OLD, furnish
 from tests.unit.screens.life import Life
 from tests.unit.screens.verdicts import CILIUM, HEALTHY
 from trialboot.core.menus.menu import BOOT_WORD
-from trialboot.core.sample.facts import Cni, Observation
+from trialboot.core.sample.network_facts import Cni, NodeSample
 from trialboot.host.host import Host, utc_now
 from trialboot.records import package_records
-from trialboot.snapshot.boot_ends import UPTIMES
+from trialboot.snapshot.how_boots_ended import UPTIMES
 from trialboot.workers import pin, snapshot, take_turn, verify
 
 BAD_FIRMWARE: Final = "ice 1.3.36.0"
@@ -176,10 +176,10 @@ class SimulatedNode(Life):
         tree = f"/usr/lib/trialboot/kept/{words[BOOT_WORD]}" if BOOT_WORD in words else "/lib"
         return self.host.read_text(f"{tree}/firmware/{ICE}")
 
-    def _sample(self, _host: Host) -> Observation:
+    def _sample(self, _host: Host) -> NodeSample:
         network = _WITHOUT_CARD if self.firmware == BAD_FIRMWARE else HEALTHY
         cni = Cni(configuration=None, agents=(CILIUM,))
-        return Observation(network=network, cni=cni, modules=())
+        return NodeSample(network=network, cni=cni, modules=())
 
 
 @contextmanager

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 
 
 def known(answer: Any) -> Any:

@@ -12,28 +12,28 @@ from typing import Any, Final
 from tests.unit.released import samples
 from tests.unit.report.states import WISH, trial
 from trialboot.cli.terminal import print_json, print_lines, print_message_to_stderr, print_screen
-from trialboot.cluster.node import build_event_body, decide_condition_patch
+from trialboot.cluster.update_node_object import build_event_body, decide_condition_patch
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.secret_masking import mask_json
-from trialboot.core.shared_terms import Outcome, Phase
-from trialboot.core.trial.node_state import Notice
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.trial.desired_node_state import NodeEvent
 from trialboot.core.verdict import Verdict
-from trialboot.daemon import journal
+from trialboot.daemon import journal_logging
 from trialboot.features.doctor.screen import render_doctor_screen
 from trialboot.features.fleet.screen import render_fleet_screen
-from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.past_trial import (
     find_trial_for_boot_index,
     index_of_last_failure_or_trial,
 )
+from trialboot.features.history.trial_html_page import render_trial_page
 from trialboot.features.notify.rules.notification import (
     format_notification_line,
     notification_to_json,
 )
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.screens import format_may_reboot_answer
+from trialboot.report.screen_frame import format_may_reboot_answer
 from trialboot.report.state_file import FORMAT
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
@@ -167,7 +167,7 @@ def programs_of_the_operator(text: str) -> str:
 @leaving
 def api_server(text: str) -> str:
     desired = spoiled(WISH, text)
-    notice = Notice(key="k", reason="R", message=f"m{text}", kind="Warning", at=samples.AT)
+    notice = NodeEvent(key="k", reason="R", message=f"m{text}", kind="Warning", at=samples.AT)
     return (
         f"{_texts(decide_condition_patch({}, desired))}\n"
         f"{_texts(build_event_body('node', notice))}"
@@ -185,11 +185,11 @@ def journal_and_supervisor(text: str) -> str:
     try:
         judged = Verdict(outcome=Outcome.WORSE, reasons=(f"r{text}",))
         after = spoiled(trial(Phase.TRIAL, judged=judged), text)
-        journal.log_phase(after, after)
-        journal.log_verdict(judged)
+        journal_logging.log_phase(after, after)
+        journal_logging.log_verdict(judged)
         run = Transaction(key="k", manager="apt", boot="b", opened_at=1.0, command=f"c{text}")
-        journal.log_transaction(run, f"s{text}")
-        journal.log_trouble(f"t{text}")
+        journal_logging.log_transaction(run, f"s{text}")
+        journal_logging.log_trouble(f"t{text}")
     finally:
         logger.removeHandler(handler)
         logger.setLevel(level)

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.recorded import compare_block
-from trialboot.core.trial.machine.step import LEGAL
+from trialboot.core.trial.state_machine.transitions import LEGAL
 
 ROOT = Path(__file__).parents[2]
 AGENT = ROOT / "agent"
@@ -175,7 +175,7 @@ def modules_of_daemon() -> str:
     return done.stdout.decode()
 
 
-@pytest.mark.parametrize("module", ["core.baseline.baseline", "core.update.snapshot"])
+@pytest.mark.parametrize("module", ["core.baseline.baseline", "core.update.host_snapshot"])
 def test_daemon_does_not_load_what_only_workers_read(module: str) -> None:
     """Their classes would take the daemon over its limit of memory."""
     assert find_spec(f"trialboot.{module}")
@@ -194,7 +194,7 @@ def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
     for_workers = (
         "loaders",
         "menus",
-        "checks.compare",
+        "checks.compare_with_baseline",
         "prometheus_client",
         "yaml",
         "ssl",

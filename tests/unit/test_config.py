@@ -34,11 +34,11 @@ from trialboot.config import (
     read_config_ignoring_errors,
     read_mode,
 )
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ConfigError
-from trialboot.core.facts import Unknown
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
-from trialboot.daemon.settings import CurrentConfig
+from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.daemon.current_config import CurrentConfig
 from trialboot.host.host import Host
 from trialboot.records import trial_records
 
@@ -475,22 +475,25 @@ def test_arbitrary_text_parses_or_raises_config_error_with_path(text: str) -> No
 @pytest.mark.parametrize(
     ("text", "policy"),
     [
-        ("", Policy(armed=False, unsure_rolls_back=False, cordon_at_rest=False)),
-        ('mode = "observe"', Policy(armed=False, unsure_rolls_back=False)),
-        ('mode = "armed"', Policy(armed=True, unsure_rolls_back=False)),
+        ("", TrialSettings(armed=False, unsure_rolls_back=False, cordon_at_rest=False)),
+        ('mode = "observe"', TrialSettings(armed=False, unsure_rolls_back=False)),
+        ('mode = "armed"', TrialSettings(armed=True, unsure_rolls_back=False)),
         (
             'mode = "armed"\nverify.unsure = "roll-back"',
-            Policy(armed=True, unsure_rolls_back=True),
+            TrialSettings(armed=True, unsure_rolls_back=True),
         ),
-        ('mode = "armed"\nverify.unsure = "stay"', Policy(armed=True, unsure_rolls_back=False)),
-        ('mode = "armed"\nverify.cordon_at_rest = false', Policy(armed=True)),
+        (
+            'mode = "armed"\nverify.unsure = "stay"',
+            TrialSettings(armed=True, unsure_rolls_back=False),
+        ),
+        ('mode = "armed"\nverify.cordon_at_rest = false', TrialSettings(armed=True)),
         (
             'mode = "armed"\nverify.cordon_at_rest = true',
-            Policy(armed=True, cordon_at_rest=True),
+            TrialSettings(armed=True, cordon_at_rest=True),
         ),
     ],
 )
-def test_policy_is_derived_from_config_settings(text: str, policy: Policy) -> None:
+def test_policy_is_derived_from_config_settings(text: str, policy: TrialSettings) -> None:
     policy = replace(policy, probation_seconds=7 * 86400.0, pause_seconds=3600.0)
     policy = replace(policy, cordon_after_boot="cordon_at_rest = false" not in text)
     assert parse_config(f"{text}\nboot.second_trial = false").policy == policy

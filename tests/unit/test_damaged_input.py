@@ -8,10 +8,10 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from trialboot.cluster.kubeconfig import parse_kubeconfig
-from trialboot.cluster.node import _validate_node
+from trialboot.cluster.update_node_object import _validate_node
 from trialboot.config import parse_config
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, ConfigError, HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.formats.elf import read_sections
 from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.menus.uki import ImageSection, UnifiedImage, parse_unified_image
@@ -20,7 +20,7 @@ from trialboot.host.host import Host
 from trialboot.host.kmod import _is_valid_module_index
 from trialboot.host.netlink import parse_dump
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
-from trialboot.verification.amendments import parse_baseline_amendments
+from trialboot.verification.baseline_amendments import parse_baseline_amendments
 from trialboot.workers import service
 
 DEEP = "[" * 100_000

@@ -20,12 +20,12 @@ from trialboot.config import Config
 from trialboot.core import errors
 from trialboot.core.errors import TrialbootError
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import Level, Phase
+from trialboot.core.status_enums import Phase, ProtectionLevel
 from trialboot.core.trial.state import Trial
-from trialboot.daemon import journal
+from trialboot.daemon import journal_logging
 from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.report import metrics
-from trialboot.report import state as report
+from trialboot.report import state_json as report
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -132,7 +132,7 @@ def test_manual_lists_doctor_rows_and_protection_levels() -> None:
     assert set(re.findall(r"\*\*(.+?)\*\*", rows)) == set(ROWS)
     table = section(page("docs/operations/arming.md"), "Levels of protection")
     levels = re.findall(r"(?m)^\| `([\w-]+)` \|", table)
-    assert levels == [str(level) for level in Level]
+    assert levels == [str(level) for level in ProtectionLevel]
 
 
 def test_every_exit_code_is_documented() -> None:
@@ -144,7 +144,7 @@ def test_every_exit_code_is_documented() -> None:
 
 def test_every_key_of_state_file_is_documented() -> None:
     state = report.build_state_json(
-        report.StateSources(at="", mode="observe", trial=Trial(), next_boot=None)
+        report.StateFileInputs(at="", mode="observe", trial=Trial(), next_boot=None)
     )
     assert named(section(page("docs/man/trialboot.1.md"), "STATE")) == set(state)
 
@@ -160,7 +160,12 @@ def test_documented_metrics_table_matches_code() -> None:
 
 def test_every_journal_message_id_is_documented() -> None:
     told = named(section(page("docs/operations/metrics.md"), "Journal"))
-    assert told == {journal.STEPPED, journal.JUDGED, journal.TROUBLE, journal.TRANSACTED}
+    assert told == {
+        journal_logging.STEPPED,
+        journal_logging.JUDGED,
+        journal_logging.TROUBLE,
+        journal_logging.TRANSACTED,
+    }
 
 
 def test_picture_of_a_trial_shows_each_phase() -> None:

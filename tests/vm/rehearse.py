@@ -16,7 +16,7 @@ from tests.vm.node import timeline
 from tests.vm.rehearsing import kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
 from trialboot.cli.rehearse import render_rehearsal_screen
-from trialboot.report.layout import Style, render_blocks
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 
 
 def main() -> None:
@@ -36,7 +36,7 @@ def main() -> None:
             say(f"{node.wants} is asked in a small virtual machine: {cni}")
             began = time.monotonic()
             found = node.rehearse()
-            for line in render_blocks(render_rehearsal_screen(found), Style()):
+            for line in render_blocks(render_rehearsal_screen(found), TerminalStyle()):
                 say(f"  {line}")
             say(f"after {time.monotonic() - began:.0f} s, and nobody has rebooted")
 

@@ -14,26 +14,31 @@ from typing import Final
 from tests.vm import command
 from tests.vm import image as images
 from tests.vm.image import Image
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.values import BootTarget
-from trialboot.features.load_test import object_store
-from trialboot.features.load_test.rules.result import Accepted, KeptObject, Manifest
-from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
-from trialboot.features.rehearsal.rules.guest import (
+from trialboot.core.formats.cpio_archive import (
+    HEADER,
+    CpioMember,
+    decode_member_name,
+    parse_member_header,
+)
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.features.load_test import bpf_object_store
+from trialboot.features.load_test.rules.result import Accepted, KeptBpfObject, KeptObjectsManifest
+from trialboot.features.rehearsal.guest.initramfs_image import GuestContents, write_initramfs
+from trialboot.features.rehearsal.rules.result import RehearsalResult
+from trialboot.features.rehearsal.rules.virtual_machine import (
     FOLDER,
-    Guest,
+    GuestTestPlan,
     NetworkNeeds,
-    Plan,
+    VirtualMachineBoot,
     build_qemu_command,
 )
-from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.host.programs import run_command, run_program_with_limits
+from trialboot.host.run_programs import run_command, run_program_with_limits
 
 ROOT: Final = "root=UUID=0b5e0f3c-5a0c-4a8e-9a55-0f6f4e0e7c11"
 _ENTRY: Final = """\
@@ -90,9 +95,9 @@ class RehearsingNode:
         kept = []
         for name, content in compiled.items():
             digest = hashlib.sha256(content).hexdigest()
-            self.write(f"{object_store.FOLDER}/{digest}", content)
+            self.write(f"{bpf_object_store.FOLDER}/{digest}", content)
             kept.append(
-                KeptObject(
+                KeptBpfObject(
                     name=f"/var/run/cilium/state/{name}.o",
                     digest=digest,
                     size=len(content),
@@ -100,11 +105,11 @@ class RehearsingNode:
                     control=Accepted(),
                 )
             )
-        manifest = Manifest(
+        manifest = KeptObjectsManifest(
             boot=BootId("b" * 32), release=self.runs, version="", seen="+".join(compiled),
             objects=tuple(kept),
         )  # fmt: skip
-        records.save(self.host, object_store.MANIFEST, manifest)
+        records.save(self.host, bpf_object_store.MANIFEST, manifest)
 
     def lie_on_a_disk(self) -> None:
         """Mount a root, as a host with one plain disk has it. The kernels boot with `ROOT`."""
@@ -122,7 +127,7 @@ class RehearsingNode:
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(self.root / "sys" / target)
 
-    def rehearse(self, seconds: float = 180.0) -> Rehearsal:
+    def rehearse(self, seconds: float = 180.0) -> RehearsalResult:
         """Rehearse the kernel that this node wants, on this machine."""
         next_boot = next_boot_of(self.runs, self.wants, BootId("b" * 32))
         found = rehearse(
@@ -139,7 +144,7 @@ class RehearsingNode:
         entries = (_ENTRY.format(release=release) for release in (self.wants, self.runs))
         self.write("/boot/grub/grub.cfg", "".join(entries).encode())
 
-    def _run(self, guest: Guest, seconds: float) -> None:
+    def _run(self, guest: VirtualMachineBoot, seconds: float) -> None:
         """Run QEMU here, with the node's paths as those of this machine."""
         here = replace(
             guest,
@@ -160,7 +165,7 @@ def next_boot_of(runs: str, wants: str, boot: BootId) -> NextBoot:
     )  # fmt: skip
 
 
-def _choice(release: str) -> BootTarget:
+def _choice(release: str) -> BootSetWithEntry:
     boot_set = BootSet(
         release=release,
         kernel=release,
@@ -169,7 +174,7 @@ def _choice(release: str) -> BootTarget:
         firmware="",
         command_line=f"{ROOT} ro",
     )
-    return BootTarget(entry=EntryId(release), boot_set=boot_set)
+    return BootSetWithEntry(entry=EntryId(release), boot_set=boot_set)
 
 
 def make_node(root: Path, runs: Path, wants: Path, initrd: bytes) -> RehearsingNode:
@@ -186,7 +191,9 @@ def _unpack_python(root: Path) -> None:
     """Lay down what this machine would put into a guest: its Python, and trialboot."""
     place = f"{root}/made"
     root.mkdir(parents=True, exist_ok=True)
-    write_initramfs(Host(), place, GuestContents(plan=Plan(nonce="", seconds=0), files={}))
+    write_initramfs(
+        Host(), place, GuestContents(plan=GuestTestPlan(nonce="", seconds=0), files={})
+    )
     content, at = Path(place).read_bytes(), 0
     while isinstance(member := parse_member_header(content[at : at + HEADER], at), CpioMember):
         mode = int(content[at + 14 : at + 22], 16)

@@ -15,7 +15,7 @@ from tests.vm.hosts import BASE, Host
 from tests.vm.image import Image
 from tests.vm.node import OWNERSHIP, Guest, Node, Say, kept_disk, steady_disk
 from tests.vm.releases import NEXT, USUAL
-from trialboot.daemon.reboots import NODE_LIMIT
+from trialboot.daemon.rollback_reboot import NODE_LIMIT
 
 GOOD, BAD = USUAL, NEXT
 BOOT_ORDER = "/root/boot-order"

@@ -15,14 +15,14 @@ from tests.vm.machine import Extra
 from tests.vm.node import Node, Say, steady_disk
 from tests.vm.releases import TRIXIE_ARM64, USUAL
 from trialboot.core.architecture import lookup_architecture
-from trialboot.features.rehearsal.rules.guest import (
-    Guest,
-    Report,
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    GuestResults,
+    VirtualMachineBoot,
     build_qemu_command,
     map_failed_steps_to_errors,
     parse_guest_report,
 )
-from trialboot.host.programs import run_program_with_limits
+from trialboot.host.run_programs import run_program_with_limits
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
@@ -64,10 +64,10 @@ def test_arm64_rehearsal_recreates_node_network_in_guest(
         node.exec("cat /root/cpio > /dev/disk/by-id/virtio-initramfs")
         node.power_off()
     say("the node has prepared the machine")
-    guest = Guest(kernel=str(image.kernel(USUAL)), initrd=str(initramfs.path))
+    guest = VirtualMachineBoot(kernel=str(image.kernel(USUAL)), initrd=str(initramfs.path))
     words = build_qemu_command(guest, str(tmp_path), lookup_architecture("aarch64"))
     run_program_with_limits(words, seconds=900, most_bytes=4096, environment={})
     report = parse_guest_report((tmp_path / "result").read_text(), "7")
-    assert isinstance(report, Report), (tmp_path / "console").read_text()[-3000:]
+    assert isinstance(report, GuestResults), (tmp_path / "console").read_text()[-3000:]
     assert any("vxlan" in step.name for step in report.steps), report
     assert not map_failed_steps_to_errors([*report.modules, *report.steps])

@@ -14,7 +14,7 @@ import pytest
 
 from tests.host.carrier_scripts import disk, own_block
 from tests.vm import command, packages, qemu, releases
-from trialboot.core.formats.small_fat import SmallFat, build_small_fat_image
+from trialboot.core.formats.small_fat_image import SmallFatContent, build_small_fat_image
 from trialboot.core.menus.grub import format_environment
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
@@ -73,7 +73,7 @@ def defaults(
     esp = write_esp(signed, folder, (files | {block: BLOCK}) if block else files)
     member, console = folder / "member", folder / "console"
     member.write_bytes(
-        disk(build_small_fat_image(SmallFat(MEMBER_SERIAL, BLOCK))).ljust(1 << 20, b"\0")
+        disk(build_small_fat_image(SmallFatContent(MEMBER_SERIAL, BLOCK))).ljust(1 << 20, b"\0")
     )
     code, variables = qemu.firmware(releases.AMD64)
     words = [

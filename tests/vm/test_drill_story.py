@@ -12,7 +12,7 @@ from tests.vm.errors import AgentGone
 from tests.vm.image import Image
 from tests.vm.machine import Hardware
 from tests.vm.node import Node, Say, steady_disk
-from trialboot.core.trial.values import DrillFault
+from trialboot.core.trial.state_types import DrillFault
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 

@@ -23,7 +23,7 @@ update-grub
 """
 CONDEMN = f"""
 from dataclasses import replace
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.state_types import Failure
 from trialboot.host.host import Host
 from trialboot.records import trial_records
 host = Host()

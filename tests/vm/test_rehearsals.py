@@ -13,16 +13,16 @@ from tests.vm.rehearsal.machines import Kernel, fetch_tools, read_node, replay, 
 from tests.vm.rehearsing import ROOT, RehearsingNode, kernel_of, make_node
 from tests.vm.releases import OLD
 from tests.vm.stories import BAD, GOOD
-from trialboot.features.load_test import object_store
-from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
-from trialboot.features.rehearsal.rules.guest import (
+from trialboot.features.load_test import bpf_object_store
+from trialboot.features.load_test.rules.result import Accepted, KeptObjectsManifest, RefusedProgram
+from trialboot.features.rehearsal.rules.result import were_programs_and_initrd_accepted
+from trialboot.features.rehearsal.rules.virtual_machine import (
     FOLDER,
+    GuestResults,
     NetworkNeeds,
-    Report,
-    Step,
+    NetworkTestStep,
     map_failed_steps_to_errors,
 )
-from trialboot.features.rehearsal.rules.result import were_programs_and_initrd_accepted
 from trialboot.features.rehearsal.virtual_machines import EntryFiles, GuestRunner
 from trialboot.host import records
 
@@ -106,11 +106,11 @@ def test_rehearsal_timeout_gives_unknown_result(node: RehearsingNode) -> None:
 FORMS = ("cilium", "iproute2", "iproute2_in_memory", "iproute2_set_retval", "iproute2_too_large")
 
 
-def _ask(node: RehearsingNode) -> Report:
+def _ask(node: RehearsingNode) -> GuestResults:
     """Boot the kernel that the node runs in a small virtual machine, and load what is kept."""
     host = node.host
-    manifest = records.load(host, object_store.MANIFEST, Manifest)
-    assert isinstance(manifest, Manifest)
+    manifest = records.load(host, bpf_object_store.MANIFEST, KeptObjectsManifest)
+    assert isinstance(manifest, KeptObjectsManifest)
     host.path(FOLDER).mkdir(parents=True)
     machines = GuestRunner(
         host, lambda guest: node._run(guest, 300.0), manifest, lambda _: NetworkNeeds()
@@ -118,7 +118,7 @@ def _ask(node: RehearsingNode) -> Report:
     report = machines.boot_kernel_and_run_tests(
         EntryFiles(release=node.runs, kernel=f"/boot/vmlinuz-{node.runs}")
     )
-    assert isinstance(report, Report), report
+    assert isinstance(report, GuestResults), report
     return report
 
 
@@ -165,7 +165,7 @@ def network(image: Image, tmp_path_factory: pytest.TempPathFactory) -> Network:
     return Network(needs, unpack_kernel(image, BAD, kernels), tools)
 
 
-def _needs_mark(step: Step) -> bool:
+def _needs_mark(step: NetworkTestStep) -> bool:
     """Tell whether a rule set has the target MARK; the new iptables has a match of its own."""
     return "-j MARK" in step.text or ("legacy" in step.name and "-m mark" in step.text)
 

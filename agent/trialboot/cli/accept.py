@@ -17,27 +17,27 @@ from trialboot.core.baseline.baseline import (
 )
 from trialboot.core.checks.accepted_losses import (
     UNUSED_DAYS,
-    Acceptance,
-    LastLosses,
-    covered_lines,
-    frees_failed_trial,
-    uncovered_subjects,
+    AcceptedLoss,
+    LastLostItems,
+    baseline_lines_covered_by_loss,
+    has_failed_only_by_accepted_losses,
+    list_losses_not_accepted,
 )
-from trialboot.core.checks.optional_items import list_vital_subjects
+from trialboot.core.checks.optional_baseline_items import list_essential_baseline_items
 from trialboot.core.errors import HostError
 from trialboot.core.safe_text import escape_to_single_line
-from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
+from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.host import systemd
 from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
-from trialboot.records import loss_records, verdict_records
-from trialboot.report.blame import verdict_reasons_and_evidence
-from trialboot.report.older_states import complete_state
-from trialboot.report.rows import AT_REST
-from trialboot.report.state_types import State
-from trialboot.verification.amendments import PATH, read_amendments_file
+from trialboot.records import accepted_loss_records, verdict_records
+from trialboot.report.common_screen_rows import AT_REST
+from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.state_json_types import StateJson
+from trialboot.report.why_boot_failed import verdict_reasons_and_evidence
+from trialboot.verification.accepted_loss_store import read_baseline_lines
+from trialboot.verification.baseline_amendments import PATH, read_amendments_file
 from trialboot.verification.baseline_store import load_newest_baseline
-from trialboot.verification.loss_store import read_baseline_lines
 
 _NOT_SOUND: Final = 1
 _ARMING_SECONDS: Final = 120.0
@@ -51,14 +51,14 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
     Returns 1 if this boot is still not sound. Raises `TrialbootError`.
     """
     require_root()
-    state, last = _query_state(host), loss_records.load_last_losses(host)
+    state, last = _query_state(host), accepted_loss_records.load_last_losses(host)
     if undo:
         return _withdraw_acceptances(host, lines)
     new = _store_acceptances(host, lines, last, yes=yes)
-    accepted = [one.subject for one in (*loss_records.load_acceptances(host), *new)]
+    accepted = [one.subject for one in (*accepted_loss_records.load_accepted_losses(host), *new)]
     before = verdict_records.JUDGEMENT.load(host)
     _restart_verification(host)
-    if last.now and (rest := uncovered_subjects(last.now.subjects, accepted)):
+    if last.now and (rest := list_losses_not_accepted(last.now.subjects, accepted)):
         print_message_to_stderr(f"still broken: {', '.join(rest)}; see «trialboot status»")
         return _NOT_SOUND
     was_in_order = _is_in_order(state)
@@ -72,8 +72,8 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
     failed = state["condemned"][-1] if state["condemned"] else None
     # Before 0.6.0 no losses were stored. But this boot had all faults of that trial, and is sound.
     if failed and (
-        frees_failed_trial(last, failed["at"], accepted)
-        or (failed["control"] == ComparisonResult.NODE and not was_in_order)
+        has_failed_only_by_accepted_losses(last, failed["at"], accepted)
+        or (failed["control"] == KnownGoodComparison.NODE and not was_in_order)
     ):
         _retry_update(host, failed["release"], failed["fingerprint"])
     elif failed and state["phase"] == Phase.RECOVERED:
@@ -86,8 +86,8 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
 
 
 def _store_acceptances(
-    host: Host, lines: Sequence[str], last: LastLosses, *, yes: bool
-) -> list[Acceptance]:
+    host: Host, lines: Sequence[str], last: LastLostItems, *, yes: bool
+) -> list[AcceptedLoss]:
     """Add lines to the accepted ones, and return the new acceptances."""
     baseline = load_newest_baseline(host)
     if not isinstance(baseline, Baseline):
@@ -100,12 +100,14 @@ def _store_acceptances(
         *(s for x in offered for s in x.subjects),
     ]
     subjects = _select_subjects(lines, known, "is no line of «trialboot contract»")
-    covered = set(known).difference(uncovered_subjects(known, subjects))
+    covered = set(known).difference(list_losses_not_accepted(known, subjects))
     _refuse_pinned_lines(host, covered)
     _warn_of_consequences(baseline, covered, yes=yes)
     new = [
-        Acceptance(
-            subject=subject, at=host.timestamp(), lines=covered_lines(subject, baseline_lines)
+        AcceptedLoss(
+            subject=subject,
+            at=host.timestamp(),
+            lines=baseline_lines_covered_by_loss(subject, baseline_lines),
         )
         for subject in subjects
     ]
@@ -117,10 +119,14 @@ def _store_acceptances(
     return new
 
 
-def _replace_acceptances(host: Host, subjects: Sequence[str], new: Sequence[Acceptance]) -> None:
-    with lock_for_update(host.path(loss_records.ACCEPTED)):
-        kept = [one for one in loss_records.load_acceptances(host) if one.subject not in subjects]
-        loss_records.ACCEPTED.save(host, (*kept, *new))
+def _replace_acceptances(host: Host, subjects: Sequence[str], new: Sequence[AcceptedLoss]) -> None:
+    with lock_for_update(host.path(accepted_loss_records.ACCEPTED)):
+        kept = [
+            one
+            for one in accepted_loss_records.load_accepted_losses(host)
+            if one.subject not in subjects
+        ]
+        accepted_loss_records.ACCEPTED.save(host, (*kept, *new))
 
 
 def _warn_of_consequences(baseline: Baseline, subjects: set[str], *, yes: bool) -> None:
@@ -133,7 +139,7 @@ def _warn_of_consequences(baseline: Baseline, subjects: set[str], *, yes: bool) 
                 f"«{subject}» covers all {counts[subject]}: until the loss is learned, an update "
                 "that loses all of them passes too"
             )
-    if vital := sorted(subjects & list_vital_subjects(baseline)):
+    if vital := sorted(subjects & list_essential_baseline_items(baseline)):
         warning = "a node cannot work without these, but an update that breaks them will be kept:"
         warn_and_confirm([warning, *(f"  {one}" for one in vital)], yes=yes)
 
@@ -171,7 +177,7 @@ def _refuse_pinned_lines(host: Host, subjects: set[str]) -> None:
 
 
 def _withdraw_acceptances(host: Host, lines: Sequence[str]) -> int:
-    accepted = loss_records.load_acceptances(host)
+    accepted = accepted_loss_records.load_accepted_losses(host)
     subjects = _select_subjects(lines, [one.subject for one in accepted], "is not accepted")
     _replace_acceptances(host, subjects, ())
     _log_to_journal(host, "withdrew the acceptance of", subjects)
@@ -191,7 +197,7 @@ def _restart_verification(host: Host) -> None:
     call_daemon(host, "Verify")
 
 
-def _wait_for_verdict(host: Host, before: object) -> State:
+def _wait_for_verdict(host: Host, before: object) -> StateJson:
     """Return the state after the verdict that follows the stored one, or after its deadline."""
     print_message_to_stderr("waiting: this boot is being checked again")
     seconds = read_config_ignoring_errors(host).verify.deadline_seconds + _ARMING_SECONDS
@@ -223,17 +229,17 @@ def _retry_update(host: Host, release: str, fingerprint: str) -> None:
         print_message_to_stderr("«trialboot next» shows what the next boot does")
 
 
-def _is_in_order(state: State) -> bool:
+def _is_in_order(state: StateJson) -> bool:
     verdict = state["verdict"]
     return state["phase"] in AT_REST and bool(verdict and verdict["outcome"] == Outcome.SOUND)
 
 
-def _wait_until(host: Host, seconds: float, holds: Callable[[State], bool]) -> State:
+def _wait_until(host: Host, seconds: float, holds: Callable[[StateJson], bool]) -> StateJson:
     end = host.monotonic() + seconds
     while not holds(state := _query_state(host)) and host.monotonic() < end:
         host.sleep(_PAUSE)
     return state
 
 
-def _query_state(host: Host) -> State:
-    return complete_state(json.loads(call_daemon(host, "Status")))
+def _query_state(host: Host) -> StateJson:
+    return add_missing_state_keys(json.loads(call_daemon(host, "Status")))

@@ -32,13 +32,13 @@ from trialboot.config import (
 )
 from trialboot.core.daemon_paths import MANAGER
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
-from trialboot.core.formats.settings import flatten_settings
 from trialboot.core.formats.toml_file import decode_toml_bytes, encode_with_original_bom_and_eol
-from trialboot.core.protection import is_below_minimum_protection
-from trialboot.core.shared_terms import Level
-from trialboot.features.doctor.examination import read_host_facts
+from trialboot.core.formats.toml_settings import flatten_settings
+from trialboot.core.protection_level import is_below_minimum_protection
+from trialboot.core.status_enums import ProtectionLevel
+from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
-from trialboot.features.doctor.rules.facts import BoardStatus
+from trialboot.features.doctor.rules.facts_and_rows import BoardStatus
 from trialboot.features.doctor.screen import (
     command_to_lower_min_protection,
     make_armed_host_headline,
@@ -49,9 +49,15 @@ from trialboot.host.host import Host
 from trialboot.host.output import write_and_flush
 from trialboot.host.systemd import start_or_restart_trialboot_units
 from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
-from trialboot.report.disarm_warning import read_warning_before_leaving
-from trialboot.report.layout import Block, Command, Headline, Tone, render_blocks
-from trialboot.writers import dropins
+from trialboot.report.disarm_warning import read_warning_before_disarm
+from trialboot.report.screen_layout import (
+    Block,
+    Headline,
+    SuggestedCommand,
+    TextColor,
+    render_blocks,
+)
+from trialboot.writers import doctor_setting_files
 
 _OVERRIDE: Final = b"""\
 # Written by "trialboot disarm", because another file would keep this host armed.
@@ -68,8 +74,8 @@ def arm_command(host: Host, *, accepted: str | None) -> int:
     examined = read_host_facts(host)
     diagnosis = diagnose(replace(examined, is_armed=True))
     level = diagnosis.level
-    if not isinstance(level, Level) or arming_obstacles(diagnosis):
-        headline = Headline(Tone.BAD, "NOT ARMED", "a failed trial could not be undone")
+    if not isinstance(level, ProtectionLevel) or arming_obstacles(diagnosis):
+        headline = Headline(TextColor.BAD, "NOT ARMED", "a failed trial could not be undone")
         _print_screen_to_stderr([headline, "", *render_findings(diagnosis)])
         return LoaderError.exit_code
     least, wanted = None, parse_config_files(files).config.boot.least_protection
@@ -87,21 +93,21 @@ def arm_command(host: Host, *, accepted: str | None) -> int:
             "",
             *render_findings(diagnosis),
             "",
-            Command("trialboot status"),
+            SuggestedCommand("trialboot status"),
         ]
     )
     return 0
 
 
 def _confirm_lower_protection(
-    diagnosis: Diagnosis, level: Level, wanted: MinimumProtection, accepted: str | None
+    diagnosis: Diagnosis, level: ProtectionLevel, wanted: MinimumProtection, accepted: str | None
 ) -> MinimumProtection | None:
     """Return the lower `boot.least_protection` that the operator accepts; None after a refusal."""
     if accepted and not is_below_minimum_protection(level, MinimumProtection(accepted).level):
         return MinimumProtection(accepted)
     below = f"protection {level} is below boot.least_protection «{wanted}»"
     _print_screen_to_stderr(
-        [Headline(Tone.BAD, "NOT ARMED", below), "", *render_findings(diagnosis)]
+        [Headline(TextColor.BAD, "NOT ARMED", below), "", *render_findings(diagnosis)]
     )
     if not accepted and prompt_yes_no(f"Arm anyway, and lower it to «{level}»?"):
         return MinimumProtection(str(level))
@@ -123,7 +129,7 @@ def disarm_command(host: Host, *, yes: bool = False) -> int:
     The settings of `doctor --set` stay.
     """
     require_root()
-    warn_and_confirm(read_warning_before_leaving(host), yes=yes)
+    warn_and_confirm(read_warning_before_disarm(host), yes=yes)
     _write_observe_mode(host)
     try:
         _reload_or_start_daemon(host)
@@ -143,9 +149,9 @@ def disarm_command(host: Host, *, yes: bool = False) -> int:
         print_message_to_stderr(
             f"{DISARMED} overrides the other files; «trialboot arm» removes it"
         )
-    for setting in dropins.DoctorSetting:
-        if dropins.drop_in_exists(host, setting):
-            path = dropins.DROP_INS[setting].path
+    for setting in doctor_setting_files.DoctorSetting:
+        if doctor_setting_files.drop_in_exists(host, setting):
+            path = doctor_setting_files.DROP_INS[setting].path
             print_message_to_stderr(
                 f"{path} stays; «trialboot doctor --unset {setting}» removes it"
             )

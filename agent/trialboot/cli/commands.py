@@ -27,13 +27,13 @@ from trialboot.cli.parser import Subcommand, parse_command_line
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.safe_text import sanitize_user_reason
-from trialboot.core.shared_terms import Level
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.host.host import Host
-from trialboot.writers.dropins import DoctorSetting
+from trialboot.writers.doctor_setting_files import DoctorSetting
 
 _SETTINGS: Final = [str(setting) for setting in DoctorSetting]
 _FAILURES: Final = ["panic", "hang", "network"]
-_LEVELS: Final = [str(level) for level in Level if level is not Level.NONE]
+_LEVELS: Final = [str(level) for level in ProtectionLevel if level is not ProtectionLevel.NONE]
 GROUPS: Final = {
     "Look": (
         Subcommand(
@@ -200,7 +200,7 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "cli.without_daemon.verify_command",
+            "cli.commands_without_daemon.verify_command",
             "check this boot now; exits with 0 sound, 1 worse, 2 unsure",
             "trialboot verify --verbose",
             JSON,
@@ -235,7 +235,7 @@ GROUPS: Final = {
             JSON,
         ),
         Subcommand(
-            "cli.without_daemon.contract_command",
+            "cli.commands_without_daemon.contract_command",
             "show the baseline that each boot is compared with",
             "trialboot contract | grep route",
             JSON,
@@ -255,7 +255,7 @@ GROUPS: Final = {
             make_flag("--call-off", "cancel a drill that waits for its boot"),
         ),
         Subcommand(
-            "cli.without_daemon.run_command",
+            "cli.commands_without_daemon.run_command",
             "run in the foreground, in observe mode",
             "trialboot run --once",
             make_option(
@@ -266,7 +266,7 @@ GROUPS: Final = {
     ),
     "Decide": (
         Subcommand(
-            "cli.requests.hold_command",
+            "cli.operator_requests.hold_command",
             "try no update until released, or until a time",
             "trialboot hold --until 2d database migration",
             REASON,
@@ -278,7 +278,9 @@ GROUPS: Final = {
                 help="2d, 12h, or a time like 2026-12-24T06:00",
             ),
         ),
-        Subcommand("cli.requests.release_command", "end a hold", "trialboot release --yes", YES),
+        Subcommand(
+            "cli.operator_requests.release_command", "end a hold", "trialboot release --yes", YES
+        ),
         Subcommand(
             "cli.accept.accept_command",
             "accept a loss that is intended; exits with 1 if this boot is still not sound",
@@ -290,31 +292,31 @@ GROUPS: Final = {
             YES,
         ),
         Subcommand(
-            "cli.requests.retry_command",
+            "cli.operator_requests.retry_command",
             "let updates that have failed here be tried again",
             "trialboot retry",
         ),
         Subcommand(
-            "cli.requests.allow_command",
+            "cli.operator_requests.allow_command",
             "try an update although a pre-check refuses it",
             "trialboot allow",
         ),
         Subcommand(
-            "cli.requests.go_alone_command",
+            "cli.operator_requests.go_alone_command",
             "try the update at the next reboot, whatever other nodes report",
             "trialboot go-alone urgent security fix",
             REASON,
             YES,
         ),
         Subcommand(
-            "cli.requests.roll_back_command",
+            "cli.operator_requests.roll_back_command",
             "declare this boot bad, and reboot into the known-good",
             "trialboot roll-back packet loss on eth0",
             REASON,
             YES,
         ),
         Subcommand(
-            "cli.requests.bless_command",
+            "cli.operator_requests.bless_command",
             "declare this boot good, and make it the known-good",
             "trialboot bless checked by hand",
             REASON,

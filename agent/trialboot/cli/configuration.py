@@ -12,7 +12,7 @@ from trialboot.cli.terminal import (
     print_message_to_stderr,
     print_text_or_json,
 )
-from trialboot.cli.verdict_report import describe_unmatched_patterns
+from trialboot.cli.verdict_screen import describe_unmatched_patterns
 from trialboot.config import (
     PATH,
     list_drop_in_files,
@@ -21,18 +21,18 @@ from trialboot.config import (
     read_config_files,
 )
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.formats.settings import flatten_settings
-from trialboot.core.formats.suggestions import format_toml_value
-from trialboot.core.formats.toml_file import Mistake, parse_document
+from trialboot.core.formats.toml_file import ConfigMistake, parse_document
+from trialboot.core.formats.toml_settings import flatten_settings
+from trialboot.core.formats.typo_suggestions import format_toml_value
 from trialboot.host.host import Host
-from trialboot.readers.operator_programs import (
+from trialboot.readers.operator_checks_and_notifiers import (
     CHECKS,
     NOTIFIERS,
     list_check_programs,
     list_notifier_programs,
 )
 from trialboot.report.state_file import to_json_without_type_tags
-from trialboot.verification import amendments
+from trialboot.verification import baseline_amendments
 from trialboot.verification.baseline_store import load_newest_baseline
 
 _HIDDEN: Final = ("/home", "/root", "/run/user")
@@ -49,7 +49,9 @@ def config_command(host: Host, *, check: str | bool | None, as_json: bool) -> in
         return 0
     if check is True:
         # This includes dangling symlinks.
-        single = [path for path in (PATH, amendments.PATH) if os.path.lexists(host.path(path))]
+        single = [
+            path for path in (PATH, baseline_amendments.PATH) if os.path.lexists(host.path(path))
+        ]
         found = {
             path: _check_installed_config_file(host, path)
             for path in (*single, *list_drop_in_files(host))
@@ -79,7 +81,7 @@ def _show_config(host: Host, *, as_json: bool) -> None:
     print_text_or_json(shown, {"values": values}, for_tools=as_json)
 
 
-def _print_config_check_result(found: Mapping[str, Sequence[Mistake]]) -> None:
+def _print_config_check_result(found: Mapping[str, Sequence[ConfigMistake]]) -> None:
     # On standard error, like any other error: some callers show only that (Ansible's lineinfile).
     for path, mistakes in found.items():
         for mistake in mistakes:
@@ -89,7 +91,7 @@ def _print_config_check_result(found: Mapping[str, Sequence[Mistake]]) -> None:
         print_lines([f"no mistake in {files}" if files else "no file: each key has its default"])
 
 
-def _validate_checks_and_notifiers(host: Host) -> dict[str, list[Mistake]]:
+def _validate_checks_and_notifiers(host: Host) -> dict[str, list[ConfigMistake]]:
     """Return the operator's checks and notifiers, each with the reason why it is not run."""
     try:
         refusals = {
@@ -98,13 +100,16 @@ def _validate_checks_and_notifiers(host: Host) -> dict[str, list[Mistake]]:
         }
     except HostError as error:
         raise ConfigError(str(error)) from error
-    return {path: [Mistake(1, why)] if why else [] for path, why in refusals.items()}
+    return {path: [ConfigMistake(1, why)] if why else [] for path, why in refusals.items()}
 
 
-def _check_installed_config_file(host: Host, path: str) -> list[Mistake]:
+def _check_installed_config_file(host: Host, path: str) -> list[ConfigMistake]:
     """Return the mistakes of a file, or why the daemon cannot read it although root can."""
     why = why_daemon_cannot_read(host, path)
-    return [*([Mistake(1, why)] if why else []), *_find_config_errors(host, host.path(path), path)]
+    return [
+        *([ConfigMistake(1, why)] if why else []),
+        *_find_config_errors(host, host.path(path), path),
+    ]
 
 
 def why_daemon_cannot_read(host: Host, path: str) -> str:
@@ -124,15 +129,15 @@ def _is_readable_by_daemon(status: os.stat_result) -> bool:
     return bool(status.st_mode & (stat.S_IROTH if status.st_gid else stat.S_IRGRP))
 
 
-def _find_config_errors(host: Host, place: Path, path: str) -> list[Mistake]:
+def _find_config_errors(host: Host, place: Path, path: str) -> list[ConfigMistake]:
     """Return the mistakes of a configuration file or of amendments; print their warnings."""
     try:
         document = parse_document(place.read_bytes())
     except OSError as error:
-        return [Mistake(1, error.strerror or str(error))]
-    is_baseline = Path(path).name == Path(amendments.PATH).name
-    if is_baseline or set(document.table) & set(amendments.KEYS):
-        written, mistakes = amendments.parse_baseline_amendments(document)
+        return [ConfigMistake(1, error.strerror or str(error))]
+    is_baseline = Path(path).name == Path(baseline_amendments.PATH).name
+    if is_baseline or set(document.table) & set(baseline_amendments.KEYS):
+        written, mistakes = baseline_amendments.parse_baseline_amendments(document)
         newest = None if mistakes else load_newest_baseline(host)
         for warning in describe_unmatched_patterns(newest, written):
             print_message_to_stderr(f"{path}: {warning}")

@@ -7,16 +7,16 @@ from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.config import read_config
 from trialboot.core.errors import HostError
 from trialboot.core.menus.menu import KEXEC, Menu
-from trialboot.core.shared_terms import Level, Phase
+from trialboot.core.status_enums import Phase, ProtectionLevel
 from trialboot.core.trial.execution.drill_boot import drill_recovery_obstacles
-from trialboot.core.trial.machine.drill import why_phase_forbids_drill
-from trialboot.core.trial.values import DrillFault
+from trialboot.core.trial.state_machine.drill import why_phase_forbids_drill
+from trialboot.core.trial.state_types import DrillFault
 from trialboot.host.host import Host
-from trialboot.loaders import safety_facts
+from trialboot.loaders import panic_and_watchdog_settings
 from trialboot.loaders.menu_files import read_menu
 from trialboot.report import state_file
-from trialboot.report.state_types import State, present
-from trialboot.writers import power
+from trialboot.report.state_json_types import StateJson, require_present
+from trialboot.writers import reboot
 
 PATIENCE: Final = 900.0
 """Seconds to wait until a drill is prepared."""
@@ -50,7 +50,7 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
     call_daemon(host, "Drill", failure)
     try:
         _wait_until_drill_is_ready(host)
-        power.request_reboot_from_logind(host)
+        reboot.request_reboot_from_logind(host)
     except (HostError, KeyboardInterrupt) as error:
         why = str(error) or "it was stopped"
         call_daemon(host, "CallOffDrill", why)
@@ -74,7 +74,7 @@ def _cancel_drill(host: Host) -> int:
     return 0
 
 
-def _why_drill_impossible(host: Host, failure: DrillFault, state: State) -> str:
+def _why_drill_impossible(host: Host, failure: DrillFault, state: StateJson) -> str:
     """Return why a drill is not possible now; the daemon may have further reasons."""
     if state["mode"] != "armed":
         return "this host is not armed: nothing would bring it back (trialboot arm)"
@@ -82,21 +82,21 @@ def _why_drill_impossible(host: Host, failure: DrillFault, state: State) -> str:
         return unsteady
     if reasons := state["may_reboot"]["reasons"]:
         return str(reasons[0])
-    protection = present(state["next"])["protection"]
-    if protection["level"] in {Level.NONE, "unknown"}:
+    protection = require_present(state["next"])["protection"]
+    if protection["level"] in {ProtectionLevel.NONE, "unknown"}:
         return f"protection is {protection['level']}: {'; '.join(protection['reasons'])}"
     menu = read_menu(host)
     if isinstance(menu, Menu) and menu.carrier and menu.carrier.kind == KEXEC:
         return "trials are started by kexec here, and no boot loader would start the drill"
-    reset = safety_facts.read_reboot_on_failure_facts(
+    reset = panic_and_watchdog_settings.read_reboot_on_failure_facts(
         host, host.read_text("/proc/cmdline").strip()
     )
     return "; ".join(drill_recovery_obstacles(failure, reset))
 
 
-def _announce_drill(host: Host, failure: DrillFault, state: State) -> None:
+def _announce_drill(host: Host, failure: DrillFault, state: StateJson) -> None:
     """Print what will happen, and for how long the node is away."""
-    good = present(state["known_good"])["release"]
+    good = require_present(state["known_good"])["release"]
     seconds = 2 * (state["boot_duration_seconds"] or _DEFAULT_BOOT_SECONDS)
     if failure is DrillFault.NETWORK:
         seconds += read_config(host).verify.deadline_seconds

@@ -4,14 +4,14 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon
-from trialboot.cli.fresh_state import PAUSE
+from trialboot.cli.refresh_daemon_state import PAUSE
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError, TrialbootError
-from trialboot.core.shared_terms import Answer
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.screen import render_fleet_screen
-from trialboot.features.fleet.stored_state import read_last_fleet_answer
+from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.host.host import Host
 from trialboot.report import state_file
 
@@ -66,4 +66,4 @@ def _was_board_read_since(host: Host, since: Timestamp) -> bool:
     if fleet := state_file.read_state(host)["fleet"]:
         return bool((fleet["at"] or "") >= since)
     asked = read_last_fleet_answer(host)
-    return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF
+    return asked is not None and asked.at >= since and asked.permission.answer is BoardAnswer.OFF

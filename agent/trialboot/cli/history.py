@@ -7,42 +7,43 @@ from statistics import median
 from typing import Any, Final
 
 from trialboot.cli.terminal import print_json, print_screen
-from trialboot.cli.verdict_report import NO_PERMISSION
+from trialboot.cli.verdict_screen import NO_PERMISSION
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.failure_cause import sort_cause_first
-from trialboot.core.shared_terms import Outcome, phase_display_name
+from trialboot.core.status_enums import Outcome, phase_display_name
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.boot_end import BootEnd, Ending
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.update.change_summary import format_count
 from trialboot.features.history.history_file import read_history, read_package_runs
-from trialboot.features.history.rules.boots import End, History, PastBoot
+from trialboot.features.history.rules.boots import BootResult, History, PastBoot
 from trialboot.features.history.rules.past_trial import last_unsound_verdict
 from trialboot.features.history.timeline import TONES
 from trialboot.host.host import Host
-from trialboot.records import boot_records, status_records
-from trialboot.report.crashes import boot_end_to_json
-from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
-from trialboot.report.observe_mode import PENDING, observed_reasons
-from trialboot.report.rows import WOULD, Row, format_mm_ss
-from trialboot.report.state import observed_boot_to_json
-from trialboot.report.state_types import ObservedBootJson
+from trialboot.records import duration_and_counter_records, next_and_past_boot_records
+from trialboot.report.common_screen_rows import WOULD, Row, format_mm_ss
+from trialboot.report.observe_mode import PENDING, observed_boot_failure_reasons
+from trialboot.report.probation_and_crashes_json import boot_end_to_json
+from trialboot.report.screen_layout import Block, ColoredText, Headline, Table, TextColor
+from trialboot.report.state_json import observed_boot_to_json
+from trialboot.report.state_json_types import ObservedBootJson
 
 DIGITS: Final = 4
 """The minimum number of boot id digits shown; `trialboot report --boot` accepts them."""
 _RECENT: Final = timedelta(days=300)
 """Younger boots are shown with the time of day, older ones with the year."""
-_TONES: Final = {"good": Tone.GOOD, "bad": Tone.BAD, "open": Tone.WARNING}
+_TONES: Final = {"good": TextColor.GOOD, "bad": TextColor.BAD, "open": TextColor.WARNING}
 EMPTY: Final = "No boot is recorded yet: that happens with its first verdict."
 
 
 def history_command(host: Host, *, as_json: bool) -> int:
     """Print the history of this node. Raises `HostError` if it cannot be read."""
     boots = read_history_or_raise(host)
-    record, runs = boot_records.load_boot_ends(host), read_package_runs(host)
+    record, runs = next_and_past_boot_records.load_boot_ends(host), read_package_runs(host)
     ends = record.ends[::-1] if record else ()
     observed = [
-        observed_boot_to_json(each, runs) for each in status_records.load_observed(host).boots
+        observed_boot_to_json(each, runs)
+        for each in duration_and_counter_records.load_observed_boots(host).boots
     ]
     if as_json:
         more = {"ends": [*map(boot_end_to_json, ends)], "observed": observed[::-1]}
@@ -122,7 +123,7 @@ def render_history_screen(
         for release, seconds in _group_boot_durations_by_kernel(boots).items()
     ]
     return [
-        Headline(Tone.PLAIN, "HISTORY", text),
+        Headline(TextColor.PLAIN, "HISTORY", text),
         "",
         Table(rows, header=("STARTED UTC", "BOOT", "KERNEL", "TOOK", "RESULT"), most=2),
         "",
@@ -136,7 +137,7 @@ def _boot_rows(
     past: PastBoot, observed: ObservedBootJson | None, now: datetime, digits: int
 ) -> Iterator[Row]:
     """Yield the row of a boot, and below it what went wrong and for how long the node was away."""
-    kind = " (trial)" if past.trial and past.end is not End.ON_TRIAL else ""
+    kind = " (trial)" if past.trial and past.end is not BootResult.ON_TRIAL else ""
     result = ColoredText(_TONES[TONES[past.end]], phase_display_name(past.end), kind)
     yield (
         _format_start_time(past.at, now),
@@ -145,7 +146,7 @@ def _boot_rows(
         "-" if past.seconds is None else format_mm_ss(past.seconds),
         WOULD[observed["result"]] if observed else result,
     )
-    causes = observed_reasons(observed) if observed else []
+    causes = observed_boot_failure_reasons(observed) if observed else []
     if cause := causes[0] if causes else _describe_trouble(past):
         yield "", cause
     if past.away is not None:
@@ -161,7 +162,7 @@ def _render_abrupt_ends(ends: Sequence[BootEnd], now: datetime) -> list[Block]:
             f"{end.how}{', in a drill' if end.on_purpose else ''}",
         )
         for end in ends
-        if end.how is not Ending.ORDERLY
+        if end.how is not BootEndKind.ORDERLY
     ]
     title = f"{len(rows)} of {format_count(len(ends), 'boot')} ended without a shutdown:"
     return [title, Table(rows)] if rows else []

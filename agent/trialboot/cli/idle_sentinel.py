@@ -18,7 +18,7 @@ CHANGES_NOTHING: Final = "a reboot is not known to change what runs"
 _STDOUT: Final = 1
 _SENTINEL: Final = ["kured", "sentinel", "--no-reserve"]
 _REQUESTS: Final = ("/run/reboot-required", "/usr/bin/dnf")
-"""Without these files, `cli.reboot_request` finds no request for a reboot."""
+"""Without these files, `cli.package_reboot_request` finds no request for a reboot."""
 
 
 def print_no_if_idle(argv: Sequence[str], root: str = "") -> bool:

@@ -10,16 +10,16 @@ from typing import Final
 from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_and_confirm
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
-from trialboot.features.install import local_files
-from trialboot.features.install.environment import current_python_environment
-from trialboot.features.install.local_files import PythonEnvironment
-from trialboot.features.install.rules.layout import FileChanges
+from trialboot.features.install import install_system_files
+from trialboot.features.install.install_system_files import PythonEnvironment
+from trialboot.features.install.python_environment import current_python_environment
+from trialboot.features.install.rules.file_destinations import FileChanges
 from trialboot.host import systemd
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
-from trialboot.report.disarm_warning import read_warning_before_leaving
-from trialboot.writers import dropins
+from trialboot.report.disarm_warning import read_warning_before_disarm
+from trialboot.writers import doctor_setting_files
 
 _INIT: Final = ("/usr/lib/systemd/systemd", "/lib/systemd/systemd")
 _UNITS: Final = "/etc/systemd/system/"
@@ -51,15 +51,15 @@ def install_command(
     """Put the files of this environment on the host, and start the daemon. Raises `HostError`."""
     environment = environment or current_python_environment()
     _require_installable_host(host)
-    wanted = local_files.collect_files_to_install(host, environment)
+    wanted = install_system_files.collect_files_to_install(host, environment)
     _require_usable_python_environment(host, environment)
-    changes = local_files.plan_installation(host, wanted)
+    changes = install_system_files.plan_installation(host, wanted)
     print_lines(_format_install_plan(changes))
     if dry_run or not (changes.write or changes.remove):
         return 0
-    is_first = not host.exists(local_files.ORIGIN)
-    listed, _ = local_files.read_installed_files_list(host)
-    local_files.apply_file_changes(host, changes, wanted)
+    is_first = not host.exists(install_system_files.ORIGIN)
+    listed, _ = install_system_files.read_installed_files_list(host)
+    install_system_files.apply_file_changes(host, changes, wanted)
     new = [path for path in wanted if is_first or path not in listed]
     units = [path.removeprefix(_UNITS) for path in new if path.startswith(_UNITS)]
     if names := [unit for unit in units if b"\n[Install]\n" in wanted[f"{_UNITS}{unit}"]]:
@@ -67,7 +67,7 @@ def install_command(
     _update_selinux_labels(host, "add")
     if systemd.is_booted_with_systemd(host):
         _reload_systemd_and_start_units(host, is_first=is_first)
-    local_files.mark_install_complete(host, changes, wanted)
+    install_system_files.mark_install_complete(host, changes, wanted)
     print_message_to_stderr(
         "installed; «trialboot status» shows what it sees, «trialboot uninstall» removes it"
     )
@@ -85,9 +85,9 @@ def _require_installable_host(host: Host) -> None:
         raise HostError("/etc cannot be written: are you root?")
     if not any(host.exists(path) for path in _INIT):
         raise HostError("this host has no systemd, which the daemon needs")
-    if local_files.is_package_installed(host):
+    if install_system_files.is_package_installed(host):
         raise HostError("trialboot's package is installed, and brings all of this")
-    if local_files.has_dpkg_conffiles(host):
+    if install_system_files.has_dpkg_conffiles(host):
         raise HostError("trialboot's package has left its configuration: apt purge trialboot")
 
 
@@ -131,19 +131,19 @@ def uninstall_command(
     """Give the boot loader back, and delete what `install` wrote. Raises `HostError`."""
     if not os.access(host.path("/etc"), os.W_OK):
         raise HostError("/etc cannot be written: are you root?")
-    if not host.exists(local_files.LIST):
+    if not host.exists(install_system_files.LIST):
         print_message_to_stderr("nothing on this host was written by «trialboot install»")
         return 0
-    warn_and_confirm(read_warning_before_leaving(host), yes=yes)
+    warn_and_confirm(read_warning_before_disarm(host), yes=yes)
     _stop_daemon_and_restore_loader(host, environment or current_python_environment())
-    for setting in dropins.DoctorSetting:
-        if dropins.drop_in_exists(host, setting):
+    for setting in doctor_setting_files.DoctorSetting:
+        if doctor_setting_files.drop_in_exists(host, setting):
             try:
-                dropins.remove_drop_in(host, setting)
+                doctor_setting_files.remove_drop_in(host, setting)
             except HostError as error:
                 print_message_to_stderr(str(error))
     _update_selinux_labels(host, "remove")
-    host.run((local_files.REMOVE,), timeout=_STOP_SECONDS)
+    host.run((install_system_files.REMOVE,), timeout=_STOP_SECONDS)
     if host.exists(GRUB_CFG) and host.exists(_UPDATE_GRUB):
         host.run((_UPDATE_GRUB,), timeout=_STOP_SECONDS)
     print_message_to_stderr("removed")
@@ -168,5 +168,5 @@ def _stop_daemon_and_restore_loader(host: Host, environment: PythonEnvironment) 
             systemd.start_or_restart_trialboot_units(host, "start", *_STARTED)
         raise HostError(
             f"nothing was removed: the boot loader could not be given back: {error}. Repair "
-            f"that, or give it back by hand (by-hand.md) and run {local_files.REMOVE}"
+            f"that, or give it back by hand (by-hand.md) and run {install_system_files.REMOVE}"
         ) from error

@@ -6,28 +6,28 @@ from functools import partial
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon
-from trialboot.cli.fresh_state import (
-    read_state_after_board_poll,
-    read_state_after_spaced_board_poll,
-)
 from trialboot.cli.idle_sentinel import CHANGES_NOTHING
 from trialboot.cli.may_reboot import (
     confirm_and_reserve_turn,
-    print_answer,
+    print_may_reboot_answer,
     query_daemon_status,
-    wait_for_yes,
+    wait_until_reboot_is_safe,
     with_reasons_against_reboot,
 )
-from trialboot.cli.reboot_request import is_reboot_requested
-from trialboot.core.drain import LOOK_LATER, must_leave_lock_to_others
+from trialboot.cli.package_reboot_request import is_reboot_requested
+from trialboot.cli.refresh_daemon_state import (
+    read_state_after_board_poll,
+    read_state_with_rate_limited_board_poll,
+)
+from trialboot.core.drain_blockers import LOOK_LATER, must_pause_after_blocked_drain
 from trialboot.core.errors import HostError
-from trialboot.core.rollout.answer_age import has_permission_expired
-from trialboot.core.shared_terms import Answer, Phase
+from trialboot.core.rollout.board_answer_age import has_permission_expired
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.host import Host
 from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
-from trialboot.report.state_types import State
+from trialboot.report.state_json_types import StateJson
 
 RESERVE_WAIT: Final = 120.0
 """Seconds for which a drained node waits for a yes, before kured has to uncordon it again."""
@@ -51,7 +51,7 @@ def kured_command(
         note_whether_alerts_pause_kured(host, assumed=not (no_reserve or reboot_required))
     read = partial(_read_answer_for_kured, host, reboot_required=reboot_required)
 
-    def ask() -> State:
+    def ask() -> StateJson:
         state = (
             _read_for_sentinel(host, read)
             if step == "sentinel"
@@ -62,15 +62,18 @@ def kured_command(
         is_needed = not no_reserve and bool(fleet and fleet["was_missed"])
         return confirm_and_reserve_turn(host, state, read, reserve=step == "reserve" or is_needed)
 
-    state = wait_for_yes(host, RESERVE_WAIT if step == "reserve" else 0, ask)
-    print_answer(state)
+    state = wait_until_reboot_is_safe(host, RESERVE_WAIT if step == "reserve" else 0, ask)
+    print_may_reboot_answer(state)
     return 0 if state["may_reboot"]["answer"] else 1
 
 
-def _read_for_sentinel(host: Host, read: Callable[[], State]) -> State:
+def _read_for_sentinel(host: Host, read: Callable[[], StateJson]) -> StateJson:
     """Return the sentinel's answer after a poll, if one is due."""
-    state = read_state_after_spaced_board_poll(host, read)
-    state, seen_at = answer_for_sentinel(state, host.timestamp()), state["cluster"]["seen_at"]
+    state = read_state_with_rate_limited_board_poll(host, read)
+    state, seen_at = (
+        decide_kured_sentinel_answer(state, host.timestamp()),
+        state["cluster"]["seen_at"],
+    )
     is_old = seen_at and abs(seconds_between(seen_at, host.timestamp())) >= LOOK_LATER
     if state["may_reboot"]["answer"] and is_old:  # nothing else tells the node of kured's drain
         with suppress(HostError):
@@ -78,17 +81,22 @@ def _read_for_sentinel(host: Host, read: Callable[[], State]) -> State:
     return state
 
 
-def answer_for_sentinel(state: State, now: Timestamp) -> State:
-    """Return the result of `answer_for_kured`, but with a no if a drain would be in vain."""
+def decide_kured_sentinel_answer(state: StateJson, now: Timestamp) -> StateJson:
+    """Answer as `decide_if_kured_should_reboot` does, but no if a drain would be in vain."""
     if not state["may_reboot"]["answer"]:
         return state
     drain = state["cluster"]["blocked_drain"]
-    if drain and must_leave_lock_to_others(drain["kured_at"], now):
+    if drain and must_pause_after_blocked_drain(drain["kured_at"], now):
         return with_reasons_against_reboot(
             state, "this node's drain is blocked, so other nodes go first"
         )
     fleet = state["fleet"]
-    if fleet and fleet["at"] and fleet["answer"] == Answer.GO and state["phase"] == Phase.ARMED:
+    if (
+        fleet
+        and fleet["at"]
+        and fleet["answer"] == BoardAnswer.GO
+        and state["phase"] == Phase.ARMED
+    ):
         age = seconds_between(fleet["at"], now)
         if has_permission_expired(spacing=fleet["spacing"], age=age):
             return with_reasons_against_reboot(
@@ -97,12 +105,12 @@ def answer_for_sentinel(state: State, now: Timestamp) -> State:
     return state
 
 
-def _read_answer_for_kured(host: Host, *, reboot_required: bool) -> State:
+def _read_answer_for_kured(host: Host, *, reboot_required: bool) -> StateJson:
     is_requested = reboot_required and is_reboot_requested(host)
-    return answer_for_kured(query_daemon_status(host), is_requested=is_requested)
+    return decide_if_kured_should_reboot(query_daemon_status(host), is_requested=is_requested)
 
 
-def answer_for_kured(state: State, *, is_requested: bool) -> State:
+def decide_if_kured_should_reboot(state: StateJson, *, is_requested: bool) -> StateJson:
     """Return the state with a yes only if the reboot changes what runs, or a package requests it.
 
     Such a request waits with a change that will get its turn, but not with one that has failed.
@@ -111,7 +119,9 @@ def answer_for_kured(state: State, *, is_requested: bool) -> State:
         is_of_use = is_requested or (state["next"] and state["next"]["boots_another"])
         return state if is_of_use else with_reasons_against_reboot(state, CHANGES_NOTHING)
     fleet = state["fleet"]
-    will_come = state["phase"] == Phase.ARMED and not (fleet and fleet["answer"] == Answer.FAILED)
+    will_come = state["phase"] == Phase.ARMED and not (
+        fleet and fleet["answer"] == BoardAnswer.FAILED
+    )
     if will_come or state["hold"] or not (is_requested and is_reboot_safe_but_not_a_trial(state)):
         return state
     if fleet and not fleet["control_plane"]:  # there is no trial to reserve

@@ -12,13 +12,13 @@ from trialboot.cli.may_reboot import (
 )
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.cluster import kured_cordon as kureds_cordon
-from trialboot.cluster.api import Api
-from trialboot.cluster.node import resolve_node_name
+from trialboot.cluster.api import ApiClient
+from trialboot.cluster.update_node_object import resolve_node_name
 from trialboot.config import read_config
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.host.host import Host
-from trialboot.report.state_types import State
+from trialboot.report.state_json_types import StateJson
 
 PAUSE: Final = 3.0
 """Seconds between two queries of the daemon. The node is out of service meanwhile."""
@@ -30,7 +30,7 @@ _ON_TRIAL: Final = frozenset({Phase.TRIAL, Phase.CONDEMNED})
 class _Waited(NamedTuple):
     """The state in which kured may start, and what came before it."""
 
-    state: State
+    state: StateJson
     saw_verdict: bool
     """The boot got its verdict meanwhile, so kured's cordon is not that of a drain."""
     was_broken: bool
@@ -66,7 +66,7 @@ def _wait_until_kured_may_start(host: Host) -> _Waited:
         host.sleep(PAUSE)
 
 
-def why_kured_must_not_start(state: State, boot: str) -> str:
+def why_kured_must_not_start(state: StateJson, boot: str) -> str:
     """Return why the node must keep kured's cordon and lock. Empty if kured may start."""
     is_armed = state["mode"] == "armed" or state["pinned"]
     if is_armed and (fault := state["broken"]):
@@ -79,7 +79,7 @@ def why_kured_must_not_start(state: State, boot: str) -> str:
     return "this boot has no verdict yet" if is_armed and is_open else ""
 
 
-def _may_uncordon_after_trial(state: State) -> bool:
+def _may_uncordon_after_trial(state: StateJson) -> bool:
     is_sound = state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.SOUND
     return is_sound and not state["cluster"]["cordon_wished"]
 
@@ -90,7 +90,7 @@ def _try_remove_kured_cordon(host: Host, *, was_broken: bool) -> None:
         config = read_config(host).node
         if not config.enabled:
             return
-        with Api(host, config.kubeconfig or None) as api:
+        with ApiClient(host, config.kubeconfig or None) as api:
             if kureds_cordon.remove_recent_kured_cordon(
                 api, resolve_node_name(api, config.name or None), at_any_age=was_broken
             ):

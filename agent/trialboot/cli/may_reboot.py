@@ -11,24 +11,24 @@ from functools import partial
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon
-from trialboot.cli.fresh_state import read_state_after_board_poll
+from trialboot.cli.refresh_daemon_state import read_state_after_board_poll
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.rollout.answer_age import FRESH
+from trialboot.core.rollout.board_answer_age import FRESH
 from trialboot.core.rollout.may_reboot_polls import (
     MayRebootPolls,
     count_may_reboot_poll,
     is_may_reboot_polled,
 )
-from trialboot.core.shared_terms import Answer, Phase, RebootRefusal
+from trialboot.core.status_enums import BoardAnswer, Phase, RebootRefusal
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.host import Host
 from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
 from trialboot.records.may_reboot_records import QUESTIONS
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.report import screens
-from trialboot.report.older_states import complete_state
-from trialboot.report.state_types import FleetJson, State
+from trialboot.report import screen_frame
+from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.state_json_types import FleetJson, StateJson
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. Only a control plane node polls so often."""
@@ -45,28 +45,28 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
     With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
     note_whether_alerts_pause_kured(host)
-    state = wait_for_yes(host, wait, partial(_ask, host, reserve=not no_reserve))
-    print_answer(state, as_json=as_json)
+    state = wait_until_reboot_is_safe(host, wait, partial(_ask, host, reserve=not no_reserve))
+    print_may_reboot_answer(state, as_json=as_json)
     if state["may_reboot"]["answer"]:
         return 0
     return NO if state["may_reboot"]["refusal"] == RebootRefusal.OTHER else IDLE
 
 
-def print_answer(state: State, *, as_json: bool = False) -> None:
+def print_may_reboot_answer(state: StateJson, *, as_json: bool = False) -> None:
     """Print the answer in a state."""
-    lines = screens.format_may_reboot_answer(state)
+    lines = screen_frame.format_may_reboot_answer(state)
     print_text_or_json(lines, state["may_reboot"], for_tools=as_json)
 
 
 def with_reasons_against_reboot(
-    state: State, *reasons: str, refusal: RebootRefusal = RebootRefusal.OTHER
-) -> State:
+    state: StateJson, *reasons: str, refusal: RebootRefusal = RebootRefusal.OTHER
+) -> StateJson:
     """Return the state with these reasons against a reboot instead of its own."""
     kind = str(refusal if reasons else RebootRefusal.NONE)
     return {**state, "may_reboot": {"answer": not reasons, "reasons": [*reasons], "refusal": kind}}
 
 
-def _ask(host: Host, *, reserve: bool) -> State:
+def _ask(host: Host, *, reserve: bool) -> StateJson:
     read = partial(query_daemon_status, host)
     state = read_state_after_board_poll(host, read)
     boots_another = state["next"] and state["next"]["boots_another"]
@@ -86,8 +86,8 @@ def _ask(host: Host, *, reserve: bool) -> State:
 
 
 def confirm_and_reserve_turn(
-    host: Host, state: State, read: Callable[[], State], *, reserve: bool
-) -> State:
+    host: Host, state: StateJson, read: Callable[[], StateJson], *, reserve: bool
+) -> StateJson:
     """Check a yes against the other control plane nodes, and reserve the turn if that is wanted.
 
     Return the state after that: a no if either fails.
@@ -114,15 +114,15 @@ def confirm_and_reserve_turn(
     return state
 
 
-def _why_blind(state: State, fleet: FleetJson) -> str:
+def _why_blind(state: StateJson, fleet: FleetJson) -> str:
     """Return why a node without an update waits for the API server: it may be broken itself."""
     is_voluntary = state["phase"] != Phase.ARMED and not (state["broken"] or state["wants_reboot"])
-    if state["mode"] == "armed" and is_voluntary and fleet["answer"] == Answer.AWAY:
+    if state["mode"] == "armed" and is_voluntary and fleet["answer"] == BoardAnswer.AWAY:
         return f"whether other nodes are broken is not known: {fleet['why']}"
     return ""
 
 
-def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:
+def _needs_poll(state: StateJson, now: Timestamp, *, reserve: bool) -> bool:
     """Return whether an answer lacks a look at the control plane, or a reservation.
 
     `now` is the time of the question, so that a slow poll still counts.
@@ -144,7 +144,7 @@ def _needs_poll(state: State, now: Timestamp, *, reserve: bool) -> bool:
 
 
 def _may_have_missed_broken_nodes(
-    state: State, fleet: FleetJson, now: Timestamp, *, reserve: bool
+    state: StateJson, fleet: FleetJson, now: Timestamp, *, reserve: bool
 ) -> bool:
     """Return whether a yes rests on an old poll. Without an update, a node polls once a day."""
     lasts = FRESH if reserve else max(FRESH, fleet["spacing"])
@@ -167,16 +167,18 @@ def _request_poll(host: Host, *, reserve: bool) -> bool:
     return True
 
 
-def query_daemon_status(host: Host) -> State:
+def query_daemon_status(host: Host) -> StateJson:
     """Return the daemon's state. Raises `HostError`."""
     try:
-        state = complete_state(json.loads(call_daemon(host, "Status")))
+        state = add_missing_state_keys(json.loads(call_daemon(host, "Status")))
     except HostError as error:
         raise HostError(f"whether a reboot is safe is not known: {error}") from error
     return state
 
 
-def wait_for_yes(host: Host, seconds: float, ask: Callable[[], State]) -> State:
+def wait_until_reboot_is_safe(
+    host: Host, seconds: float, ask: Callable[[], StateJson]
+) -> StateJson:
     """Ask until the answer is yes or the time is over. Each new reason is printed meanwhile.
 
     It also keeps asking if the daemon does not answer, because that happens during an upgrade.

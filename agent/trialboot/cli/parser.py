@@ -11,11 +11,11 @@ from trialboot import __version__
 from trialboot.cli.arguments import Option
 from trialboot.core.safe_text import escape_unprintable
 from trialboot.host.output import write_and_flush
-from trialboot.report.layout import (
+from trialboot.report.screen_layout import (
     Block,
     ColoredText,
     Table,
-    Tone,
+    TextColor,
     detect_terminal_style,
     render_blocks,
 )
@@ -67,7 +67,7 @@ class _Parser(argparse.ArgumentParser):
         width = max(len(each.names[0]) for group in self.groups.values() for each in group)
         for title, group in self.groups.items():
             rows = [(one.names[0].ljust(width), one.text.partition(";")[0]) for one in group]
-            blocks += ["", ColoredText(Tone.STRONG, f"{title}:"), Table(rows)]
+            blocks += ["", ColoredText(TextColor.STRONG, f"{title}:"), Table(rows)]
         blocks += ["", "«trialboot COMMAND --help» shows options and an example."]
         blocks += ["«trialboot --version» shows the version."]
         style = detect_terminal_style(sys.stdout)._replace(color=False)

@@ -4,31 +4,31 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon, require_root
-from trialboot.cli.fresh_state import read_latest_state
+from trialboot.cli.refresh_daemon_state import read_latest_state
 from trialboot.cli.terminal import open_progress_line, print_json, print_screen
 from trialboot.core.errors import HostError
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.update.pre_checks import objection_for_change
+from trialboot.core.update.pre_checks import pre_check_failure_for_change
 from trialboot.features.rehearsal.last_result import RECORD, has_qemu
 from trialboot.features.rehearsal.rules.result import (
-    Rehearsal,
+    RehearsalResult,
     list_rehearsal_failures_as_changes,
     summarize_rehearsal,
 )
 from trialboot.host import systemd
 from trialboot.host.host import Host
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
-from trialboot.report.layout import Block, ColoredText, Headline, Table, Tone
-from trialboot.report.rows import format_mm_ss, labeled_rows
+from trialboot.report.common_screen_rows import format_mm_ss, labeled_rows
+from trialboot.report.screen_layout import Block, ColoredText, Headline, Table, TextColor
 
 _UNIT: Final = "trialboot-rehearse.service"
 _LIMIT: Final = 2760.0
 """Seconds: a little more than the unit's time limit."""
 _ACCEPTED, _REFUSED, _UNKNOWN = 0, 1, 2
 _RESULTS: Final = {
-    _ACCEPTED: (Tone.GOOD, "ACCEPTED"),
-    _REFUSED: (Tone.BAD, "REFUSED"),
-    _UNKNOWN: (Tone.WARNING, "UNKNOWN"),
+    _ACCEPTED: (TextColor.GOOD, "ACCEPTED"),
+    _REFUSED: (TextColor.BAD, "REFUSED"),
+    _UNKNOWN: (TextColor.WARNING, "UNKNOWN"),
 }
 
 
@@ -43,7 +43,7 @@ def rehearse_command(host: Host, *, as_json: bool) -> int:
     if why := _why_snapshot_outdated(host):
         raise HostError(f"nothing was rehearsed: {why}")
     before = RECORD.load(host)
-    took = before.seconds if isinstance(before, Rehearsal) else 0
+    took = before.seconds if isinstance(before, RehearsalResult) else 0
     usual = f"the last one took {format_mm_ss(took)}" if took else "without KVM it takes minutes"
     with open_progress_line() as show:
         text = f"rehearsing in a small virtual machine; {usual}"
@@ -57,9 +57,9 @@ def rehearse_command(host: Host, *, as_json: bool) -> int:
     with suppress(HostError):  # the daemon may not be running
         call_daemon(host, "Look")
     found = RECORD.load(host)
-    if not isinstance(found, Rehearsal) or found == before:
+    if not isinstance(found, RehearsalResult) or found == before:
         nothing = "the next boot starts the kernel that runs; there is nothing to rehearse"
-        screen = [Headline(Tone.GOOD, "NO CHANGE", nothing)]
+        screen = [Headline(TextColor.GOOD, "NO CHANGE", nothing)]
         print_json({"release": None}) if as_json else print_screen(screen)
         return _ACCEPTED
     answer = to_json_value(found)
@@ -77,32 +77,32 @@ def _why_snapshot_outdated(host: Host) -> str:
     return following["outdated"] if following else ""
 
 
-def rehearsal_exit_code(found: Rehearsal) -> int:
+def rehearsal_exit_code(found: RehearsalResult) -> int:
     """Return the exit code: 0 accepted, 1 refused, 2 not known."""
     if found.refused or found.initrd:
         return _REFUSED
     return _UNKNOWN if found.unknown else _ACCEPTED
 
 
-def render_rehearsal_screen(found: Rehearsal) -> list[Block]:
+def render_rehearsal_screen(found: RehearsalResult) -> list[Block]:
     """Return what a rehearsal has shown.
 
     Without an answer from the guest, refusals of the initrd or from an earlier run still count.
     """
     rows = list_rehearsal_failures_as_changes(found)
-    reasons = [objection_for_change(row) or f"{row.subject}: {row.why}" for row in rows]
+    reasons = [pre_check_failure_for_change(row) or f"{row.subject}: {row.why}" for row in rows]
     result = ("result", summarize_rehearsal(found).removeprefix("Rehearsed: "))
     tone, word = _RESULTS[rehearsal_exit_code(found)]
     advice: list[Block] = []
     if rehearsal_exit_code(found) == _ACCEPTED and reasons:
-        tone, word = Tone.WARNING, "CAUTION"
+        tone, word = TextColor.WARNING, "CAUTION"
         todo = ": check that your CNI can do without what was refused; the update is still tried"
-        advice = ["", ColoredText(Tone.STRONG, "To do", todo)]
+        advice = ["", ColoredText(TextColor.STRONG, "To do", todo)]
     elif rehearsal_exit_code(found) == _ACCEPTED and not _was_all_tried(found):
-        tone, word = Tone.WARNING, "INCOMPLETE"
+        tone, word = TextColor.WARNING, "INCOMPLETE"
     table = Table([result, *labeled_rows("refused", reasons)])
     return [Headline(tone, word, found.release), "", table, *advice]
 
 
-def _was_all_tried(found: Rehearsal) -> bool:
+def _was_all_tried(found: RehearsalResult) -> bool:
     return bool(found.taken or found.steps) and not (found.untried or found.unmade)

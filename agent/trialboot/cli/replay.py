@@ -4,13 +4,13 @@ from pathlib import Path
 from typing import Any
 
 from trialboot.cli.terminal import print_json, print_screen
-from trialboot.cli.verdict_report import render_verdict_screen
+from trialboot.cli.verdict_screen import render_verdict_screen
 from trialboot.config import parse_config_files
-from trialboot.core.baseline.baseline import Amendments
+from trialboot.core.baseline.baseline import BaselineAmendments
 from trialboot.core.checks.cni_version import describe_cni_version
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.formats.toml_file import parse_document, raise_first_config_error
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.bundle_file import Bundle, read_bundle
 from trialboot.features.bundle.replay import replay_bundle, summarize_verdict
@@ -18,8 +18,8 @@ from trialboot.features.bundle.screen import content_rows, verdict_rows
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 from trialboot.report.failure_advice import advise_cni_upgrade
-from trialboot.report.layout import Block, ColoredText, Table, Tone
-from trialboot.verification.amendments import parse_baseline_amendments
+from trialboot.report.screen_layout import Block, ColoredText, Table, TextColor
+from trialboot.verification.baseline_amendments import parse_baseline_amendments
 
 
 def replay_command(
@@ -63,14 +63,14 @@ def _advise_on_refused_cni(bundle: Bundle, verdict: Verdict) -> list[Block]:
     baseline = bundle.recording.expectations.known_baseline
     cni = describe_cni_version(baseline.cni.images if baseline else ())
     todo = advise_cni_upgrade(cni, dict(bundle.system).get("kernel", "this kernel"))
-    return [ColoredText(Tone.STRONG, "To do", f": {todo}")]
+    return [ColoredText(TextColor.STRONG, "To do", f": {todo}")]
 
 
 def _to_json(verdict: Verdict) -> dict[str, Any]:
     return {**summarize_verdict(verdict), "reasons": verdict.reasons, "evidence": verdict.evidence}
 
 
-def _read_amendments(host: Host, path: str) -> Amendments:
+def _read_amendments(host: Host, path: str) -> BaselineAmendments:
     amendments, mistakes = parse_baseline_amendments(parse_document(_read_file(host, path)))
     raise_first_config_error(path, mistakes)
     return amendments

@@ -6,18 +6,18 @@ from pathlib import Path
 from trialboot.cli.history import EMPTY, read_history_or_raise
 from trialboot.cli.terminal import print_message_to_stderr, print_screen
 from trialboot.core.errors import HostError
-from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
+from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
 from trialboot.features.history.history_file import read_package_runs
-from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
 from trialboot.features.history.rules.past_trial import (
     find_trial_for_boot_index,
     index_of_last_failure_or_trial,
 )
+from trialboot.features.history.trial_html_page import render_trial_page
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 from trialboot.host.output import write_and_flush
-from trialboot.records import status_records, trial_records
+from trialboot.records import duration_and_counter_records, trial_records
 
 _HOST_NAME = "/proc/sys/kernel/hostname"
 
@@ -35,7 +35,7 @@ def report_command(host: Host, *, boot: str = "", output: str = "", bundle: bool
     history = read_history_or_raise(host)
     if not history:
         raise HostError(EMPTY)
-    observed = status_records.load_observed(host).boots
+    observed = duration_and_counter_records.load_observed_boots(host).boots
     place = (
         _find_boot_index(history, boot)
         if boot

@@ -3,9 +3,9 @@
 import os
 from typing import Final
 
-from trialboot.cli import fresh_state
+from trialboot.cli import refresh_daemon_state
 from trialboot.cli.terminal import (
-    Display,
+    LiveScreen,
     print_json,
     print_lines,
     print_message_to_stderr,
@@ -15,23 +15,23 @@ from trialboot.core.daemon_paths import STATE_FILE
 from trialboot.core.errors import HostError
 from trialboot.host.host import Host
 from trialboot.report import daemon_down, state_file
-from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, Situation
-from trialboot.report.layout import Block, Command
+from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, StatusWithAdvice
+from trialboot.report.common_screen_rows import boot_set_if_last_trial_failed
+from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.monitoring_summary import (
     NOT_KNOWN,
     format_one_line_status,
     monitoring_exit_code,
 )
 from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.progress import read_verification_progress
-from trialboot.report.rows import boot_set_if_last_trial_failed
-from trialboot.report.situation import most_urgent_situation
-from trialboot.report.state_types import NextBootJson, State
+from trialboot.report.screen_layout import Block, SuggestedCommand
+from trialboot.report.state_json_types import NextBootJson, StateJson
 from trialboot.report.status_screen import build_status_screen
+from trialboot.report.verification_progress import read_verification_progress
 from trialboot.report.why_screen import build_why_screen
 
 _UNKNOWN_CHANGE: Final = 2
-_HINT: Final = Command(WATCH, "More:")
+_HINT: Final = SuggestedCommand(WATCH, "More:")
 _AFTER_VERDICT: Final = 900.0
 """Seconds for which --watch goes on after the verdict: a little more than to the next one."""
 _PAUSE: Final = 1.0
@@ -43,13 +43,13 @@ def status_command(
 ) -> int:
     """Print the status of this host; with `watch`, until this boot has a verdict."""
     is_for_people = not (as_json or short)
-    display = Display()
+    display = LiveScreen()
     try:
         if watch:
             _wait_for_verdict(host, display if is_for_people else None, verbose=verbose)
         polls = is_for_people and not exit_code
         state = (
-            fresh_state.read_state_after_cluster_poll(host)
+            refresh_daemon_state.read_state_after_cluster_poll(host)
             if polls
             else state_file.read_state(host)
         )
@@ -75,7 +75,7 @@ def status_command(
     return NOT_KNOWN if age else monitoring_exit_code(state)
 
 
-def _render_status_screen(host: Host, state: State, *, verbose: bool) -> list[Block]:
+def _render_status_screen(host: Host, state: StateJson, *, verbose: bool) -> list[Block]:
     stale = _explain_why_state_is_stale(host, state)
     state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
     return build_status_screen(
@@ -83,7 +83,7 @@ def _render_status_screen(host: Host, state: State, *, verbose: bool) -> list[Bl
     ).to_blocks(stale)
 
 
-def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> None:
+def _wait_for_verdict(host: Host, display: LiveScreen | None, *, verbose: bool) -> None:
     """Show the status until this boot has a verdict, or the daemon will not give one.
 
     A person also waits for what follows by itself, such as the first known-good.
@@ -94,7 +94,7 @@ def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> 
         if host.exists(STATE_FILE):
             state = state_file.read_state(host)
             if state["verdict"] and not state_file.stale_state_warning_lines(host, state):
-                if left <= 0 or most_urgent_situation(state).command != WATCH:
+                if left <= 0 or choose_most_urgent_status(state).command != WATCH:
                     return
                 left -= _PAUSE
             blocks = _render_status_screen(host, state, verbose=verbose)
@@ -109,14 +109,14 @@ def next_command(
 ) -> int:
     """Print what the next boot changes."""
     if now:
-        from trialboot.cli import without_daemon  # noqa: PLC0415  it loads all readers
+        from trialboot.cli import commands_without_daemon  # noqa: PLC0415  it loads all readers
 
         if os.geteuid() != 0:
             print_message_to_stderr("only root can read all that --now needs: run it with sudo")
-        state = without_daemon.compute_state_without_daemon(host)
+        state = commands_without_daemon.compute_state_without_daemon(host)
     else:
         try:
-            state = fresh_state.read_latest_state(host)
+            state = refresh_daemon_state.read_latest_state(host)
         except HostError as error:
             if exit_code:
                 return _report_unknown_state(error, _UNKNOWN_CHANGE, as_json=as_json)
@@ -153,24 +153,26 @@ def _report_unknown_state(error: HostError, code: int, *, as_json: bool) -> int:
     return code
 
 
-def _explain_why_state_is_stale(host: Host, state: State) -> Situation | None:
+def _explain_why_state_is_stale(host: Host, state: StateJson) -> StatusWithAdvice | None:
     """Return why the state is out of date; None if the daemon keeps it current."""
     age = state_file.stale_state_warning_lines(host, state)
     if not age:
         return None
     text = age[0].removesuffix(".")
     if not daemon_down.is_daemon_down(host) or daemon_down.is_shutting_down(host):
-        return Situation(WAITING, text)
+        return StatusWithAdvice(WAITING, text)
     if daemon_down.is_daemon_starting(host):
         return _starting_situation(host)
     todo = "start it; «journalctl -u trialbootd» says why it stopped"
     if mistake := daemon_down.why_configuration_invalid(host):
         todo = f"correct the configuration, then start it: {mistake}"
-    return Situation(NEEDS_YOU, text, todo, daemon_down.START)
+    return StatusWithAdvice(NEEDS_YOU, text, todo, daemon_down.START)
 
 
-def _starting_situation(host: Host) -> Situation:
-    return Situation(WAITING, daemon_down.why_daemon_is_delayed(host) or "trialbootd is starting")
+def _starting_situation(host: Host) -> StatusWithAdvice:
+    return StatusWithAdvice(
+        WAITING, daemon_down.why_daemon_is_delayed(host) or "trialbootd is starting"
+    )
 
 
 def _exit_code_for_next_boot(next_boot: NextBootJson | None) -> int:

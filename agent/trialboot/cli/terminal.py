@@ -14,7 +14,12 @@ from typing import Any, Final, TextIO
 from trialboot.core.errors import HostError
 from trialboot.core.safe_text import escape_to_single_line, to_printable_json
 from trialboot.host.output import write_and_flush
-from trialboot.report.layout import Block, Style, detect_terminal_style, render_blocks
+from trialboot.report.screen_layout import (
+    Block,
+    TerminalStyle,
+    detect_terminal_style,
+    render_blocks,
+)
 from trialboot.report.state_file import FORMAT
 
 _FOR_ROOT: Final = re.compile(
@@ -34,7 +39,7 @@ _ERASE_LINE: Final = "\r\x1b[K"
 _RED: Final = "\x1b[31m\\g<0>\x1b[m"
 
 
-class Display:
+class LiveScreen:
     """Standard output for a screen that changes.
 
     A terminal is redrawn. Anything else gets a screen only if more than its clock has changed.
@@ -83,7 +88,7 @@ def _can_redraw(stream: TextIO) -> bool:
 
 
 def print_screen(blocks: Sequence[Block]) -> None:
-    """Print a screen of `report.layout`."""
+    """Print a screen of `report.screen_layout`."""
     write_and_flush(
         sys.stdout,
         "".join(f"{line}\n" for line in render_blocks(blocks, style_for_stream(sys.stdout))),
@@ -112,7 +117,7 @@ def print_message_to_stderr(text: str) -> None:
     _write_lines(sys.stderr, [text])
 
 
-def style_for_stream(stream: TextIO) -> Style:
+def style_for_stream(stream: TextIO) -> TerminalStyle:
     """Return the style of a stream, which adds sudo to commands unless the reader is root."""
     style = detect_terminal_style(stream)
     if os.geteuid() == 0:

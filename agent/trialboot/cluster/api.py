@@ -21,14 +21,14 @@ from pathlib import PurePosixPath
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlencode, urlsplit
 
-from trialboot.cluster.credential import (
+from trialboot.cluster.credential_plugin import with_credential_from_plugin
+from trialboot.cluster.kubeconfig import Kubeconfig, Source
+from trialboot.cluster.kubelet_credential import (
     find_kubeconfig,
     is_credential_rotated,
     read_certificate,
     read_credential,
 )
-from trialboot.cluster.credential_plugin import with_credential_from_plugin
-from trialboot.cluster.kubeconfig import Kubeconfig, Source
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.host import Host
@@ -65,7 +65,7 @@ class TooLargeError(ClusterError):
 
 
 @dataclass(frozen=True, slots=True)
-class Response:
+class ApiResponse:
     """The server's answer to one request: its status, and its JSON or its text as `message`."""
 
     status: int
@@ -80,7 +80,7 @@ class Response:
         return str(self.body.get("message", ""))[:_MESSAGE_CAP]
 
 
-class Api:
+class ApiClient:
     """A client of the API server, with the credential of this host's kubelet."""
 
     def __init__(
@@ -99,7 +99,7 @@ class Api:
         self._date = ""
         """The Date header of the server's last answer."""
 
-    def __enter__(self) -> "Api":  # noqa: PYI034  typing.Self came with Python 3.11
+    def __enter__(self) -> "ApiClient":  # noqa: PYI034  typing.Self came with Python 3.11
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -149,7 +149,7 @@ class Api:
 
     def request(
         self, method: str, path: str, body: Body | None = None, kind: str = JSON
-    ) -> Response:
+    ) -> ApiResponse:
         """Send a request; return the answer, whatever its status. Raises if there is none.
 
         An overloaded server is asked again after its Retry-After, as long as there is time.
@@ -193,7 +193,7 @@ class Api:
 
     def _send_or_raise_cluster_error(
         self, method: str, path: str, body: Body | None, kind: str
-    ) -> Response:
+    ) -> ApiResponse:
         try:
             answer = self._send(method, path, body, kind)
         except ssl.SSLCertVerificationError as error:
@@ -208,7 +208,7 @@ class Api:
             self.answered = True
         return answer
 
-    def _send(self, method: str, path: str, body: Body | None, kind: str) -> Response:
+    def _send(self, method: str, path: str, body: Body | None, kind: str) -> ApiResponse:
         kubeconfig = self._credential.kubeconfig
         if self._connection is None:
             self._connection = _Connection(self._host, kubeconfig, self._timeout)
@@ -231,10 +231,10 @@ class Api:
         if response.length:  # with a limit, `read` does not raise for a truncated answer
             raise http.client.IncompleteRead(raw, response.length)
         again_in = _parse_retry_after(response.status, response.getheader("Retry-After") or "")
-        return Response(response.status, parse_body(raw), raw, again_in)
+        return ApiResponse(response.status, parse_body(raw), raw, again_in)
 
 
-def raise_for_status(answer: Response) -> Response:
+def raise_for_status(answer: ApiResponse) -> ApiResponse:
     """Return the answer to a request that succeeded; else raise an error that says what to do."""
     status = answer.status
     if status < http.client.MULTIPLE_CHOICES:
@@ -266,7 +266,7 @@ def _decompress(packed: bytes) -> bytes:
 
 
 def _parse_retry_after(status: int, retry_after: str) -> float:
-    """Return `Response.again_in`, for a server that is overloaded, starting or shutting down."""
+    """Return `ApiResponse.again_in`, for an overloaded, starting or stopping server."""
     if status not in {http.client.TOO_MANY_REQUESTS, http.client.SERVICE_UNAVAILABLE}:
         return 0.0
     digits = retry_after.strip()[:_MAX_RETRY_AFTER_DIGITS]

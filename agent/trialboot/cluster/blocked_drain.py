@@ -12,25 +12,25 @@ from itertools import islice
 from typing import Final
 
 from trialboot.cluster.api import (
-    Api,
+    ApiClient,
+    ApiResponse,
     Body,
-    Response,
     dict_or_empty,
     dicts_or_empty,
     raise_for_status,
 )
 from trialboot.cluster.cordon import is_cordoned
-from trialboot.cluster.drain import is_pod_drained
+from trialboot.cluster.drain_detection import does_drain_wait_for_pod
 from trialboot.cluster.kured_cordon import find_start_of_cordon, find_start_of_kured_cordon
 from trialboot.cluster.pod_list import read_pod_pages
-from trialboot.core.drain import (
+from trialboot.core.drain_blockers import (
     DRAIN_PATIENCE,
-    Blocker,
     Drain,
-    is_plain_name,
-    must_leave_lock_to_others,
+    DrainBlocker,
+    is_shell_safe_name,
+    must_pause_after_blocked_drain,
 )
-from trialboot.core.safe_text import shorten
+from trialboot.core.safe_text import shorten_text
 from trialboot.core.timestamp import Timestamp, parse_rfc3339_time, seconds_between
 from trialboot.host.host import Host
 
@@ -44,9 +44,9 @@ _ENDS_WITH_POD: Final = frozenset({"emptyDir", "ephemeral"})
 _NO_OBSTACLE: Final = frozenset({http.client.NOT_FOUND, http.client.CONFLICT})
 
 
-def look_at_drain(
+def find_drain_and_its_blockers(
     host: Host,
-    api: Api,
+    api: ApiClient,
     node: Body,
     before: Drain | None,
     *,
@@ -65,17 +65,19 @@ def look_at_drain(
     kured_at = host.timestamp() if is_kureds else before.kured_at
     is_expected = is_draining or wants_rollback
     known = {(each.namespace, each.pod) for each in before.blockers}
-    blockers: tuple[Blocker, ...] = ()
+    blockers: tuple[DrainBlocker, ...] = ()
     if is_draining and seconds_between(find_start_of_cordon(node), server_now) >= DRAIN_PATIENCE:
         blockers = _find_blockers(api, node["metadata"]["name"], None)
     elif known and (
-        is_expected or has_update or must_leave_lock_to_others(kured_at, host.timestamp())
+        is_expected or has_update or must_pause_after_blocked_drain(kured_at, host.timestamp())
     ):
         blockers = _find_blockers(api, node["metadata"]["name"], known)
     return Drain(blockers=blockers, kured_at=kured_at) if blockers or is_expected else None
 
 
-def _find_blockers(api: Api, node: str, only: set[tuple[str, str]] | None) -> tuple[Blocker, ...]:
+def _find_blockers(
+    api: ApiClient, node: str, only: set[tuple[str, str]] | None
+) -> tuple[DrainBlocker, ...]:
     """Return the first few blockers among the node's pods, or among `only` these."""
     pods = sorted(_read_pods_to_drain(api, node), key=lambda each: (each[0].is_ready, each[0].pod))
     is_among_broken = not any(pod.is_ready for pod, _ in pods)
@@ -85,19 +87,19 @@ def _find_blockers(api: Api, node: str, only: set[tuple[str, str]] | None) -> tu
     return tuple(replace(each, is_among_broken=is_among_broken) for each in first)
 
 
-def _read_pods_to_drain(api: Api, node: str) -> Iterator[tuple[Blocker, Timestamp]]:
+def _read_pods_to_drain(api: ApiClient, node: str) -> Iterator[tuple[DrainBlocker, Timestamp]]:
     """Yield each pod that a drain waits for, with the end of its grace period if it terminates."""
     for page in read_pod_pages(api, f"spec.nodeName={node}"):
-        for pod in filter(is_pod_drained, dicts_or_empty(page["items"])):
+        for pod in filter(does_drain_wait_for_pod, dicts_or_empty(page["items"])):
             deadline = dict_or_empty(pod.get("metadata")).get("deletionTimestamp")
             yield _parse_pod(pod), parse_rfc3339_time(str(deadline))
 
 
-def _parse_pod(pod: Body) -> Blocker:
+def _parse_pod(pod: Body) -> DrainBlocker:
     metadata, spec, status = (dict_or_empty(pod.get(k)) for k in ("metadata", "spec", "status"))
     owners = [owner.get("kind") for owner in dicts_or_empty(metadata.get("ownerReferences"))]
     has_data = any(_ENDS_WITH_POD & one.keys() for one in dicts_or_empty(spec.get("volumes")))
-    return Blocker(
+    return DrainBlocker(
         namespace=str(metadata.get("namespace")),
         pod=str(metadata.get("name")),
         is_ready=any(
@@ -108,9 +110,9 @@ def _parse_pod(pod: Body) -> Blocker:
     )
 
 
-def _ask_about_pod(api: Api, pod: Blocker, deadline: Timestamp) -> Blocker | None:
+def _ask_about_pod(api: ApiClient, pod: DrainBlocker, deadline: Timestamp) -> DrainBlocker | None:
     """Return the pod with what holds it; None if a drain can remove it."""
-    if not (is_plain_name(pod.namespace) and is_plain_name(pod.pod)):
+    if not (is_shell_safe_name(pod.namespace) and is_shell_safe_name(pod.pod)):
         return None
     if deadline:
         is_stuck = seconds_between(deadline, api.server_time()) >= _STUCK_AFTER
@@ -126,15 +128,15 @@ def _ask_about_pod(api: Api, pod: Blocker, deadline: Timestamp) -> Blocker | Non
     return _parse_answer(pod, api.request("POST", path, eviction))
 
 
-def _parse_answer(pod: Blocker, answer: Response) -> Blocker | None:
+def _parse_answer(pod: DrainBlocker, answer: ApiResponse) -> DrainBlocker | None:
     """Return the pod with the reason of a refusal. Raises `ClusterError` if the server is away."""
     if answer.status < http.client.MULTIPLE_CHOICES or answer.status in _NO_OBSTACLE:
         return None
     for cause in dicts_or_empty(dict_or_empty(answer.body.get("details")).get("causes")):
         said = _BUDGET.fullmatch(str(cause.get("message")))
-        if cause.get("reason") == "DisruptionBudget" and said and is_plain_name(said[1]):
-            return replace(pod, budget=said[1], why=shorten(f"it {said[2]}", _LONGEST_REASON))
+        if cause.get("reason") == "DisruptionBudget" and said and is_shell_safe_name(said[1]):
+            return replace(pod, budget=said[1], why=shorten_text(f"it {said[2]}", _LONGEST_REASON))
     is_away = answer.status > http.client.INTERNAL_SERVER_ERROR or answer.again_in
     if is_away or answer.status == http.client.UNAUTHORIZED:
         raise_for_status(answer)
-    return replace(pod, why=shorten(answer.message, _LONGEST_REASON))
+    return replace(pod, why=shorten_text(answer.message, _LONGEST_REASON))

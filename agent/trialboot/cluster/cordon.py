@@ -6,7 +6,8 @@ undone.
 kured and the system upgrade controller remove any cordon once after a reboot, without knowing why
 it was set, so we set it again. If it is removed more than `REPAIRS` times in one boot, we take
 that as deliberate, and it stays off as long as this cordon is desired
-(`core.trial.node_state.merge_with_previous_desired_state`). The annotation counts the removals.
+(`core.trial.desired_node_state.merge_with_previous_desired_state`). The annotation counts the
+removals.
 
 Cordoning a node that already has our cordon changes nothing, because kubectl sends no request. A
 cordon without our annotation belongs to somebody else, so an operator who wants to keep the cordon
@@ -18,7 +19,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.cluster.api import MANAGER, Body
-from trialboot.core.trial.node_state import DesiredState, cordon_start_time
+from trialboot.core.trial.desired_node_state import DesiredNodeState, cordon_start_time
 
 OWNERSHIP: Final = "trialboot.io/cordoned"
 REPAIRS: Final = 2
@@ -26,7 +27,7 @@ REPAIRS: Final = 2
 
 
 def decide_cordon_patch(
-    node: Body, desired: DesiredState, boot: str, *, drained: bool = False
+    node: Body, desired: DesiredNodeState, boot: str, *, drained: bool = False
 ) -> Body | None:
     """Return the merge patch for cordon and annotation, or None if they need no change.
 
@@ -44,7 +45,7 @@ def decide_cordon_patch(
     return _build_cordon_patch(node, None)
 
 
-def _patch_for_desired_cordon(node: Body, desired: DesiredState, boot: str) -> Body | None:
+def _patch_for_desired_cordon(node: Body, desired: DesiredNodeState, boot: str) -> Body | None:
     ownership = _parse_ownership_annotation(node)
     is_same = ownership.get("at") == cordon_start_time(desired)
     removals = _times_our_cordon_was_removed(ownership, boot) if is_same else 0
@@ -101,7 +102,7 @@ def _build_cordon_patch(node: Body, ownership: str | None, spec: Body | None = N
     return body if spec is None else {**body, "spec": spec}
 
 
-def _format_ownership_annotation(desired: DesiredState, boot: str, removals: int) -> str:
+def _format_ownership_annotation(desired: DesiredNodeState, boot: str, removals: int) -> str:
     ownership: Body = {
         "by": MANAGER,
         "boot": boot,

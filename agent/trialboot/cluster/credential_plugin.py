@@ -17,8 +17,8 @@ from datetime import datetime
 from pathlib import PurePosixPath
 from typing import Any, ClassVar, Final
 
-from trialboot.cluster.credential import Credential, require_writable_only_by_root
 from trialboot.cluster.kubeconfig import ExecPlugin, Kubeconfig
+from trialboot.cluster.kubelet_credential import KubeletCredential, require_writable_only_by_root
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.formats.environment_file import parse_environment_file
 from trialboot.core.record_codec import parse_record, to_json_value
@@ -67,8 +67,8 @@ class PluginCredential:
 
 
 def with_credential_from_plugin(
-    host: Host, credential: Credential, *, refresh: bool = False
-) -> Credential:
+    host: Host, credential: KubeletCredential, *, refresh: bool = False
+) -> KubeletCredential:
     """Return the credential, completed by the token or certificate that its plugin issues.
 
     A cached one is used until it expires. Set `refresh` if the API server has refused it.

@@ -7,7 +7,7 @@ request, and so changes no manager.
 
 from typing import Final
 
-from trialboot.cluster.api import MERGE, Api, Body, dict_or_empty, dicts_or_empty
+from trialboot.cluster.api import MERGE, ApiClient, Body, dict_or_empty, dicts_or_empty
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
 
 _MANAGER: Final = "kured"
@@ -15,7 +15,7 @@ MAX_AGE_SECONDS: Final = 3600.0
 """An older cordon may have outlived kured's lock. Somebody may rely on it, so kured decides."""
 
 
-def remove_recent_kured_cordon(api: Api, name: str, *, at_any_age: bool = False) -> bool:
+def remove_recent_kured_cordon(api: ApiClient, name: str, *, at_any_age: bool = False) -> bool:
     """Remove kured's recent cordon, and return whether there was one. Raises `ClusterError`.
 
     `at_any_age` is for a node that was broken: its repair may take longer than kured's lock lasts.

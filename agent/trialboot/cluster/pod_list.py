@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Final
 from urllib.parse import urlencode
 
-from trialboot.cluster.api import Api, Body, TooLargeError, dict_or_empty
+from trialboot.cluster.api import ApiClient, Body, TooLargeError, dict_or_empty
 from trialboot.core.errors import ClusterError
 
 PAGE_SIZE: Final = 250
@@ -21,12 +21,12 @@ def pods_path(selector: str) -> str:
     return f"/api/v1/pods?{urlencode({'fieldSelector': selector})}"
 
 
-def read_pod_list(api: Api, selector: str) -> Body:
+def read_pod_list(api: ApiClient, selector: str) -> Body:
     """Return the pods that match a field selector, from the cache. Raises `TooLargeError`."""
     return _read_list(api, f"{pods_path(selector)}&resourceVersion=0")
 
 
-def read_pod_pages(api: Api, selector: str) -> Iterator[Body]:
+def read_pod_pages(api: ApiClient, selector: str) -> Iterator[Body]:
     """Yield the pods that match a field selector, as one list or more. Raises `ClusterError`."""
     path, token = pods_path(selector), ""
     with suppress(TooLargeError):
@@ -41,7 +41,7 @@ def read_pod_pages(api: Api, selector: str) -> Iterator[Body]:
     raise ClusterError(f"this node has more than {MAX_PODS} pods: delete those that have ended")
 
 
-def _read_list(api: Api, path: str) -> Body:
+def _read_list(api: ApiClient, path: str) -> Body:
     listed = api.get(path)
     if not isinstance(listed.get("items"), list):
         raise ClusterError("what answered under the API server's address sent no list of pods")

@@ -10,7 +10,7 @@ from typing import Final
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GuestMachine:
+class RehearsalMachine:
     """The virtual machine of a rehearsal: QEMU's options, and those of the guest kernel."""
 
     qemu: str = ""
@@ -33,7 +33,7 @@ class GuestMachine:
     """Additional kernel arguments."""
 
 
-_NO_GUEST: Final = GuestMachine()
+_NO_GUEST: Final = RehearsalMachine()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +58,7 @@ class Architecture:
     """Returns machine code that exits a program with the given exit code."""
     watchdogs: str = "ipmi_watchdog ..."
     """Modules of hardware watchdogs, as examples for people."""
-    guest: GuestMachine = _NO_GUEST
+    guest: RehearsalMachine = _NO_GUEST
 
     def efi_file_name(self, name: str) -> str:
         """Return the name of a UEFI program in lower case: `grub` becomes `grubx64.efi`."""
@@ -81,7 +81,7 @@ X86_64: Final = Architecture(
     # mov edi, code; mov eax, exit; syscall
     exit=lambda code: struct.pack("<BiBiH", 0xBF, code, 0xB8, 60, 0x050F),
     watchdogs="iTCO_wdt, ipmi_watchdog, i6300esb ...",
-    guest=GuestMachine(
+    guest=RehearsalMachine(
         qemu="qemu-system-x86_64",
         package="qemu-system-x86",
         kind="q35",
@@ -104,7 +104,7 @@ _ARM64: Final = Architecture(
     # mov x0, code; mov x8, exit; svc
     exit=lambda code: struct.pack("<III", 0xD2800000 | code << 5, 0xD2800BA8, 0xD4000001),
     watchdogs="sbsa_gwdt, ipmi_watchdog ...",
-    guest=GuestMachine(
+    guest=RehearsalMachine(
         qemu="qemu-system-aarch64",
         package="qemu-system-arm",
         kind="virt,gic-version=max",

@@ -34,7 +34,7 @@ def describe_resource_shortfall(name: str, now: int, before: int) -> str:
     return f"{now} of {name} are allocatable, {before} before"
 
 
-def is_about_node_pool(finding: str) -> bool:
+def is_finding_specific_to_node_pool(finding: str) -> bool:
     """Return whether a finding names a DaemonSet or a resource, which other pools may lack."""
     return bool(_OF_A_POOL.match(finding))
 
@@ -67,12 +67,12 @@ def is_refused_probe(finding: str) -> bool:
     return bool(_REFUSED_PROBE.match(finding))
 
 
-def without_count_of_others(summary: str) -> str:
+def strip_count_of_other_findings(summary: str) -> str:
     """Return a stored summary without its number of other findings."""
     return _COUNT.sub("", summary)
 
 
-def unwrap_kernel_line(finding: str) -> str:
+def extract_quoted_kernel_line(finding: str) -> str:
     """Return the kernel's line that a stored finding quotes; empty for any other finding."""
     is_quote = finding.startswith((KERNEL_REPORTS, KERNEL_WROTE))
     return finding.partition(": ")[2] if is_quote else ""

@@ -27,6 +27,6 @@ def is_paused_by_any_alert(arguments: Sequence[str], environment: Sequence[str])
     return "--prometheus-url" in enabled and "--alert-filter-match-only" not in enabled
 
 
-def is_kured_note_current(noted_at: Timestamp, now: Timestamp) -> bool:
+def is_last_kured_call_recent(noted_at: Timestamp, now: Timestamp) -> bool:
     """Return whether a call at that time still says how kured is set up."""
     return abs(seconds_between(noted_at, now)) < NOTE_LASTS

@@ -4,10 +4,10 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.command_line import get_argument_value
-from trialboot.core.facts import Unknown
-from trialboot.core.protection import Protection
-from trialboot.core.shared_terms import Level
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.protection_level import Protection
+from trialboot.core.status_enums import ProtectionLevel
 
 _NUMBER: Final = re.compile(r"-?[0-9]+")
 ENVIRONMENT_BLOCK: Final = "GRUB's environment block"
@@ -15,7 +15,7 @@ _WRITABLE: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "vfat"})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SafetyFacts:
+class ProtectionFacts:
     """The facts that decide the level of protection."""
 
     carrier: str
@@ -34,7 +34,7 @@ class SafetyFacts:
     """The initrd of the next boot starts the watchdog, so an early hang ends in a reset."""
 
 
-def assess_protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protection:
+def assess_protection(facts: ProtectionFacts, notes: tuple[str, ...] = ()) -> Protection:
     """Judge the level of protection. A safeguard that is not known counts as absent."""
     once = facts.against_once
     running = obstacles_to_reboot_after_panic("running", facts.running)
@@ -45,11 +45,11 @@ def assess_protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protec
         *initrd_watchdog_obstacles(facts.early_watchdog),
     )
     if once:
-        level = Level.NONE
+        level = ProtectionLevel.NONE
     elif panic:
-        level = Level.USERSPACE_ONLY
+        level = ProtectionLevel.USERSPACE_ONLY
     else:
-        level = Level.PANIC_ONLY if hang else Level.FULL
+        level = ProtectionLevel.PANIC_ONLY if hang else ProtectionLevel.FULL
     return Protection(
         level=level,
         reasons=(*once, *panic, *hang),

@@ -206,7 +206,7 @@ def _read_item(index: int, reader: _Reader, item: Any) -> Any:
         raise error.with_path_prefix(f"[{index}]") from error
 
 
-def convert(value: object, kind: type[_T]) -> _T:
+def convert_dataclass(value: object, kind: type[_T]) -> _T:
     """Return a dataclass `kind` whose fields are the value's attributes of the same names."""
     hashable: Any = kind
     names = field_names_by_stored_key(hashable).values()
@@ -215,7 +215,7 @@ def convert(value: object, kind: type[_T]) -> _T:
 
 def _make_dataclass_reader(kind: Any) -> _Reader:
     if form := getattr(kind, "STORED_FORM", None):
-        restore = getattr(kind, "from_stored_form", lambda stored: convert(stored, kind))
+        restore = getattr(kind, "from_stored_form", lambda stored: convert_dataclass(stored, kind))
         return lambda value: restore(_make_reader_for_type(form)(value))
     name, names = stored_class_name(kind), field_names_by_stored_key(kind)
     skips_unknown = getattr(kind, "SKIPS_UNKNOWN", False)

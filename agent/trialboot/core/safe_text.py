@@ -39,7 +39,7 @@ def escape_unprintable(text: str, kept: str = "") -> str:
     return "".join(c if c.isprintable() or c in kept else _escape_character(c) for c in text)
 
 
-def shorten(text: str, most: int, *, end: int = 0) -> str:
+def shorten_text(text: str, most: int, *, end: int = 0) -> str:
     """Return at most `most` characters of a text, cut between words; `end` of them from its end.
 
     Secrets are masked first, because a part of one may not be recognised.

@@ -36,7 +36,7 @@ _BY_VALUE: Final = {str(tag): tag for tag in TimelineTag} | {"condemned": Timeli
 """Also has the tag that older releases wrote for a failure."""
 
 
-def read_tag_of_older_text(stored: object) -> TimelineTag:
+def infer_tag_of_older_timeline_entry(stored: object) -> TimelineTag:
     """Return the tag of a text from a release up to 0.7.0, which had no field for it."""
     text = str(stored)
     tag = _BY_VALUE.get(text.partition(": ")[0], TimelineTag.NONE)

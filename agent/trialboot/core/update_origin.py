@@ -9,15 +9,15 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.packages.change import (
+from trialboot.core.packages.package_changes import (
     RPM_ARCHITECTURES,
     PackageChange,
     has_boot_package,
     merge_package_changes,
 )
 from trialboot.core.packages.transaction import Journal, Transaction
-from trialboot.core.shared_terms import Area
-from trialboot.core.suspects import Differences, find_suspects, is_new_kernel
+from trialboot.core.status_enums import ChangeArea
+from trialboot.core.suspects import BootSetDifferences, find_suspects, is_new_kernel
 
 _KERNEL_PART: Final = re.compile(
     r"linux-(image|modules|binary|base)\b.*|(proxmox|pve)-kernel-\d.*|kernel([-\d].*)?"
@@ -31,11 +31,11 @@ _FIRMWARE: Final = "firmware-.*|.*-firmware(-.*)?|wireless-regdb"
 _MICROCODE: Final = ".*-microcode|microcode_ctl|.*ucode-.*"
 _MODULES: Final = ".*-dkms(-.*)?|a?kmod-.*"
 _SOURCES: Final = {
-    Area.FIRMWARE: f"{_FIRMWARE}|{_MICROCODE}",
-    Area.MICROCODE: f"{_MICROCODE}|linux-firmware",
-    Area.MODULES: _MODULES,
-    Area.DKMS: _MODULES,
-    Area.INITRD: f"{_FIRMWARE}|{_MICROCODE}|{_MODULES}|.*initramfs.*|dracut.*|mkinitcpio.*",
+    ChangeArea.FIRMWARE: f"{_FIRMWARE}|{_MICROCODE}",
+    ChangeArea.MICROCODE: f"{_MICROCODE}|linux-firmware",
+    ChangeArea.MODULES: _MODULES,
+    ChangeArea.DKMS: _MODULES,
+    ChangeArea.INITRD: f"{_FIRMWARE}|{_MICROCODE}|{_MODULES}|.*initramfs.*|dracut.*|mkinitcpio.*",
 }
 """The packages, besides the kernel's own, that can change each part of a boot set."""
 _WAIT: Final = "nothing: the next kernel is tried when it is installed"
@@ -59,7 +59,9 @@ class BootSetOrigin:
     """How many runs before it changed the same part. `undo` covers them too."""
 
 
-def find_boot_set_origin(journal: Journal, differences: Differences) -> BootSetOrigin | None:
+def find_boot_set_origin(
+    journal: Journal, differences: BootSetDifferences
+) -> BootSetOrigin | None:
     """Return the last run that brought a suspect difference; None if none is known.
 
     With a new kernel it is the run that installed the kernel, regardless of later runs. An
@@ -69,7 +71,7 @@ def find_boot_set_origin(journal: Journal, differences: Differences) -> BootSetO
     runs = [run for run in reversed(journal) if run.time <= differences.until]
     areas = {change.area for change in suspects}
     if any(map(is_new_kernel, suspects)):
-        areas = {Area.KERNEL}
+        areas = {ChangeArea.KERNEL}
         for run in runs:
             rows = _boot_package_changes(run)
             if kernels := [r for r in rows if r.after and _belongs_to_kernel_release(r, release)]:
@@ -93,14 +95,14 @@ def find_boot_set_origin(journal: Journal, differences: Differences) -> BootSetO
 
 
 def _select_sources(
-    run: Transaction, areas: Collection[Area], release: str
+    run: Transaction, areas: Collection[ChangeArea], release: str
 ) -> tuple[PackageChange, ...]:
     """Return the packages of a run that can have changed these parts of a release's boot set."""
     names = "|".join(_SOURCES.get(area, "") for area in areas)
-    is_of_kernel = not {Area.KERNEL, Area.MODULES}.isdisjoint(areas)
+    is_of_kernel = not {ChangeArea.KERNEL, ChangeArea.MODULES}.isdisjoint(areas)
     rows = _boot_package_changes(run)
     # A board's only kernel package has no release in its name.
-    is_in_place = Area.KERNEL in areas and all(
+    is_in_place = ChangeArea.KERNEL in areas and all(
         row.before and row.after and not re.search(r"\d\.\d", row.name)
         for row in rows
         if _KERNEL_PART.fullmatch(row.name)

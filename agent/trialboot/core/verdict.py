@@ -4,11 +4,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple
 
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import ProgramSize
+from trialboot.core.basic_host_facts import BpfVerifierCost
+from trialboot.core.check_table import CheckName
 from trialboot.core.failure_cause import read_verifier_refusal_of_older_findings
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 
 MAX_REASONS: Final = 12
 """The maximum number of sentences shown for one check; the rest are only counted."""
@@ -72,24 +72,24 @@ class Check:
     """The reasons that quote a refusal by the kernel. They explain the other failures."""
 
 
-def is_check_idle(check: Check) -> bool:
+def had_nothing_to_check(check: Check) -> bool:
     """Return whether a check had nothing to look at: it has no verdict and gives no reason."""
     return check.answer is CheckAnswer.NO_VERDICT and not check.reasons
 
 
-def broken_subjects(checks: Iterable[Check]) -> set[str]:
+def names_of_broken_items(checks: Iterable[Check]) -> set[str]:
     """Return the subjects of the broken items; for a check outside the baseline, its name."""
     failed = [check for check in checks if check.answer is CheckAnswer.FAIL]
     return {subject for check in failed for subject in check.broken or (check.name,)}
 
 
-def works_without_runtime_setup(checks: Sequence[Check]) -> bool:
+def lacks_only_manual_setup(checks: Sequence[Check]) -> bool:
     """Return whether a node lacks only what any reboot loses, and its pings were judged too."""
     rest = [check for check in checks if not check.is_runtime_only]
-    return not broken_subjects(rest) and any(check.name == CheckName.PROOF for check in rest)
+    return not names_of_broken_items(rest) and any(check.name == CheckName.PROOF for check in rest)
 
 
-class Finding(NamedTuple):
+class BrokenItemFinding(NamedTuple):
     """One baseline item that does not hold: its subject, and the sentence about it."""
 
     subject: str
@@ -98,7 +98,7 @@ class Finding(NamedTuple):
 
 def make_check(
     name: CheckName,
-    failed: Sequence[Finding] = (),
+    failed: Sequence[BrokenItemFinding] = (),
     notes: Sequence[str] = (),
     undecided: Sequence[str] = (),
     *,
@@ -149,10 +149,10 @@ class Verdict:
     notes: tuple[str, ...] = ()
     evidence: tuple[str, ...] = ()
     """What may explain the reasons, though no check judges it: log lines, missing modules."""
-    headroom: tuple[ProgramSize, ...] = ()
+    headroom: tuple[BpfVerifierCost, ...] = ()
     """The programs that took the verifier the most instructions, the largest first."""
     refused_programs: str = ""
-    """`Manifest.seen` of the CNI's programs, if this kernel refuses one and that is conclusive."""
+    """`KeptObjectsManifest.seen` of the CNI's programs, if a refusal of one is conclusive."""
     elsewhere: bool = False
     """It is worse, but all that is broken may have its cause outside this node."""
     is_bearable: bool = False

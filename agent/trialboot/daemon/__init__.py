@@ -6,12 +6,12 @@ files have changed, or somebody calls a method on the bus (`process.Daemon` is t
 the network (`trialboot-verify`), and leaves its result in a file. When the worker has ended, the
 daemon reads that file and turns it into an event.
 
-The daemon itself decides nothing: `step` in core/trial/machine/step.py returns what an event
-changes in the trial, and the actions that follow. This decision is stored in
+The daemon itself decides nothing: `step` in core/trial/state_machine/transitions.py returns what
+an event changes in the trial, and the actions that follow. This decision is stored in
 /var/lib/trialboot/decision.json before its first action is performed, and again after each one
 (`perform_actions`). So after a kill or a power cut the daemon continues with the remaining
-actions. They are performed by `trial.TrialRunner`: the pin worker writes to the boot loader, the
-node worker to the API server, and logind reboots.
+actions. They are performed by `trial_runner.TrialRunner`: the pin worker writes to the boot
+loader, the node worker to the API server, and logind reboots.
 """
 
 import sys

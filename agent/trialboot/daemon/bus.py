@@ -14,7 +14,7 @@ from dbus.mainloop.glib import DBusGMainLoop
 
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.safe_text import escape_to_single_line
-from trialboot.daemon import journal
+from trialboot.daemon import journal_logging
 from trialboot.host.host import call_dbus_method
 from trialboot.host.systemd import MANAGER
 from trialboot.host.systemd import NAME as SYSTEMD
@@ -32,7 +32,7 @@ JobDone = Callable[[str, str, str], None]
 """Called with the job's path, its unit's name and the result: `done`, `failed`, `timeout`, ..."""
 
 
-class Triggers(NamedTuple):
+class BusMethodCallbacks(NamedTuple):
     """What the methods do that are not events of the trial. Each marks work as due."""
 
     verify: Callable[[], None]
@@ -42,7 +42,7 @@ class Triggers(NamedTuple):
     reload: Callable[[], None]
 
 
-class Manager(dbus.service.Object):
+class DaemonBusMethods(dbus.service.Object):
     """The daemon's bus methods. The bus policy allows all to root, and only `Status` to others."""
 
     def __init__(
@@ -51,7 +51,7 @@ class Manager(dbus.service.Object):
         status: Callable[[], str],
         request: Callable[[tuple[str, ...]], None],
         why_not: Callable[[tuple[str, ...]], str],
-        triggers: Triggers,
+        triggers: BusMethodCallbacks,
     ) -> None:
         super().__init__(connection, PATH)
         self._connection = connection
@@ -290,11 +290,11 @@ def ask_systemd(question: Callable[[], object], what: str, *, otherwise: bool) -
     try:
         return bool(question())
     except HostError as error:
-        journal.log(f"not known whether {what}: {error}")
+        journal_logging.log(f"not known whether {what}: {error}")
         return otherwise
 
 
-def is_going_down(bus: Bus) -> bool:
+def is_system_shutting_down(bus: Bus) -> bool:
     """Return whether the system goes down; False if unknown, so that no verdict is lost."""
     return ask_systemd(bus.is_system_going_down, "the system goes down", otherwise=False)
 

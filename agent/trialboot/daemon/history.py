@@ -4,15 +4,15 @@ from dataclasses import replace
 from datetime import timedelta
 
 from trialboot import __version__
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.packages.likely_causes import list_changed_packages
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.daemon import journal
+from trialboot.daemon import journal_logging
 from trialboot.features.history.history_file import (
     HISTORY,
     read_history,
@@ -27,7 +27,7 @@ from trialboot.features.history.rules.boots import (
 )
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import status_records
+from trialboot.records import duration_and_counter_records
 
 _RELEASE = "/proc/sys/kernel/osrelease"
 
@@ -47,7 +47,7 @@ class HistoryRecorder:
 
     def record(self, trial: Trial, next_boot: NextBoot | None) -> None:
         """Write the trial's current state. A failure is logged, once for each reason."""
-        away = status_records.load_downtime_seconds(self._host, self._boot)
+        away = duration_and_counter_records.load_downtime_seconds(self._host, self._boot)
         if self._seen == (trial, next_boot, away):
             return
         try:
@@ -56,7 +56,7 @@ class HistoryRecorder:
             # The next event catches up, because an entry is built from the whole trial.
             why = str(error) or type(error).__name__
             if why != self._trouble:
-                journal.log(f"the history is not kept up to date: {why}")
+                journal_logging.log(f"the history is not kept up to date: {why}")
             self._trouble = why
         else:
             self._seen, self._trouble = (trial, next_boot, away), ""
@@ -67,14 +67,16 @@ class HistoryRecorder:
         history = read_history(self._host)
         if isinstance(history, Unknown):
             aside = HISTORY.set_aside(self._host)
-            journal.log(f"a new history is begun: {history.why}; it was set aside as {aside}")
+            journal_logging.log(
+                f"a new history is begun: {history.why}; it was set aside as {aside}"
+            )
             history = ()
         if not self._is_restored:
             history, self._is_restored = self._restore_history_files_moved_aside(history), True
         if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
             return  # an earlier boot's entry may be updated (a blessing ends late), not added
         started = self._host.now() - timedelta(seconds=self._host.uptime())
-        seconds = status_records.BOOT_DURATION.load(self._host)
+        seconds = duration_and_counter_records.BOOT_DURATION.load(self._host)
         runs = trial.running
         now = RunningBoot(
             at=self._host.timestamp(),
@@ -91,7 +93,7 @@ class HistoryRecorder:
 
     def _restore_history_files_moved_aside(self, history: History) -> History:
         """Merge the files that an older release could not read into the history, and save it."""
-        for file in records.list_set_aside_files(self._host, HISTORY):
+        for file in records.list_files_moved_aside(self._host, HISTORY):
             older = records.load_record_ignoring_backup(file, tuple[PastBoot, ...], file.name)
             if isinstance(older, tuple):
                 history = merge_histories(older, history)

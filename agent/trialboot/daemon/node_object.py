@@ -9,16 +9,19 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.drain import LOOK_LATER, LOOK_SOON
+from trialboot.core.drain_blockers import LOOK_LATER, LOOK_SOON
 from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.desired_node_state import (
+    DesiredNodeState,
+    merge_with_previous_desired_state,
+)
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, desired_state_after_boot
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.node_state import DesiredState, merge_with_previous_desired_state
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.loop import DueTime
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
-from trialboot.records import node_records
+from trialboot.records import node_object_records
 
 NODE: Final = "trialboot-node.service"
 FIRST_PAUSE, LONGEST_PAUSE = 5.0, 60.0
@@ -56,13 +59,15 @@ class NodeReconciler:
     @property
     def is_delivery_pending(self) -> bool:
         """Whether the desired state has not reached the Node object yet."""
-        if not self._is_enabled() or isinstance(node_records.NO_CLUSTER.load(self._host), str):
+        if not self._is_enabled() or isinstance(
+            node_object_records.NO_CLUSTER.load(self._host), str
+        ):
             return False
-        return not node_records.is_desired_state_delivered(self._host)
+        return not node_object_records.is_desired_state_delivered(self._host)
 
-    def _load_desired_state(self) -> DesiredState | None:
-        desired = node_records.load_desired_state(self._host)
-        return desired if isinstance(desired, DesiredState) else None
+    def _load_desired_state(self) -> DesiredNodeState | None:
+        desired = node_object_records.load_desired_state(self._host)
+        return desired if isinstance(desired, DesiredNodeState) else None
 
     @property
     def _wants_cordon(self) -> bool:
@@ -79,10 +84,10 @@ class NodeReconciler:
         except StoreError as error:  # a full disk must not end a trial: each snapshot tries again
             self._publisher.set_trouble("node", str(error))
 
-    def set_desired_state(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredNodeState) -> None:
         """Store a desired state, and deliver it as soon as possible."""
         before = self._load_desired_state()
-        node_records.save_desired_state(
+        node_object_records.save_desired_state(
             self._host, merge_with_previous_desired_state(before, desired)
         )
         if not self._is_refused:
@@ -119,7 +124,7 @@ class NodeReconciler:
             self._is_refused = False
             self.seen_at = (
                 NEVER
-                if isinstance(node_records.NO_CLUSTER.load(self._host), str)
+                if isinstance(node_object_records.NO_CLUSTER.load(self._host), str)
                 else self._host.timestamp()
             )
             self._publisher.clear_trouble("node")
@@ -147,8 +152,8 @@ class NodeReconciler:
     def _seconds_to_next_node_check(self) -> float:
         if self._wants_cordon:
             return SOON  # somebody may drain the node, especially if it waits for an operator
-        seen = node_records.load_delivered_state(self._host)
-        if not isinstance(seen, node_records.DeliveredNodeState):
+        seen = node_object_records.load_delivered_state(self._host)
+        if not isinstance(seen, node_object_records.DeliveredNodeState):
             return DAILY
         is_out = seen.cordoned or seen.ready is False
         if is_out and self._host.uptime() < AFTER_BOOT:

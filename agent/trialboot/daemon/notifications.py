@@ -10,21 +10,21 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.trial.execution.after_downgrade import is_placeholder_record
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
+from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
 from trialboot.core.trial.state import Decision
-from trialboot.daemon.loop import DueTime
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.features.history.history_file import read_package_runs
 from trialboot.features.notify import queue
 from trialboot.features.notify.queue import KNOWN
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import (
-    Delivery,
-    NotifiedState,
+    PendingDelivery,
+    StateBehindNotifications,
     must_still_keep_or_pin_boot_set,
 )
-from trialboot.readers.operator_programs import list_notifier_programs
-from trialboot.records import status_records
+from trialboot.readers.operator_checks_and_notifiers import list_notifier_programs
+from trialboot.records import duration_and_counter_records
 
 NOTIFY: Final = "trialboot-notify.service"
 FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
@@ -48,10 +48,12 @@ class NotificationScheduler:
         self._pause = FIRST_PAUSE
         known = KNOWN.load(self._host)
         # A record that is restored after a downgrade holds no new events.
-        if not isinstance(known, NotifiedState) or (
+        if not isinstance(known, StateBehindNotifications) or (
             is_placeholder_record(known.trial) and decision.trial.known_good
         ):
-            known = NotifiedState(trial=decision.trial, observed=self._read_last_observed_result())
+            known = StateBehindNotifications(
+                trial=decision.trial, observed=self._read_last_observed_result()
+            )
         self._known = known
 
     def queue_new_events(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
@@ -73,12 +75,12 @@ class NotificationScheduler:
             self._publisher.clear_trouble("notices")
 
     def _read_last_observed_result(self) -> ObservedBoot | None:
-        boots = reversed(status_records.load_observed(self._host).boots)
-        return next((boot for boot in boots if boot.result is not ArmedOutcome.PENDING), None)
+        boots = reversed(duration_and_counter_records.load_observed_boots(self._host).boots)
+        return next((boot for boot in boots if boot.result is not OutcomeIfArmed.PENDING), None)
 
     def _queue_events_for_state_change(
-        self, before: NotifiedState, after: NotifiedState
-    ) -> NotifiedState:
+        self, before: StateBehindNotifications, after: StateBehindNotifications
+    ) -> StateBehindNotifications:
         """Queue the events between two states; return the later one, with `alarmed` updated."""
         programs = list_notifier_programs(self._host)
         if not programs:
@@ -91,7 +93,7 @@ class NotificationScheduler:
             queue.enqueue_deliveries(
                 self._host,
                 (
-                    Delivery(program=program.name, notification=event)
+                    PendingDelivery(program=program.name, notification=event)
                     for event in events
                     for program in programs
                 ),

@@ -2,32 +2,32 @@
 
 A note is deleted only after the journal that contains it is stored, and a package list is replaced
 only after the journal that contains the difference is stored. So after a power cut in between, the
-same input is read again; core/packages/transactions.py counts it only once.
+same input is read again; core/packages/package_run_journal.py counts it only once.
 """
 
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.packages.change import has_boot_package
 from trialboot.core.packages.hook_note import HookNote
+from trialboot.core.packages.package_changes import has_boot_package
+from trialboot.core.packages.package_run_journal import (
+    apply_notes_to_package_journal,
+    list_pids_to_check_for_exit,
+    merge_database_diff_into_journal,
+)
 from trialboot.core.packages.transaction import (
     ClockReading,
     Journal,
     Transaction,
     find_open_transaction,
 )
-from trialboot.core.packages.transactions import (
-    apply_notes_to_package_journal,
-    list_pids_to_check_for_exit,
-    merge_database_diff_into_journal,
-)
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.host import record_repair
 from trialboot.host.host import Host
-from trialboot.readers import hook_notes
+from trialboot.readers import package_hook_notes
 from trialboot.records import package_records
 from trialboot.records.package_records import JOURNAL
 
@@ -82,19 +82,19 @@ class PackageRuns:
 
         On `StoreError` the notes stay in the spool.
         """
-        spooled = hook_notes.read_package_hook_notes(self._host)
+        spooled = package_hook_notes.read_package_hook_notes(self._host)
         journal = apply_notes_to_package_journal(
             self.journal,
             spooled.notes,
             boot=self._boot,
             uptime=self._host.uptime(),
-            alive=hook_notes.find_live_pids(
+            alive=package_hook_notes.find_live_pids(
                 self._host, list_pids_to_check_for_exit(self.journal, spooled.notes)
             ),
-            locked=hook_notes.is_package_database_locked(self._host),
+            locked=package_hook_notes.is_package_database_locked(self._host),
         )
         self._save_package_journal(journal)
-        hook_notes.remove_package_hook_notes(self._host, spooled.files)
+        package_hook_notes.remove_package_hook_notes(self._host, spooled.files)
         return spooled.notes
 
     def reconcile_with_snapshot(self, next_boot: NextBoot, time: Timestamp) -> Transaction | None:
@@ -105,8 +105,10 @@ class PackageRuns:
             next_boot.condition,
             next_boot.packages,
             now=ClockReading(boot=self._boot, uptime=self._host.uptime(), time=time),
-            alive=hook_notes.find_live_pids(self._host, list_pids_to_check_for_exit(self.journal)),
-            locked=hook_notes.is_package_database_locked(self._host),
+            alive=package_hook_notes.find_live_pids(
+                self._host, list_pids_to_check_for_exit(self.journal)
+            ),
+            locked=package_hook_notes.is_package_database_locked(self._host),
         )
         self._save_package_journal(journal)
         # A list replaces the older one only once the journal has their difference. Without an

@@ -4,22 +4,22 @@ from contextlib import suppress
 from dataclasses import replace
 
 from trialboot.core.errors import StoreError
-from trialboot.core.shared_terms import FleetRefusal
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.status_enums import FleetRefusal
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.pending_update import track_pending_update
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.clock import ClockWatch
+from trialboot.daemon.expiry_timers import ClockTrustTracker
 from trialboot.host.host import Host
-from trialboot.records import status_records
+from trialboot.records import duration_and_counter_records
 
 
-class PendingUpdateClock:
+class PendingUpdateTracker:
     """Follows the trial, and stores the record when more than its wording changes."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._clock = ClockWatch(host)
-        self.behind = self._stored = status_records.load_pending_update(host)
+        self._clock = ClockTrustTracker(host)
+        self.behind = self._stored = duration_and_counter_records.load_pending_update(host)
 
     def update(
         self, trial: Trial, next_boot: NextBoot, no_permission: FleetRefusal | None
@@ -38,8 +38,8 @@ class PendingUpdateClock:
             return False
         with suppress(StoreError):  # on a full disk it runs in memory, and is stored later
             if behind:
-                status_records.BEHIND.save(self._host, behind)
+                duration_and_counter_records.BEHIND.save(self._host, behind)
             else:
-                status_records.BEHIND.remove(self._host)
+                duration_and_counter_records.BEHIND.remove(self._host)
             self._stored = behind
         return self._stored != stored

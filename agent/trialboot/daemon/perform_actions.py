@@ -3,9 +3,10 @@
 from collections.abc import Sequence
 from typing import Protocol
 
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import StoreError, TrialbootError
-from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import Action, Reboot, UpdateNode
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution.action_order import (
     may_execute_unsaved_decision,
@@ -14,17 +15,16 @@ from trialboot.core.trial.execution.action_order import (
     skip_failed_action_if_allowed,
 )
 from trialboot.core.trial.execution.loader_handback import without_completed_actions
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.trial_settings import TrialSettings
 
 
 class StillRunningError(Exception):
     """An effect has started a worker. `perform_remaining_actions` continues after its end."""
 
 
-class Effects(Protocol):
+class ActionEffects(Protocol):
     """The effects on the host, implemented by `TrialRunner`.
 
     Only the order is decided here, so that tests can cut the power between any two effects.
@@ -43,7 +43,7 @@ class Effects(Protocol):
     def perform_pin_actions(self, actions: Sequence[Action]) -> None:
         """Perform these loader and boot store actions, the first ones of the stored decision."""
 
-    def set_desired_state(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredNodeState) -> None:
         """Store the desired state of the Node object, without waiting for its delivery."""
 
     def reboot(self, why: str) -> None:
@@ -53,7 +53,9 @@ class Effects(Protocol):
         """
 
 
-def decide_and_perform(trial: Trial, event: Event, policy: Policy, effects: Effects) -> Decision:
+def decide_and_perform(
+    trial: Trial, event: Event, policy: TrialSettings, effects: ActionEffects
+) -> Decision:
     """Decide what an event changes, store the decision, and perform it.
 
     Return the decision with the actions that are left: none. If an action fails, the error is
@@ -65,12 +67,14 @@ def decide_and_perform(trial: Trial, event: Event, policy: Policy, effects: Effe
     return _perform_all_actions(decision, effects, store_first=True)
 
 
-def perform_remaining_actions(decision: Decision, effects: Effects) -> Decision:
+def perform_remaining_actions(decision: Decision, effects: ActionEffects) -> Decision:
     """Perform the remaining actions of a stored decision. Each may be performed twice."""
     return _perform_all_actions(decision, effects, store_first=must_store_decision_again(decision))
 
 
-def _perform_all_actions(decision: Decision, effects: Effects, *, store_first: bool) -> Decision:
+def _perform_all_actions(
+    decision: Decision, effects: ActionEffects, *, store_first: bool
+) -> Decision:
     """Perform the actions of a decision, and store what is left after each."""
     needs_disk = not may_execute_unsaved_decision(decision)
     if store_first:
@@ -89,7 +93,7 @@ def _perform_all_actions(decision: Decision, effects: Effects, *, store_first: b
     return decision
 
 
-def _save_decision(decision: Decision, effects: Effects, *, needs_disk: bool) -> None:
+def _save_decision(decision: Decision, effects: ActionEffects, *, needs_disk: bool) -> None:
     try:
         effects.persist_decision(decision)
     except StoreError:
@@ -98,7 +102,7 @@ def _save_decision(decision: Decision, effects: Effects, *, needs_disk: bool) ->
         effects.persist_decision_for_this_boot(decision)
 
 
-def _perform_next_action_batch(decision: Decision, effects: Effects) -> int:
+def _perform_next_action_batch(decision: Decision, effects: ActionEffects) -> int:
     """Perform the next batch of actions; return its size."""
     batch = next_action_batch(decision.todo, effects.boot)
     if batch.pins:

@@ -10,47 +10,47 @@ from typing import Final
 
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, StoreError, TrialbootError
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, Repair
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.desired_node_state import DesiredNodeState
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles, why_next_boot_outdated
 from trialboot.core.trial.state import Decision
-from trialboot.daemon import journal
-from trialboot.daemon.bus import Bus, Manager, Triggers
-from trialboot.daemon.fleet import FleetPollScheduler
+from trialboot.daemon import journal_logging
+from trialboot.daemon.action_retries import TRY_AGAIN
+from trialboot.daemon.board_polling import FleetPollScheduler
+from trialboot.daemon.bus import Bus, BusMethodCallbacks, DaemonBusMethods
+from trialboot.daemon.current_config import CurrentConfig
+from trialboot.daemon.event_loop import DueTime, Loop
 from trialboot.daemon.history import HistoryRecorder, add_changed_packages
-from trialboot.daemon.loop import DueTime, Loop
 from trialboot.daemon.notifications import NotificationScheduler
-from trialboot.daemon.pending_update import PendingUpdateClock
+from trialboot.daemon.operator_requests import RequestHandler
+from trialboot.daemon.pending_update import PendingUpdateTracker
 from trialboot.daemon.rehearsals import RehearsalScheduler
-from trialboot.daemon.requests import RequestHandler
-from trialboot.daemon.retries import TRY_AGAIN
 from trialboot.daemon.scheduler import DaemonContext, Scheduler, Worker
-from trialboot.daemon.settings import CurrentConfig
-from trialboot.daemon.snapshots import SnapshotScheduler
-from trialboot.daemon.state import StatePublisher
-from trialboot.daemon.trial import TrialRunner
+from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
+from trialboot.daemon.state_publisher import StatePublisher
+from trialboot.daemon.trial_runner import TrialRunner
 from trialboot.daemon.verdict_handler import VerdictHandler
 from trialboot.features.history.history_file import (
-    read_failed_differences,
+    read_changes_of_failed_update,
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host.host import Host
 from trialboot.host.idle_lock import hold_idle_lock
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.records import (
-    boot_records,
-    loss_records,
-    node_records,
+    accepted_loss_records,
+    duration_and_counter_records,
+    next_and_past_boot_records,
+    node_object_records,
     request_records,
-    status_records,
     trial_records,
 )
-from trialboot.records.fleet_firmware import load_fleet_firmware_failures
+from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failures
+from trialboot.report.accepted_losses_json import losses_to_json
 from trialboot.report.idle_node import is_node_idle
-from trialboot.report.loss_state import losses_to_json
-from trialboot.report.state import StateSources, build_state_json
+from trialboot.report.state_json import StateFileInputs, build_state_json
 
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0
@@ -77,7 +77,7 @@ class Daemon:
         self._host = host
         self._bus = bus
         self._failed_firmware = load_fleet_firmware_failures(host)
-        self._behind = PendingUpdateClock(host)
+        self._behind = PendingUpdateTracker(host)
         self._loop = Loop()
         render = DueTime(host)
         self._publisher = publisher = StatePublisher(
@@ -124,9 +124,11 @@ class Daemon:
         self._subscribe_to_events()
         self._read_settings()
         mode, scheduler = self._runner.mode, self._scheduler
-        journal.log(f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}")
+        journal_logging.log(
+            f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}"
+        )
         self._publisher.write_state_file()
-        journal.notify_systemd("READY=1")
+        journal_logging.notify_systemd("READY=1")
         self._snapshots.due.mark()
         scheduler.run_due_work()
         while not scheduler.is_stopping or self._runner.pin.is_active:
@@ -160,14 +162,14 @@ class Daemon:
         self._bus.watch_shutdown(
             self._store_shutdown_request_time, self._delete_shutdown_request_time
         )
-        triggers = Triggers(
+        triggers = BusMethodCallbacks(
             verify=self._request_verification,
             snapshot=self._snapshots.due.mark,
             node=self._runner.node.worker.due.mark,
             fleet=self._fleet.due.mark,
             reload=self._reload.mark,
         )
-        self._manager = Manager(
+        self._manager = DaemonBusMethods(
             self._bus.connection,
             self._publisher.state_as_json,
             self._requests.submit,
@@ -203,7 +205,7 @@ class Daemon:
         self._scheduler.is_stopping = True
 
     def _ping_watchdog(self) -> None:
-        journal.notify_systemd("WATCHDOG=1")
+        journal_logging.notify_systemd("WATCHDOG=1")
         self._watchdog.mark(WATCHDOG)
 
     def _follow_trial(self) -> None:
@@ -233,7 +235,7 @@ class Daemon:
         snapshots = self._snapshots
         is_for_notice, snapshots.is_for_notice = snapshots.is_for_notice, False
         self._verifications.request_first()
-        next_boot = boot_records.NEXT_BOOT.load(self._host)
+        next_boot = next_and_past_boot_records.NEXT_BOOT.load(self._host)
         if result != "done" or not isinstance(next_boot, NextBoot):
             self._publisher.add_worker_trouble("snapshot", result, next_boot)
             snapshots.due.mark(TRY_AGAIN)
@@ -253,7 +255,7 @@ class Daemon:
             if transaction := snapshots.reconcile_package_journal(
                 next_boot, self._host.timestamp()
             ):
-                journal.log_transaction(transaction, next_boot.sentence)
+                journal_logging.log_transaction(transaction, next_boot.sentence)
                 self._verifications.request()
         self._runner.handle_snapshot(next_boot, is_settled=not snapshots.disturbed)
 
@@ -269,32 +271,32 @@ class Daemon:
         self._verifications.request()
         self._snapshots.request_after_change()
 
-    def _collect_data_for_state_file(self) -> StateSources:
+    def _collect_data_for_state_file(self) -> StateFileInputs:
         runner, snapshots = self._runner, self._snapshots
         decision, trial = runner.decision, runner.decision.trial
         desired, delivered = (
-            node_records.load_desired_state(self._host),
-            node_records.load_delivered_state(self._host),
+            node_object_records.load_desired_state(self._host),
+            node_object_records.load_delivered_state(self._host),
         )
-        boot_duration = status_records.BOOT_DURATION.load(self._host)
+        boot_duration = duration_and_counter_records.BOOT_DURATION.load(self._host)
         no_permission, asked = self._fleet.refusal, self._fleet.last_answer
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
-        return StateSources(
+        return StateFileInputs(
             at=self._host.timestamp(),
             mode=str(runner.mode),
             trial=trial,
             boot_duration=boot_duration if isinstance(boot_duration, float) else None,
-            away=status_records.load_downtime_seconds(self._host, runner.boot),
+            away=duration_and_counter_records.load_downtime_seconds(self._host, runner.boot),
             next_boot=runner.next_boot,
             outdated=why_next_boot_outdated(
                 snapshots.runs.active_package_manager, stale=snapshots.stale
             ),
             awaits_package_run=bool(snapshots.runs.active_package_manager),
             verifying=self._judging.worker.run is not None,
-            desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
+            desires_cordon=isinstance(desired, DesiredNodeState) and desired.cordoned,
             delivered=delivered
-            if isinstance(delivered, node_records.DeliveredNodeState)
+            if isinstance(delivered, node_object_records.DeliveredNodeState)
             else None,
             node_seen_at=runner.node.seen_at,
             waiting=runner.node.is_delivery_pending,
@@ -312,16 +314,16 @@ class Daemon:
                 reboot_waits=asked.reboot_waits if asked else "",
             ),
             transactions=snapshots.runs.journal,
-            ends=boot_records.load_boot_ends(self._host),
+            ends=next_and_past_boot_records.load_boot_ends(self._host),
             probation_seconds=runner.policy.probation_seconds,
-            failed_differences=read_failed_differences(self._host, trial),
+            failed_differences=read_changes_of_failed_update(self._host, trial),
             last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
             behind=self._behind.behind,
             observed=runner.observed,
             losses=losses_to_json(
                 trial,
-                loss_records.load_last_losses(self._host),
-                loss_records.load_acceptances(self._host),
+                accepted_loss_records.load_last_losses(self._host),
+                accepted_loss_records.load_accepted_losses(self._host),
             ),
             second_trial_at=runner.second_trial_at,
             asked=asked,
@@ -337,11 +339,11 @@ class Daemon:
 
 def main() -> int:
     """Run the daemon; return 0, or the exit code of the error that ended it."""
-    journal.set_up_journal_logging()
+    journal_logging.set_up_journal_logging()
     host = Host()
     try:
         Daemon(host, Bus()).run()
     except TrialbootError as error:
-        journal.log_trouble(str(error))
+        journal_logging.log_trouble(str(error))
         return error.exit_code
     return 0

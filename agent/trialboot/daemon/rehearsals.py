@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Final
 
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.daemon.loop import DueTime
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
 
 REHEARSE: Final = "trialboot-rehearse.service"

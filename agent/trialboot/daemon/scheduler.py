@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.daemon.bus import Bus
-from trialboot.daemon.loop import DueTime
-from trialboot.daemon.state import StatePublisher
+from trialboot.daemon.event_loop import DueTime
+from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.host.host import Host
 
 CANCELED: Final = "canceled"

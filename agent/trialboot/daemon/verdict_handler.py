@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Final
 
 from trialboot.core.errors import TrialbootError
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.verdict_timing import (
     SHORTEST_PAUSE,
@@ -16,15 +16,15 @@ from trialboot.core.trial.execution.verdict_timing import (
     seconds_to_next_verification,
     verification_began_too_early,
 )
-from trialboot.daemon import journal
-from trialboot.daemon.bus import ask_systemd, is_going_down
-from trialboot.daemon.loop import DueTime
+from trialboot.daemon import journal_logging
+from trialboot.daemon.bus import ask_systemd, is_system_shutting_down
+from trialboot.daemon.current_config import CurrentConfig
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import CANCELED, DaemonContext, Worker
-from trialboot.daemon.settings import CurrentConfig
-from trialboot.daemon.snapshots import SnapshotScheduler
-from trialboot.daemon.trial import TrialRunner
-from trialboot.daemon.verifications import VerificationTimes
-from trialboot.records import status_records, verdict_records
+from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
+from trialboot.daemon.trial_runner import TrialRunner
+from trialboot.daemon.verification_scheduler import VerificationScheduler
+from trialboot.records import duration_and_counter_records, verdict_records
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
 VERIFY: Final = "trialboot-verify.service"
@@ -48,7 +48,7 @@ class VerdictHandler:
         self._snapshots = snapshots
         self._runner = runner
         self._settings = settings
-        self.verifications = VerificationTimes(self._host, self._first_verification_delay)
+        self.verifications = VerificationScheduler(self._host, self._first_verification_delay)
         self.worker = Worker(
             VERIFY,
             self.verifications.due,
@@ -85,11 +85,11 @@ class VerdictHandler:
         if verification_began_too_early(
             self._runner.judged_trial, self._runner.boot, began_unknown=self._began_unknown
         ):
-            journal.log("what runs was not known when this verification began: once more")
+            journal_logging.log("what runs was not known when this verification began: once more")
             self._discard_judgement_and_reverify(0)
             return
-        journal.log_verdict(judgement.verdict)
-        if not self._host.exists(status_records.BOOT_DURATION):
+        journal_logging.log_verdict(judgement.verdict)
+        if not self._host.exists(duration_and_counter_records.BOOT_DURATION):
             self._store_boot_duration()
         self._runner.process_event(self.add_suspects(judgement))
         repeat = self._settings.config.verify.repeat_seconds
@@ -126,15 +126,15 @@ class VerdictHandler:
         is_back, self._was_cut_off = answered and self._was_cut_off, not answered
         trial = self._runner.decision.trial
         if is_back and not self.worker.run and needs_recheck_when_api_returns(trial):
-            journal.log("the API server answers again: this boot is judged once more")
+            journal_logging.log("the API server answers again: this boot is judged once more")
             self.verifications.request()
 
     def _read_verification_result(self, result: str) -> Judgement | None:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
         record = verdict_records.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
-        if not is_verdict_valid_during_shutdown(judgement) and is_going_down(self._bus):
-            journal.log("the system goes down: what was being verified is not judged")
+        if not is_verdict_valid_during_shutdown(judgement) and is_system_shutting_down(self._bus):
+            journal_logging.log("the system goes down: what was being verified is not judged")
             return None
         if judgement:
             self._publisher.clear_trouble("verify")
@@ -157,9 +157,9 @@ class VerdictHandler:
         """Store how long this boot took, from power-on to its first verdict."""
         try:
             seconds = self._bus.firmware_and_loader_seconds() + self._host.uptime()
-            status_records.BOOT_DURATION.save(self._host, seconds)
+            duration_and_counter_records.BOOT_DURATION.save(self._host, seconds)
         except TrialbootError as error:
-            journal.log(f"not known how long this boot took: {error}")
+            journal_logging.log(f"not known how long this boot took: {error}")
 
     def _discard_judgement_and_reverify(self, pause: float) -> None:
         """Delete the stored judgement, for which boot-check waits, and verify after a pause.
@@ -167,7 +167,7 @@ class VerdictHandler:
         At a shutdown this boot's last verdict takes its place: the CNI's objects are kept by it.
         """
         trial, boot = self._runner.decision.trial, self._runner.boot
-        if trial.judged and trial.boot == boot and is_going_down(self._bus):
+        if trial.judged and trial.boot == boot and is_system_shutting_down(self._bus):
             last = Judgement(boot=boot, at=self._host.timestamp(), verdict=trial.judged)
             verdict_records.JUDGEMENT.save(self._host, last)
         else:

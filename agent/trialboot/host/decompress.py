@@ -10,7 +10,7 @@ from functools import partial
 from typing import BinaryIO, Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.formats.compressed import LZ4, LZ4_BLOCK
+from trialboot.core.formats.compressed_initrd import LZ4, LZ4_BLOCK
 from trialboot.host.c_library import Functions, load_c_library
 from trialboot.host.kmod import LIBZSTD
 

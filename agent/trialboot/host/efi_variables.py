@@ -13,11 +13,11 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import LoadOption, parse_boot_variable_name, parse_load_option
 from trialboot.host.files import open_fd
 from trialboot.host.host import Host
-from trialboot.host.own_loader_writes import announce_write
+from trialboot.host.own_loader_writes import announce_own_loader_write
 
 VARIABLES: Final = "/sys/firmware/efi/efivars"
 GLOBAL: Final = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
@@ -49,7 +49,7 @@ def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
     if before == content:
         return
     try:
-        with announce_write(host, path), _temporarily_clear_immutable_flag(str(path)):
+        with announce_own_loader_write(host, path), _temporarily_clear_immutable_flag(str(path)):
             _write_in_one_syscall(path, content)
     except OSError:
         if before is None:
@@ -65,7 +65,7 @@ def remove(host: Host, name: str, vendor: str = GLOBAL) -> None:
     path = host.path(_variable_path(name, vendor))
     with (
         suppress(FileNotFoundError),
-        announce_write(host, path),
+        announce_own_loader_write(host, path),
         _temporarily_clear_immutable_flag(str(path)),
     ):
         path.unlink()

@@ -9,12 +9,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.host.c_library import LIBC, check_libc_result
 from trialboot.host.files import add_filename_to_oserror, open_fd, write_durably
 from trialboot.host.host import Host
 from trialboot.host.mounts import Mount, find_mount_for_path, read_mounts
-from trialboot.host.own_loader_writes import announce_write
+from trialboot.host.own_loader_writes import announce_own_loader_write
 
 _CHECKPOINT: Final = 0x4004662B
 """EXT4_IOC_CHECKPOINT, _IOW('f', 43, __u32), since Linux 5.14 (fs/ext4/ext4.h)."""
@@ -78,7 +78,11 @@ def write_environment_block(host: Host, path: Path, content: bytes, mode: int) -
     if not (path.exists() and path.stat().st_size == len(content) and _find_xfs_mount(host, path)):
         write_durably(path, content, mode=mode)
         return
-    with announce_write(host, path), add_filename_to_oserror(path), path.open("r+b") as file:
+    with (
+        announce_own_loader_write(host, path),
+        add_filename_to_oserror(path),
+        path.open("r+b") as file,
+    ):
         file.write(content)
         file.flush()
         os.fsync(file.fileno())

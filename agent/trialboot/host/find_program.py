@@ -1,7 +1,7 @@
 """Finds a host's programs by name."""
 
 from trialboot.host.host import Host
-from trialboot.host.programs import SEARCH_PATH
+from trialboot.host.run_programs import SEARCH_PATH
 
 
 def find_executable(host: Host, name: str) -> str:

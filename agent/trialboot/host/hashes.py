@@ -9,7 +9,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.file_tree import Tree
+from trialboot.core.file_tree import HashedFileTree
 from trialboot.host.files import add_filename_to_oserror, open_fd
 
 Cache = MutableMapping[str, str]
@@ -86,7 +86,7 @@ def hash_tree(
     cache: Cache | None = None,
     links: Links | None = None,
     endings: str | tuple[str, ...] = "",
-) -> Tree:
+) -> HashedFileTree:
     """Return the hashes of a tree: of a file's bytes, and of the text of a link's target.
 
     Only files with one of these `endings` are part of it. A file with the same inode, size and
@@ -118,7 +118,7 @@ def hash_tree(
                 target = os.readlink(f"{folder}/{own_name}")  # noqa: PTH115  no Path: hundreds of links
                 targets.append((name, target))
                 files.append((name, hashlib.sha256(b"-> " + os.fsencode(target)).hexdigest()))
-    return Tree(
+    return HashedFileTree(
         files=tuple(sorted(files, key=itemgetter(0))),
         newest_change=int(max(changes)),
         links=tuple(sorted(targets)),

@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from trialboot.core.architecture import Architecture, lookup_architecture
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import HostError
-from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp, to_timestamp
-from trialboot.host.programs import ProgramResult, run_command, run_program_with_limits
+from trialboot.host.run_programs import ProgramResult, run_command, run_program_with_limits
 
 
 def call_dbus_method(
@@ -54,7 +54,7 @@ def utc_now() -> datetime:
 _UPTIME: Final = re.compile(r"\d{1,12}\.\d{1,9}", re.ASCII)
 
 
-class NotHandedInError(Exception):
+class MissingHostAccessError(Exception):
     """A host that is only a folder was asked for a program, the bus or the time.
 
     This is a bug in a test. It is not a `HostError`, because readers treat those as results.
@@ -145,4 +145,4 @@ class Host:
 
 
 def _fail_for_missing_test_double(name: str, *arguments: object, **_options: object) -> Any:
-    raise NotHandedInError(f"a folder has no {name}, but was asked for it: {arguments}")
+    raise MissingHostAccessError(f"a folder has no {name}, but was asked for it: {arguments}")

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.host.c_library import LIBC
 from trialboot.host.host import Host
-from trialboot.host.own_loader_writes import ANNOUNCEMENTS, is_own_draft
+from trialboot.host.own_loader_writes import ANNOUNCEMENTS, is_own_temporary_file
 
 IN_CLOSE_WRITE = 0x8
 IN_MOVED_FROM = 0x40
@@ -67,9 +67,13 @@ class FolderWatch:
             if watch == self._announcements and name:
                 self._announced = name if mask & IN_CLOSE_WRITE else None
                 continue
-            if mask & IN_MOVED_FROM and is_own_draft(name):
+            if mask & IN_MOVED_FROM and is_own_temporary_file(name):
                 self._own_rename = cookie
-            is_own = is_own_draft(name) or name == self._announced or cookie == self._own_rename
+            is_own = (
+                is_own_temporary_file(name)
+                or name == self._announced
+                or cookie == self._own_rename
+            )
             # An automount expires again after each reading, so only its first unmount is news.
             is_news = not mask & (_IN_IGNORED | (self._seen & _IN_UNMOUNT))
             has_changed |= is_news and not (ignore_own and is_own)

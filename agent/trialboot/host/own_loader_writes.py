@@ -18,13 +18,13 @@ ANNOUNCEMENTS: Final = f"{RUN}/writing"
 _DRAFT: Final = re.compile(r"\..+\.draft|grub\.cfg\.trialboot(\.new)?")
 
 
-def is_own_draft(name: str) -> bool:
+def is_own_temporary_file(name: str) -> bool:
     """Return whether a file's name is that of one of our drafts."""
     return _DRAFT.fullmatch(name) is not None
 
 
 @contextmanager
-def announce_write(host: Host, path: Path) -> Iterator[None]:
+def announce_own_loader_write(host: Host, path: Path) -> Iterator[None]:
     """Announce that this block writes a file in place. A failure only costs a snapshot."""
     note = host.path(ANNOUNCEMENTS) / path.name
     if not os.path.isdir(note.parent):  # noqa: PTH112  Path.is_dir may raise

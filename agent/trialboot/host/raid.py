@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from trialboot.host.disk_sectors import read_sectors, write_sectors
 from trialboot.host.host import Host
 from trialboot.host.mounts import sysfs_name_to_device_path
-from trialboot.host.sectors import read_sectors, write_sectors
 
 BOOT_SECTORS: Final = 4096
 """The number of bytes before the metadata."""

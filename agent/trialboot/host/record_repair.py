@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.facts import Unknown
 from trialboot.host import records
 from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.host import Host
@@ -23,7 +23,7 @@ _T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Loss:
+class LostRecordNote:
     """What has happened to a record, and what to do."""
 
     text: str
@@ -52,7 +52,7 @@ def repair_record(host: Host, path: str, kind: type[_T], *, from_older: bool = F
     is_copy = source == host.path(records.backup_copy_path(path))
     text = f"{path} was gone"
     if isinstance(found, Unknown):
-        text = f"{found.why}; it was set aside as {records.set_aside(host, path)}"
+        text = f"{found.why}; it was set aside as {records.move_unreadable_file_aside(host, path)}"
     with reraise_oserror_as(StoreError, f"{path} cannot be restored"):
         write_durably(host.path(path), content)
     records.write_backup_copy(host, path, content)
@@ -80,7 +80,7 @@ def _iter_readable_backups(
 ) -> Iterator[Path]:
     copy = host.path(records.backup_copy_path(path))
     is_gone = not copy.exists() and not host.path(path).exists()
-    older = records.list_set_aside_files(host, path) if from_older and is_gone else ()
+    older = records.list_files_moved_aside(host, path) if from_older and is_gone else ()
     for file in (copy, *older):
         found = records.load_record_ignoring_backup(file, kind, file.name)
         if not (found is None or isinstance(found, Unknown)):
@@ -95,14 +95,14 @@ def save_note_about_lost_record(
 ) -> None:
     """Store a note about a record for the daemon. Never raises: nothing depends on the note."""
     with suppress(HostError, StoreError):
-        loss = Loss(text=text, uptime=host.uptime(), is_repaired=is_repaired)
+        loss = LostRecordNote(text=text, uptime=host.uptime(), is_repaired=is_repaired)
         records.save(host, _lost_record_note_path(path), loss, mode=0o644)
 
 
 def delete_note_about_lost_record(host: Host, path: str) -> None:
     """Delete the note that a record is lost, once the record exists again."""
-    found = records.load(host, _lost_record_note_path(path), Loss)
-    if isinstance(found, Loss) and not found.is_repaired:
+    found = records.load(host, _lost_record_note_path(path), LostRecordNote)
+    if isinstance(found, LostRecordNote) and not found.is_repaired:
         with suppress(StoreError):
             records.remove(host, _lost_record_note_path(path))
 
@@ -110,12 +110,15 @@ def delete_note_about_lost_record(host: Host, path: str) -> None:
 def read_notes_about_lost_records(host: Host) -> tuple[str, ...]:
     """Return the record losses to report; a repaired one is reported for a day."""
     notes = sorted(host.path(_LOSSES).glob("*"))
-    found = (records.load_record_ignoring_backup(note, Loss, note.name) for note in notes)
+    found = (
+        records.load_record_ignoring_backup(note, LostRecordNote, note.name) for note in notes
+    )
     now = host.uptime()
     return tuple(
         loss.text
         for loss in found
-        if isinstance(loss, Loss) and not (loss.is_repaired and now - loss.uptime > SHOWN)
+        if isinstance(loss, LostRecordNote)
+        and not (loss.is_repaired and now - loss.uptime > SHOWN)
     )
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Final, Generic, TypeVar
 
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Unknown
 from trialboot.core.record_codec import parse_record, to_json_value, to_shallow_json
 from trialboot.core.secret_masking import mask_json
 from trialboot.host.files import remove_durably, reraise_oserror_as, sync_folder, write_durably
@@ -60,7 +60,7 @@ class Record(str, Generic[_T]):  # noqa: SLOT000  a subclass of str cannot have 
 
     def set_aside(self, host: Host) -> str:
         """Rename the record because it cannot be read; return its new path."""
-        return set_aside(host, self)
+        return move_unreadable_file_aside(host, self)
 
 
 def save(
@@ -154,7 +154,7 @@ def remove(host: Host, path: str) -> None:
         remove_durably(host.path(path))
 
 
-def set_aside(host: Host, path: str) -> str:
+def move_unreadable_file_aside(host: Host, path: str) -> str:
     """Rename a file that cannot be read, so that nothing is lost; return its new path.
 
     If the record itself is missing, its copy is renamed instead.
@@ -169,7 +169,7 @@ def set_aside(host: Host, path: str) -> str:
     return str(Path(path).with_name(aside.name))
 
 
-def list_set_aside_files(host: Host, path: str) -> list[Path]:
+def list_files_moved_aside(host: Host, path: str) -> list[Path]:
     """Return the files of a record that were set aside, newest first."""
     target = host.path(path)
     return sorted(target.parent.glob(f"{target.name}.unreadable-*"), reverse=True)

@@ -5,7 +5,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 
 _T = TypeVar("_T")
 _MAX_STEPS: Final = 5_000_000

@@ -7,7 +7,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.bls import COUNT_LIMIT, FILE_LIMIT, EntryFile
 from trialboot.core.menus.grub import BLOCK_SIZE
 from trialboot.core.menus.grub_environment import parse_variables_or_empty

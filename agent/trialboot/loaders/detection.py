@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import GRUB, GRUB_BLS, KNOWN_GOOD, SYSTEMD_BOOT, Menu
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import ENTRIES, GRUB_CFG, OTHER_GRUB_ENVIRONMENT

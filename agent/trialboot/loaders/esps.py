@@ -8,7 +8,7 @@ reach only one of them.
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import LoadOption, Partition
 from trialboot.core.menus.esp_images import (
     LoaderImage,
@@ -27,9 +27,9 @@ from trialboot.host.mounts import (
 )
 from trialboot.host.raid import ArrayMember, list_underlying_raid_members
 from trialboot.loaders.boot_files import read_mounts_or_empty
-from trialboot.loaders.firmware_entries import read_boot_order_entries, read_current_boot_entry
 from trialboot.loaders.grub_disks import find_device_with_same_uuid
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT
+from trialboot.loaders.uefi_boot_entries import read_boot_order_entries, read_current_boot_entry
 
 _AT_END: Final = frozenset({"1.0", "0.90"})
 _FALLBACK: Final = "fb"

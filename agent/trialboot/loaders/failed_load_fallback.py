@@ -7,19 +7,19 @@ again, it boots the known-good.
 
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.efi import LoadOption, find_fallback_load_option
 from trialboot.core.menus.systemd_boot import is_reboot_on_error_enabled, supports_reboot_on_error
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import path_exists, read_bytes_with_size_limit
 from trialboot.loaders.errors import raise_if_unknown
-from trialboot.loaders.firmware_entries import (
+from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_loader_conf, read_loader_info
+from trialboot.loaders.uefi_boot_entries import (
     read_boot_entry_number,
     read_boot_order_numbers,
     read_load_options,
 )
-from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_loader_conf, read_loader_info
 
 _PROGRAM_LIMIT: Final = 4 << 20
 """The maximum size of a boot loader, in bytes; systemd-boot is 160 KiB."""

@@ -3,11 +3,12 @@
 from collections.abc import Iterable
 from typing import ClassVar, Final
 
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.menus.grub import Script
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.grub import GrubScriptFile
+from trialboot.core.menus.grub_saved_default import with_default_entry
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import (
     CANDIDATE,
     GRUB,
@@ -20,12 +21,11 @@ from trialboot.core.menus.menu import (
     resolve_wanted_entry,
     unattended_boot_obstacles,
 )
-from trialboot.core.menus.saved_entry import with_default_entry
 from trialboot.host.file_system_journals import why_grub_may_read_stale_data
 from trialboot.host.files import remove_durably, remove_folder_if_empty
-from trialboot.loaders import host_menu_backup, known_good_entry
+from trialboot.loaders import host_menu_backup, known_good_entry_edits
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
-from trialboot.loaders.entries import (
+from trialboot.loaders.entry_checks import (
     get_menu_entry_or_raise,
     require_bootable_entry,
     require_kept_files_exist,
@@ -47,16 +47,16 @@ from trialboot.loaders.known_good_file import (
     with_new_carrier_variables,
 )
 from trialboot.loaders.menu_files import parse_grub_menu, read_menu
-from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import (
     carrier_used_by_menu,
     choose_carrier,
-    demote_carrier_if_one_shot_lost,
     find_installed_alternative_carriers,
+    record_carrier_that_lost_one_shot,
     remove_unused_carrier,
 )
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.failed_carriers import clear_failed_carriers
+from trialboot.loaders.one_shots.uefi_boot_next import BootNext
 
 _MKCONFIG_SECONDS: Final = 300.0
 _OTHER_DEFAULT: Final = (
@@ -78,7 +78,7 @@ class Grub(Loader):
 
     def _write_one_shot(self, menu: Menu, entry: MenuEntry) -> None:
         """Set the one-shot in the carrier that the menu reads, and delete those of others."""
-        demote_carrier_if_one_shot_lost(self.host, menu)
+        record_carrier_that_lost_one_shot(self.host, menu)
         menu = self._switch_to_preferred_carrier(menu)
         carrier = carrier_used_by_menu(self.host, menu)
         super()._write_one_shot(menu, entry)
@@ -104,7 +104,7 @@ class Grub(Loader):
         """Delete a one-shot from all carriers. Raises `LoaderError` if one may still be set."""
         self.grubenv_block.clear_one_shot()
         menu = read_menu(self.host)
-        demote_carrier_if_one_shot_lost(self.host, menu)
+        record_carrier_that_lost_one_shot(self.host, menu)
         for carrier in find_installed_alternative_carriers(self.host, menu):
             carrier.clear_one_shot()
         menu = read_menu(self.host)
@@ -117,7 +117,7 @@ class Grub(Loader):
         """GRUB's own environment block, which holds the default."""
         return EnvironmentBlock(self.host)
 
-    def install(self, kept: KeptBoot) -> EntryId:
+    def install(self, kept: KeptBootFiles) -> EntryId:
         """Make a kept boot set the known-good entry, which is the first of the menu."""
         carrier = choose_carrier(self.host)
         words = {} if isinstance(carrier, Unknown) else carrier.menu_script_variables()
@@ -127,12 +127,12 @@ class Grub(Loader):
         before = self._read_known_good_file() if has_candidate else b""
         script = with_new_carrier_variables(format_known_good_file_for_grub(kept, before), words)
         is_edited = isinstance(menu, Menu) and bool(
-            known_good_entry.find_foreign_edits_to_known_good(self.host, menu, kept)
+            known_good_entry_edits.find_foreign_edits_to_known_good(self.host, menu, kept)
         )
         self._install_entry_if_changed(menu, kept.boot_set.fingerprint, script, force=is_edited)
         return KNOWN_GOOD
 
-    def _write_candidate_entry(self, kept: KeptBoot | None) -> None:
+    def _write_candidate_entry(self, kept: KeptBootFiles | None) -> None:
         menu = self.state()
         script = with_candidate_variables(self._read_known_good_file(), kept)
         present = [entry.arguments for entry in menu.entries if entry.id == CANDIDATE]
@@ -271,7 +271,7 @@ class Grub(Loader):
             self.host.run(["grub-script-check", draft.shown])
             text = draft.text()
             made = parse_grub_menu(
-                self.host, Script(GRUB_CFG, text), self.grubenv_block.read_variables()
+                self.host, GrubScriptFile(GRUB_CFG, text), self.grubenv_block.read_variables()
             )
             if fingerprint or _OUR_ENTRY in text:
                 self._require_valid_known_good_entry(made, fingerprint)
@@ -328,7 +328,7 @@ class Grub(Loader):
     def _require_unmodified_known_good_entry(self, menu: Menu | Unknown) -> None:
         """Raise `LoaderError` if the known-good's entry in a draft differs from known-good.sh."""
         for why in (
-            known_good_entry.find_foreign_edits_in_draft_menu(self.host, menu)
+            known_good_entry_edits.find_foreign_edits_in_draft_menu(self.host, menu)
             if isinstance(menu, Menu)
             else ()
         ):

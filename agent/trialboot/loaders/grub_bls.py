@@ -10,19 +10,19 @@ from os.path import normpath
 from pathlib import Path
 from typing import ClassVar, Final
 
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.menus.blscfg import pad_options_to_avoid_grub_bug
 from trialboot.core.menus.grub_lexer import quote_command_line
-from trialboot.core.menus.kept_boot import KeptBoot
-from trialboot.core.menus.menu import CANDIDATE, GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.menus.saved_entry import (
+from trialboot.core.menus.grub_saved_default import (
     FALLBACK,
     ONCE,
     with_default_entry,
     with_known_good_fallback,
     without_known_good_fallback,
 )
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
+from trialboot.core.menus.menu import CANDIDATE, GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
 from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK
 from trialboot.host.file_system_journals import (
     checkpoint_file_system_journal,
@@ -36,7 +36,7 @@ from trialboot.loaders.boot_files import (
     OTHER_GRUB_ENVIRONMENT,
     read_grub_environment_block,
 )
-from trialboot.loaders.entries import (
+from trialboot.loaders.entry_checks import (
     require_bootable_entry,
     require_kept_files_exist,
     require_known_good_entry,
@@ -56,7 +56,7 @@ from trialboot.loaders.one_shots.environment_block import (
     restore_env_block_from_backup,
     write_env_block_variables,
 )
-from trialboot.loaders.one_shots.second_block import clear_one_shot_in_second_env_block
+from trialboot.loaders.one_shots.second_env_block import clear_one_shot_in_second_env_block
 
 _ENTRY: Final = f"/boot/{ENTRIES}/{KNOWN_GOOD}.conf"
 _CANDIDATE_ENTRY: Final = f"/boot/{ENTRIES}/{CANDIDATE}.conf"
@@ -102,7 +102,7 @@ class GrubBls(Loader):
         if left.pop(ONCE, "") or left.get(FALLBACK) != values.get(FALLBACK):
             self._write_grubenv(left)
 
-    def install(self, kept: KeptBoot) -> EntryId:
+    def install(self, kept: KeptBootFiles) -> EntryId:
         """Make a kept boot set the known-good entry."""
         path = self.host.path(_ENTRY)
         with write_entry_with_undo_on_error(path, self._format_entry_file(kept)):
@@ -113,7 +113,7 @@ class GrubBls(Loader):
             self._verify_known_good_entry(kept)
         return KNOWN_GOOD
 
-    def _write_candidate_entry(self, kept: KeptBoot | None) -> None:
+    def _write_candidate_entry(self, kept: KeptBootFiles | None) -> None:
         path = self.host.path(_CANDIDATE_ENTRY)
         write_or_remove_entry_file(path, self._format_entry_file(kept) if kept else None)
         with naming(_CANDIDATE_ENTRY):
@@ -172,7 +172,7 @@ class GrubBls(Loader):
 
     # --- our entry
 
-    def _format_entry_file(self, kept: KeptBoot) -> bytes:
+    def _format_entry_file(self, kept: KeptBootFiles) -> bytes:
         require_kept_files_exist(self.host, kept)
         options = raise_if_unknown(quote_command_line(kept.command_line))
         if "$" in kept.command_line or "\n" in kept.command_line:
@@ -200,7 +200,7 @@ class GrubBls(Loader):
 
     # --- checks
 
-    def _verify_known_good_entry(self, kept: KeptBoot) -> None:
+    def _verify_known_good_entry(self, kept: KeptBootFiles) -> None:
         entry = require_known_good_entry(self.state(), kept.boot_set.fingerprint)
         if entry.arguments.split() != kept.command_line.split():
             raise LoaderError(

@@ -8,8 +8,8 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.facts import Unknown
-from trialboot.core.menus.grub_start import LABEL, PARTITION, UUID, MenuLocation
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.menus.grub_config_chain import LABEL, PARTITION, UUID, MenuLocation
 from trialboot.core.menus.menu import Menu, MenuEntry
 from trialboot.host.host import Host
 from trialboot.host.mounts import (

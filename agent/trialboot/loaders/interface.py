@@ -5,14 +5,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import ClassVar
 
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import EntryId
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import CANDIDATE, Menu, MenuEntry, without_one_shot
-from trialboot.core.protection import Protection
 from trialboot.core.protection_assessment import assess_protection
+from trialboot.core.protection_level import Protection
 from trialboot.host.host import Host
-from trialboot.loaders.entries import (
+from trialboot.loaders.entry_checks import (
     check_for_truncated_kernel,
     get_menu_entry_or_raise,
     require_bootable_entry,
@@ -22,7 +22,7 @@ from trialboot.loaders.entries import (
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.fips import find_fips_hmac_obstacles
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.safety_facts import read_protection_facts
+from trialboot.loaders.panic_and_watchdog_settings import read_protection_facts
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,10 +95,10 @@ class Loader(ABC):
         """Delete a one-shot."""
 
     @abstractmethod
-    def install(self, kept: KeptBoot) -> EntryId:
+    def install(self, kept: KeptBootFiles) -> EntryId:
         """Make a kept boot set the known-good entry."""
 
-    def install_candidate(self, kept: KeptBoot) -> None:
+    def install_candidate(self, kept: KeptBootFiles) -> None:
         """Make a kept boot set our second entry, for a one-shot. The default stays."""
         self._write_candidate_entry(kept)
         entry = get_menu_entry_or_raise(self.state(), CANDIDATE)
@@ -111,7 +111,7 @@ class Loader(ABC):
         self._write_candidate_entry(None)
 
     @abstractmethod
-    def _write_candidate_entry(self, kept: KeptBoot | None) -> None: ...
+    def _write_candidate_entry(self, kept: KeptBootFiles | None) -> None: ...
 
     @abstractmethod
     def remove(self) -> None:

@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.menus.grub_lexer import quote_command_line
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.host.files import make_folder, remove_durably, remove_folder_if_empty, write_durably
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import BOOT_SETS
@@ -43,20 +43,20 @@ def remove_known_good_file(host: Host) -> None:
     remove_folder_if_empty(path.parent)
 
 
-def format_known_good_file_for_grub(kept: KeptBoot, before: bytes = b"") -> bytes:
+def format_known_good_file_for_grub(kept: KeptBootFiles, before: bytes = b"") -> bytes:
     """Return the file for GRUB's entry: shell variables. The candidate of `before` stays."""
     candidate = (line for line in before.splitlines(keepends=True) if line.startswith(_CANDIDATE))
     return _FOR_GRUB + _format_entry_variables(kept) + b"".join(candidate)
 
 
-def with_candidate_variables(content: bytes, kept: KeptBoot | None) -> bytes:
+def with_candidate_variables(content: bytes, kept: KeptBootFiles | None) -> bytes:
     """Return the file for GRUB's entry with another kept candidate, or with none."""
     lines = [line for line in content.splitlines(keepends=True) if not line.startswith(_CANDIDATE)]
     lines.append(_format_entry_variables(kept, _CANDIDATE.decode()) if kept else b"")
     return b"".join(sorted(lines, key=lambda line: line.startswith(b"CARRIER")))
 
 
-def _format_entry_variables(kept: KeptBoot, prefix: str = "") -> bytes:
+def _format_entry_variables(kept: KeptBootFiles, prefix: str = "") -> bytes:
     values = {
         "RELEASE": kept.boot_set.release,
         "FINGERPRINT": kept.boot_set.fingerprint,

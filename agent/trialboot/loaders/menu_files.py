@@ -9,11 +9,11 @@ from dataclasses import replace
 from itertools import chain
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import Unknown
-from trialboot.core.menus.boot_path import MenuDiversion
-from trialboot.core.menus.grub import Script, list_sourced_files, parse_menu, uses_blscfg
+from trialboot.core.menus.grub import GrubScriptFile, list_sourced_files, parse_menu, uses_blscfg
 from trialboot.core.menus.grub_environment import SECOND_BLOCK
+from trialboot.core.menus.grub_saved_default import ONCE
 from trialboot.core.menus.menu import (
     GRUB,
     GRUB2,
@@ -23,15 +23,9 @@ from trialboot.core.menus.menu import (
     MenuEntry,
     resolve_next_boot_entry,
 )
-from trialboot.core.menus.saved_entry import ONCE
+from trialboot.core.menus.other_boot_menus import OtherGrubMenu
 from trialboot.host.host import Host
 from trialboot.host.mounts import Mount
-from trialboot.loaders.actual_menu import (
-    ForeignGrubMenu,
-    HostGrubMenu,
-    find_foreign_grub_menu,
-    grub_reinstall_command,
-)
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     FIRMWARE,
@@ -46,9 +40,15 @@ from trialboot.loaders.boot_files import (
     read_text,
 )
 from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error
+from trialboot.loaders.foreign_grub_menu import (
+    ForeignGrubMenu,
+    HostGrubMenu,
+    find_foreign_grub_menu,
+    grub_reinstall_command,
+)
 from trialboot.loaders.grub_disks import flag_entries_on_foreign_file_systems
 from trialboot.loaders.one_shots.carriers import read_one_shot_from_carrier
-from trialboot.loaders.one_shots.second_block import merge_second_env_block
+from trialboot.loaders.one_shots.second_env_block import merge_second_env_block
 from trialboot.loaders.single_board_menus import (
     read_single_board_boot_menu,
     uses_single_board_boot_loader,
@@ -196,21 +196,21 @@ def _read_effective_grub_menu(host: Host, cfg: str) -> Menu | Unknown:
         why = "proxmox-boot-tool gives GRUB another menu, on a partition that is not mounted"
         return Unknown(f"{_PROXMOX} is there: {why}")
     found = _find_menu_that_grub_reads(host, cfg)
-    if isinstance(found, MenuDiversion):
+    if isinstance(found, OtherGrubMenu):
         return Unknown(f"{found.found}; «{found.remedy}» changes that")
     return _read_grub_cfg_menu(host, found)
 
 
-def find_overriding_grub_menu(host: Host) -> MenuDiversion | None:
+def find_overriding_grub_menu(host: Host) -> OtherGrubMenu | None:
     """Return the menu that GRUB reads instead of the host's own; None if there is none."""
     cfg = _grub_cfg_path_or_systemd_boot(host)
     if isinstance(cfg, Unknown) or cfg == SYSTEMD_BOOT or path_exists(host, _PROXMOX):
         return None
     found = _find_menu_that_grub_reads(host, cfg)
-    return found if isinstance(found, MenuDiversion) else None
+    return found if isinstance(found, OtherGrubMenu) else None
 
 
-def _find_menu_that_grub_reads(host: Host, cfg: str) -> str | MenuDiversion:
+def _find_menu_that_grub_reads(host: Host, cfg: str) -> str | OtherGrubMenu:
     """Return the path of the menu that GRUB reads, or a menu that no tool of this host writes.
 
     The result is `cfg` unless GRUB certainly reads another menu.
@@ -219,7 +219,7 @@ def _find_menu_that_grub_reads(host: Host, cfg: str) -> str | MenuDiversion:
     if other is None or other.path in _GRUB_FILES:
         return other.path if other else cfg
     found = f"GRUB reads {_describe_foreign_menu(host, other)}, and not {cfg}"
-    return MenuDiversion(found, grub_reinstall_command(host, cfg, other))
+    return OtherGrubMenu(found, grub_reinstall_command(host, cfg, other))
 
 
 def _describe_foreign_menu(host: Host, other: ForeignGrubMenu) -> str:
@@ -240,14 +240,14 @@ def _read_grub_cfg_menu(host: Host, cfg: str) -> Menu:
     block = _ENVIRONMENTS.get(cfg) or f"{cfg.rpartition('/')[0]}/grubenv"
     environment = raise_if_unknown(read_grub_environment_block(host, block))
     text = raise_if_unknown(read_text(host.path(cfg), cfg, limit=_CFG_LIMIT))
-    menu = raise_if_unknown(parse_grub_menu(host, Script(cfg, text), environment))
+    menu = raise_if_unknown(parse_grub_menu(host, GrubScriptFile(cfg, text), environment))
     if menu.loader == GRUB and cfg != GRUB_CFG:
         menu = replace(menu, loader=GRUB2)
     return _add_carrier_one_shot_to_menu(host, menu, environment)
 
 
 @return_unknown_on_loader_error
-def parse_grub_menu(host: Host, main: Script, environment: Mapping[str, str]) -> Menu:
+def parse_grub_menu(host: Host, main: GrubScriptFile, environment: Mapping[str, str]) -> Menu:
     """Parse a menu of GRUB with the files of this host that it sources, and its boot entries."""
     scripts = [main]
     for script in scripts:
@@ -266,14 +266,14 @@ def parse_grub_menu(host: Host, main: Script, environment: Mapping[str, str]) ->
     return flag_entries_on_foreign_file_systems(host, menu)
 
 
-def _read_sourced_script(host: Host, cfg: str, name: str) -> Script:
+def _read_sourced_script(host: Host, cfg: str, name: str) -> GrubScriptFile:
     """Read a file that the menu sources; one that is missing is empty."""
     if "/" in name:
         place = menu_path_to_host_path(host, name)
         path, shown = (None if isinstance(place, Unknown) else host.path(place)), name
     else:
         path, shown = host.path(cfg).resolve().with_name(name), f"{name} beside {cfg}"
-    return Script(
+    return GrubScriptFile(
         shown, raise_if_unknown(read_text(path, shown, limit=_CFG_LIMIT)) if path else ""
     )
 

@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.menus.config_txt import PiBootFiles, parse_config_txt
 from trialboot.core.menus.extlinux import parse_extlinux
 from trialboot.core.menus.menu import Menu, MenuEntry
+from trialboot.core.menus.raspberry_pi_config import PiBootFiles, parse_config_txt
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
 from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error

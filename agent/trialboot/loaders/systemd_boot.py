@@ -11,11 +11,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar, Final
 
-from trialboot.core.command_line import is_fips_enabled
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.kernel_command_line import is_fips_enabled
 from trialboot.core.menus.bls import has_no_tries_left
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
 from trialboot.core.menus.systemd_boot import (
     ENTRY_DEFAULT,
@@ -29,7 +29,7 @@ from trialboot.host.efi_variables import VARIABLES
 from trialboot.host.files import make_folder, remove_durably, remove_folder_if_empty, write_durably
 from trialboot.host.mounts import find_mount_for_path, read_mounts
 from trialboot.loaders.boot_files import ENTRIES, has_dracut
-from trialboot.loaders.entries import (
+from trialboot.loaders.entry_checks import (
     require_bootable_entry,
     require_kept_files_exist,
     require_known_good_entry,
@@ -95,7 +95,7 @@ class SystemdBoot(Loader):
         self.state()
         clear_one_shot(self.host)
 
-    def install(self, kept: KeptBoot) -> EntryId:
+    def install(self, kept: KeptBootFiles) -> EntryId:
         """Make a kept boot set the known-good entry."""
         for why in (*self._partition_obstacles(), *self._fips_obstacles(kept.command_line)):
             raise LoaderError(why)
@@ -108,7 +108,7 @@ class SystemdBoot(Loader):
             )
         return KNOWN_GOOD
 
-    def _write_candidate_entry(self, kept: KeptBoot | None) -> None:
+    def _write_candidate_entry(self, kept: KeptBootFiles | None) -> None:
         path = self._known_good_entry_path().with_stem(CANDIDATE)
         write_or_remove_entry_file(path, self._format_entry_file(kept) if kept else None)
 
@@ -228,7 +228,7 @@ class SystemdBoot(Loader):
     def _efi_variables_backup_path(self) -> Path:
         return self.host.path(f"{kept_boot_sets_dir(self.host)}/{BEFORE_FILE}")
 
-    def _format_entry_file(self, kept: KeptBoot) -> bytes:
+    def _format_entry_file(self, kept: KeptBootFiles) -> bytes:
         require_kept_files_exist(self.host, kept)
         # The loader's paths begin at the partition.
         partition = boot_partition_mount_point(self.host)

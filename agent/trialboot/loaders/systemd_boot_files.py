@@ -4,7 +4,7 @@ import os
 from collections.abc import Sequence
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.pe import HEAD
 from trialboot.core.menus.bls import FILE_LIMIT
 from trialboot.core.menus.menu import SYSTEMD_BOOT, Menu

@@ -7,10 +7,10 @@ From 1.16 on the agent writes them to its state folder, at most once a minute
 import json
 from typing import Any, Final
 
-from trialboot.core.checks.network.peers import Peer
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.addresses_to_ping import PeerNode
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_with_size_limit, sanitize_line
+from trialboot.host.size_limited_reads import read_with_size_limit, sanitize_line
 
 PATH: Final = "/run/cilium/state/nodes.json"
 _MAX_BYTES: Final = 8 << 20
@@ -18,7 +18,7 @@ _KEYS: Final = frozenset({"Name", "IPAddresses", "Type", "IP", "IPv4HealthIP", "
 """The keys that are kept while parsing. Labels and annotations are most of the file."""
 
 
-def read_cilium_nodes(host: Host) -> tuple[Peer, ...] | Unknown:
+def read_cilium_nodes(host: Host) -> tuple[PeerNode, ...] | Unknown:
     """Read all nodes, including this one; empty on a host without the file."""
     try:
         return parse_cilium_nodes_json(read_with_size_limit(host.path(PATH), _MAX_BYTES))
@@ -28,7 +28,7 @@ def read_cilium_nodes(host: Host) -> tuple[Peer, ...] | Unknown:
         return Unknown(f"{PATH}: {error.strerror}")
 
 
-def parse_cilium_nodes_json(raw: bytes) -> tuple[Peer, ...] | Unknown:
+def parse_cilium_nodes_json(raw: bytes) -> tuple[PeerNode, ...] | Unknown:
     """Return each node with the addresses of its `cilium_host` and of its health endpoint."""
     try:
         nodes = json.loads(raw, object_hook=lambda one: {k: one[k] for k in _KEYS & one.keys()})
@@ -37,12 +37,12 @@ def parse_cilium_nodes_json(raw: bytes) -> tuple[Peer, ...] | Unknown:
         return Unknown(f"{PATH}: not a list of nodes")
 
 
-def _parse_peer(node: Any) -> Peer:
+def _parse_peer(node: Any) -> PeerNode:
     routers = (
         one.get("IP") for one in node.get("IPAddresses") or () if one["Type"] == "CiliumInternalIP"
     )
     addresses = (*routers, node.get("IPv4HealthIP"), node.get("IPv6HealthIP"))
-    return Peer(
+    return PeerNode(
         name=sanitize_line(str(node["Name"])),
         addresses=tuple(one for one in addresses if one and isinstance(one, str)),
     )

@@ -7,12 +7,15 @@ from math import inf
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.facts import CrashRecorders
-from trialboot.core.formats.crash_settings import does_pstore_discard_logs, find_kdump_diversion
+from trialboot.core.basic_host_facts import CrashRecorders
+from trialboot.core.formats.kdump_and_pstore_settings import (
+    does_pstore_discard_logs,
+    find_setting_that_redirects_kdump,
+)
 from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, extract_panic_lines
-from trialboot.core.trial.boot_end import CrashLog
+from trialboot.core.trial.how_boots_ended import CrashLog
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_proc_or_sysfs_value, read_tail
+from trialboot.host.size_limited_reads import read_proc_or_sysfs_value, read_tail
 
 _PSTORE: Final = ("/var/lib/systemd/pstore", "/sys/fs/pstore")
 _KDUMP: Final = "/var/crash"
@@ -63,7 +66,7 @@ def read_crash_logs(host: Host, *, until: float = inf) -> tuple[CrashLog, ...]:
     return tuple(dumps[-_MAX_LOGS:])
 
 
-def identify_joined_logs(host: Host) -> tuple[str, ...]:
+def identify_pstore_logs_as_older_release(host: Host) -> tuple[str, ...]:
     """Return the identities by which 0.4.0 knows the panics that systemd-pstore has archived."""
     paths = sorted(_glob_or_empty(host, _PSTORE[0], f"**/{_JOINED}"), key=_mtime_sort_key)
     return tuple(_identify(_read_or_empty(path)) for path in paths[-_MAX_LOGS:])
@@ -96,7 +99,7 @@ def read_crash_capture_support(host: Host) -> CrashRecorders:
     option = host.path("/sys/module/kernel/parameters/crash_kexec_post_notifiers")
     if is_loaded and _read_sysfs_or_empty(option) != "Y":
         backend = ""
-    diversion = find_kdump_diversion(_join_files(map(host.path, _KDUMP_SETTINGS)))
+    diversion = find_setting_that_redirects_kdump(_join_files(map(host.path, _KDUMP_SETTINGS)))
     lost = (
         f"kdump's setting {diversion} keeps it out of {_KDUMP}" if is_loaded and diversion else ""
     )

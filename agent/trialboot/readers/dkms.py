@@ -4,8 +4,8 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
-from trialboot.core.facts import Unknown
-from trialboot.core.update.facts import Dkms
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.update.modules_and_devices import Dkms
 from trialboot.host.host import Host
 
 _FOLDER: Final = "/var/lib/dkms"

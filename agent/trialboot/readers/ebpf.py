@@ -12,9 +12,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Attachment
+from trialboot.core.sample.network_facts import AttachedBpfProgram
 from trialboot.host import bpf, netlink, rtnetlink
 from trialboot.host.host import Host
 
@@ -92,7 +92,7 @@ def read_bpf_attachments(
     syscall: bpf.Syscall = bpf.bpf,
     exchange: netlink.Netlink = netlink.send_and_receive,
     cgroup: str | None = None,  # a folder of cgroup2 to read instead of its root
-) -> tuple[Attachment, ...] | Unknown:
+) -> tuple[AttachedBpfProgram, ...] | Unknown:
     """Read every program attached to links, root cgroup, network namespace, netfilter, sockmaps.
 
     Sockmaps and netfilter links are those of the whole host: bpf(2) does not show to which network
@@ -246,11 +246,13 @@ def _query_attach_point(
 
 def _resolve_program_names(
     syscall: bpf.Syscall, attached: tuple[_AttachedProgramId, ...]
-) -> Iterator[Attachment]:
+) -> Iterator[AttachedBpfProgram]:
     programs = {each.program for each in attached}
     infos = {id_: bpf.read_object_info_by_id(syscall, bpf.PROGRAMS, id_) for id_ in programs}
     names = {id_: bpf.program_name(info) for id_, info in infos.items() if info}
     for place, hook, direction, via, id_, label in attached:
         if id_ in names:
             program = label if "[" in label else names[id_] or label
-            yield Attachment(place=place, hook=hook, direction=direction, program=program, via=via)
+            yield AttachedBpfProgram(
+                place=place, hook=hook, direction=direction, program=program, via=via
+            )

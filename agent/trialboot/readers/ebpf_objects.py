@@ -14,9 +14,9 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.facts import ProgramSize, Unknown
-from trialboot.core.sample.cni import classify_pod_link
-from trialboot.core.sample.facts import BpfObjects
+from trialboot.core.basic_host_facts import BpfVerifierCost, Unknown
+from trialboot.core.sample.cni_profiles import classify_pod_link
+from trialboot.core.sample.network_facts import BpfObjects
 from trialboot.host import bpf
 from trialboot.host.host import Host
 
@@ -52,7 +52,7 @@ def read_bpf_objects(host: Host, *, syscall: bpf.Syscall = bpf.bpf) -> BpfObject
         return Unknown(f"{error.filename}: {error.strerror}")
 
 
-def _largest_programs(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
+def _largest_programs(programs: Iterable[bytes]) -> tuple[BpfVerifierCost, ...]:
     """Return the programs with the most instructions to verify, the largest first.
 
     Of programs with the same name, such as those of all pods, only the largest counts.
@@ -62,7 +62,7 @@ def _largest_programs(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
         name = bpf.program_name(info)
         sizes[name] = max(bpf.verified_instruction_count(info), sizes.get(name, 0))
     largest = sorted(sizes.items(), key=lambda item: (-item[1], item[0]))[:_MAX_PROGRAMS]
-    return tuple(ProgramSize(program=name, verified_instructions=n) for name, n in largest)
+    return tuple(BpfVerifierCost(program=name, verified_instructions=n) for name, n in largest)
 
 
 def normalize_pin_path(path: str) -> str:

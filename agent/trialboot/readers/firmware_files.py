@@ -3,9 +3,9 @@
 import hashlib
 from typing import BinaryIO, Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree
+from trialboot.core.file_tree import HashedFileTree
 from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.decompress import iter_unpacked
 from trialboot.host.hashes import Cache, Links, hash_tree
@@ -19,7 +19,7 @@ _ZSTD_MAGIC: Final = b"\x28\xb5\x2f\xfd"
 _ZSTD_SIZE_FLAGS: Final = 0xE0
 
 
-def read_firmware_tree(host: Host, cache: Cache, links: Links | None) -> Tree:
+def read_firmware_tree(host: Host, cache: Cache, links: Links | None) -> HashedFileTree:
     """Read the packages' firmware. Without the folder, as in cloud images, there is none.
 
     A link to a missing folder raises `OSError`: the file system may not be mounted.
@@ -27,7 +27,7 @@ def read_firmware_tree(host: Host, cache: Cache, links: Links | None) -> Tree:
     folder = host.path(FIRMWARE)
     if folder.exists() or folder.is_symlink():
         return hash_tree(folder, cache=cache, links=links)
-    return Tree(files=(), newest_change=int(folder.parent.stat().st_ctime))
+    return HashedFileTree(files=(), newest_change=int(folder.parent.stat().st_ctime))
 
 
 def hash_unpacked_firmware(host: Host, path: str, stored: str, cache: Cache) -> str | Unknown:

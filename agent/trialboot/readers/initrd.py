@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.formats import microcode
-from trialboot.core.formats.compressed import is_compressed_stream_truncated
-from trialboot.core.formats.newc import (
+from trialboot.core.formats.compressed_initrd import is_compressed_stream_truncated
+from trialboot.core.formats.cpio_archive import (
     HEADER,
     TRAILER,
     CpioMember,

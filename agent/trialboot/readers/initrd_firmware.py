@@ -10,10 +10,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import BinaryIO, Final, TypeAlias
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree
-from trialboot.core.formats import newc
+from trialboot.core.file_tree import HashedFileTree
+from trialboot.core.formats import cpio_archive
 from trialboot.core.record_codec import parse_record, to_shallow_json
 from trialboot.host.decompress import iter_unpacked
 from trialboot.host.hashes import Cache
@@ -41,7 +41,7 @@ _MAX_CACHED: Final = 4
 class InitrdContents:
     """The firmware in a boot's initrds, and the names of the modules there."""
 
-    firmware: Tree
+    firmware: HashedFileTree
     modules: frozenset[str]
     unread: str = ""
     """Why an initrd cannot be read; or empty. `firmware` then has only what comes after it."""
@@ -76,14 +76,14 @@ def _hash_firmware(host: Host, initrds: Iterable[Initrd]) -> InitrdContents:
                     files |= dict.fromkeys(paths, _hash_member(member, pieces))
         except HostError as error:  # noqa: PERF203  an entry has a few initrds
             files, unread = {}, str(error)
-    tree = Tree(
+    tree = HashedFileTree(
         files=tuple(sorted((path, digest) for path, (digest, _) in files.items())),
         links=tuple(sorted((path, target) for path, (_, target) in files.items() if target)),
     )
     return InitrdContents(tree, frozenset(modules), unread)
 
 
-def _hash_member(member: newc.CpioMember, pieces: Iterator[bytes]) -> tuple[str, str]:
+def _hash_member(member: cpio_archive.CpioMember, pieces: Iterator[bytes]) -> tuple[str, str]:
     """Return a file's hash as in `hash_tree`, and its target if it is a link."""
     is_link = stat.S_ISLNK(member.mode)
     target = b"".join(pieces).rstrip(b"\0") if is_link else b""
@@ -171,7 +171,7 @@ class _Stream:
         return bool(self._piece)
 
 
-_Found: TypeAlias = tuple[list[str], newc.CpioMember, Iterator[bytes]]
+_Found: TypeAlias = tuple[list[str], cpio_archive.CpioMember, Iterator[bytes]]
 """The paths of one file, its header, and its content."""
 
 
@@ -206,19 +206,19 @@ def _iter_archives(stream: _Stream) -> Iterator[_Found]:
     hard_links: dict[int, list[str]] = {}
     while stream.peek_after_zeros() == b"0":
         at = stream.position
-        member = newc.parse_member_header(stream.read(newc.HEADER), at)
-        if not isinstance(member, newc.CpioMember) or at % _ALIGNMENT:
+        member = cpio_archive.parse_member_header(stream.read(cpio_archive.HEADER), at)
+        if not isinstance(member, cpio_archive.CpioMember) or at % _ALIGNMENT:
             raise HostError("one of its archives is damaged")
         stream.limits.take(size=member.next_offset - at, members=1)
-        name = newc.decode_member_name(stream.read(member.content_at - member.name_at))
+        name = cpio_archive.decode_member_name(stream.read(member.content_at - member.name_at))
         paths = [name]
         is_file = stat.S_ISREG(member.mode)
-        if name == newc.TRAILER:
+        if name == cpio_archive.TRAILER:
             hard_links.clear()
         elif is_file and member.links > 1:
             # cpio stores the content with the last of its names.
             paths = hard_links[member.inode] = [*hard_links.get(member.inode, ()), *paths]
             is_file = member.size > 0
-        if is_file or (stat.S_ISLNK(member.mode) and member.size <= newc.NAME_LIMIT):
+        if is_file or (stat.S_ISLNK(member.mode) and member.size <= cpio_archive.NAME_LIMIT):
             yield paths, member, stream.iter_until(member.content_at + member.size)
         stream.skip_to(member.next_offset)

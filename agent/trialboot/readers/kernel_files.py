@@ -6,14 +6,14 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.formats import kernel_image
 from trialboot.core.update.kernel_config import parse_relevant_kernel_options
 from trialboot.host.hashes import Cache
 from trialboot.host.host import Host
 from trialboot.host.kmod import unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.limited_reads import read_with_size_limit
+from trialboot.host.size_limited_reads import read_with_size_limit
 
 _MAX_KERNEL: Final = 256 << 20
 """The maximum size of an unpacked kernel, in bytes; Ubuntu's for arm64 has 70 MiB."""

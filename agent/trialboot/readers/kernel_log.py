@@ -3,12 +3,12 @@
 import re
 from typing import Final
 
-from trialboot.core.checks.usual_kernel_errors import limit_errors
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.usual_kernel_errors import limit_kernel_error_lines
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import SPLAT
+from trialboot.core.sample.cni_profiles import SPLAT
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import sanitize_line
+from trialboot.host.size_limited_reads import sanitize_line
 
 _JOURNAL: Final = ("journalctl", "--dmesg", "--boot", "--output=cat", "--no-pager", "--quiet")
 _FAILURE: Final = re.compile(
@@ -30,7 +30,9 @@ def read_kernel_errors(host: Host) -> tuple[str, ...] | Unknown:
     except HostError as error:
         return Unknown(str(error))
     failures = (line for line in warnings if _FAILURE.search(line) or SPLAT.search(line))
-    return limit_errors(_quote(line) for line in (*errors, *failures) if not _PACKET.search(line))
+    return limit_kernel_error_lines(
+        _quote(line) for line in (*errors, *failures) if not _PACKET.search(line)
+    )
 
 
 def _quote(line: str) -> str:

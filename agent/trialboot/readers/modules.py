@@ -16,18 +16,23 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.formats import elf
 from trialboot.core.record_codec import parse_record
-from trialboot.core.update.facts import Driver, Module, ModuleFile, ModuleTree
+from trialboot.core.update.modules_and_devices import (
+    Module,
+    ModuleFile,
+    ModulesForDevice,
+    ModuleTree,
+)
 from trialboot.core.update.used_modules import IN_TREE
 from trialboot.host import kmod
 from trialboot.host.files import open_fd, reraise_oserror_as
 from trialboot.host.hashes import Cache, file_cache_key, is_kernel_module_path
 from trialboot.host.host import Host
 from trialboot.host.kmod import MAX_MODULE_BYTES, unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.limited_reads import read_proc_or_sysfs_value, read_with_size_limit
+from trialboot.host.size_limited_reads import read_proc_or_sysfs_value, read_with_size_limit
 
 _T = TypeVar("_T")
 _FACTS: Final[Any] = tuple[str, str, str, bool, tuple[str, ...], tuple[str, ...], tuple[str, ...]]
@@ -126,7 +131,7 @@ def read_module_tree(
 
 
 def _find_drivers_of_unclaimed_devices(
-    drivers: tuple[Driver, ...] | Unknown, known: set[str], paths: Mapping[str, str]
+    drivers: tuple[ModulesForDevice, ...] | Unknown, known: set[str], paths: Mapping[str, str]
 ) -> Iterator[str]:
     """Yield a kernel's own drivers for the cards that none of the `known` modules matches."""
     for driver in () if isinstance(drivers, Unknown) else drivers:
@@ -376,14 +381,14 @@ def _parse_cache_entry(text: str, name: str, path: str) -> ModuleFile | None:
 
 def _resolve_drivers_for_aliases(
     folder: Path, release: str, aliases: Collection[str] | Unknown, cache: Cache | None
-) -> tuple[Driver, ...] | Unknown:
+) -> tuple[ModulesForDevice, ...] | Unknown:
     if isinstance(aliases, Unknown):
         return aliases
     try:
         drivers = kmod.resolve_module_aliases(folder, sorted(set(aliases)), known=cache)
     except HostError as error:
         return Unknown(f"drivers of {release}: {error}")
-    return tuple(Driver(alias=alias, modules=modules) for alias, modules in drivers)
+    return tuple(ModulesForDevice(alias=alias, modules=modules) for alias, modules in drivers)
 
 
 def _walk_modaliases(top: str) -> Iterator[str]:

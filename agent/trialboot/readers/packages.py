@@ -9,11 +9,15 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Final
 
-from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.transaction import HalfDone, HistoryRecord, PackageDatabaseState
+from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.packages.transaction import (
+    AptHistoryRecord,
+    HalfInstalledPackage,
+    PackageDatabaseState,
+)
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_with_size_limit
+from trialboot.host.size_limited_reads import read_with_size_limit
 
 FOLDER: Final = "/var/lib/dpkg"
 STATUS: Final = f"{FOLDER}/status"
@@ -65,7 +69,7 @@ def _read_dpkg_status_file(host: Host) -> bytes | Unknown:
     return raw
 
 
-def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, ...]]:
+def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfInstalledPackage, ...]]:
     """Return the packages whose files are there, and those in an unfinished state; both sorted.
 
     A package that is only unpacked, or waits for a trigger, has the files of its version. The
@@ -89,7 +93,9 @@ def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, 
             half_done.append((name, architecture, state.decode(errors="replace")))
     return (
         tuple(Package(name=n, architecture=a, version=v) for n, a, v in sorted(unpacked)),
-        tuple(HalfDone(name=n, architecture=a, state=s) for n, a, s in sorted(half_done)),
+        tuple(
+            HalfInstalledPackage(name=n, architecture=a, state=s) for n, a, s in sorted(half_done)
+        ),
     )
 
 
@@ -108,7 +114,7 @@ def _list_dpkg_update_files(host: Host) -> tuple[str, ...] | Unknown:
     return tuple(sorted(name for name in names if name.isdecimal()))
 
 
-def _read_last_apt_history_record(host: Host) -> HistoryRecord | Unknown | None:
+def _read_last_apt_history_record(host: Host) -> AptHistoryRecord | Unknown | None:
     try:
         tail = _read_apt_history_tail(host, _TAIL)
         if len(tail) == _TAIL and _START not in tail:
@@ -129,7 +135,7 @@ def _read_apt_history_tail(host: Host, size: int) -> bytes:
 _START: Final = b"\nStart-Date: "
 
 
-def parse_last_apt_history_record(tail: bytes) -> HistoryRecord | Unknown | None:
+def parse_last_apt_history_record(tail: bytes) -> AptHistoryRecord | Unknown | None:
     """Return the last record of apt's history; None if it has none, as after a rotation."""
     _, start_mark, record = (b"\n" + tail).rpartition(_START)
     if not start_mark:
@@ -139,7 +145,7 @@ def parse_last_apt_history_record(tail: bytes) -> HistoryRecord | Unknown | None
     moment = _local_time_to_utc(start)
     if not moment:
         return Unknown(f"{HISTORY}: {start[:40]!r} is no time")
-    return HistoryRecord(
+    return AptHistoryRecord(
         start=moment,
         end=values.get("End-Date", ""),
         command=values.get("Commandline", ""),

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from datetime import datetime, timezone
 from typing import Any, Final
 
-from trialboot.core.facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.formats.rpm_header import parse_header
 from trialboot.host.host import Host
 from trialboot.host.sqlite import read_rows

@@ -2,19 +2,19 @@
 
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import RUN, STATE
-from trialboot.core.facts import Unknown
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 MEMBERSHIP: Final = Record(f"{STATE}/fleet.json", BoardMembership)
 """What this node remembers of its fleet."""
-WAITING: Final = Record(f"{STATE}/waiting.json", WaitingOneShot)
+WAITING: Final = Record(f"{STATE}/waiting.json", OneShotAwaitingTurn)
 """The one-shot that waits for a reboot with permission. No file: none waits."""
-LAST_ANSWER: Final = Record(f"{RUN}/fleet.json", LastAnswer, mode=0o644)
+LAST_ANSWER: Final = Record(f"{RUN}/fleet.json", LastBoardAnswer, mode=0o644)
 """The fleet's last answer, for people and metrics."""
-PERMISSION: Final = Record(f"{RUN}/leave", LastAnswer)
+PERMISSION: Final = Record(f"{RUN}/leave", LastBoardAnswer)
 """The fleet's answer to the reboot that is under way."""
 CLUSTER_SIZE: Final = Record(f"{STATE}/cluster-size.json", int)
 """The number of Nodes when they were last listed."""

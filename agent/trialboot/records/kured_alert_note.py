@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.core.daemon_paths import KURED_NOTE
 from trialboot.core.errors import StoreError
-from trialboot.core.kured_alerts import is_kured_note_current
+from trialboot.core.kured_alerts import is_last_kured_call_recent
 from trialboot.core.timestamp import parse_rfc3339_time
 from trialboot.host.calling_kured import is_calling_kured_paused
 from trialboot.host.host import Host
@@ -30,4 +30,4 @@ def is_kured_paused_by_alerts(host: Host) -> bool:
     """Return whether such a kured has called lately."""
     text = _NOTE.load(host)
     at = parse_rfc3339_time(text) if isinstance(text, str) else None
-    return bool(at and is_kured_note_current(at, host.timestamp()))
+    return bool(at and is_last_kured_call_recent(at, host.timestamp()))

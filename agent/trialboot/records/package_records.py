@@ -3,9 +3,9 @@
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.basic_host_facts import Package
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Package
 from trialboot.core.packages.transaction import Transaction
 from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.host import Host

@@ -1,7 +1,7 @@
 """Declares the records by which one process tells another that something was requested."""
 
 from dataclasses import dataclass
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.host.records import Record
@@ -15,12 +15,13 @@ RETRY_REQUEST: Final = Record(f"{RUN}/retry-request.json", str)
 
 
 @dataclass(frozen=True, slots=True)
-class WaitingRequest:
+class QueuedOperatorRequest:
     """A confirmed request of the operator that waits for the end of the pin worker."""
 
+    STORED_AS: ClassVar[str] = "WaitingRequest"
     boot: str
     words: tuple[str, ...]
     """The command's name and its arguments."""
 
 
-WAITING_REQUEST: Final = Record(f"{STATE}/request.json", WaitingRequest)
+WAITING_REQUEST: Final = Record(f"{STATE}/request.json", QueuedOperatorRequest)

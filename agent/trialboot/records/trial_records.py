@@ -4,9 +4,9 @@ import re
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Unknown
 from trialboot.core.trial.execution.after_downgrade import (
     is_placeholder_record,
     restore_pre_downgrade_decision,

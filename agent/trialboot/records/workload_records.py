@@ -3,7 +3,7 @@
 from typing import Final
 
 from trialboot.core.daemon_paths import STATE
-from trialboot.core.known_workloads import KnownWorkloads
+from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.host.records import Record
 
 WORK: Final = Record(f"{STATE}/work.json", KnownWorkloads)

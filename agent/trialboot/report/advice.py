@@ -1,9 +1,16 @@
-"""Defines a `Situation`: a state word with its advice, and how a screen shows both."""
+"""Defines a `StatusWithAdvice`: a state word with its advice, and how a screen shows both."""
 
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
+from trialboot.report.screen_layout import (
+    Block,
+    ColoredText,
+    Headline,
+    SuggestedCommand,
+    TextColor,
+    success_text,
+)
 
 OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
 WAITING, HELD, ON_TRIAL, RECOVERED = "WAITING", "HELD", "ON TRIAL", "RECOVERED"
@@ -13,9 +20,9 @@ ATTENTION: Final = "ATTENTION"
 NEEDS_YOU: Final = "NEEDS YOU"
 """The node or its fallback is broken, or it stays cordoned, until a person acts."""
 _TONES: Final = {
-    **dict.fromkeys((OK, READY, OBSERVING), Tone.GOOD),
-    **dict.fromkeys((WAITING, HELD, ON_TRIAL, RECOVERED, ATTENTION), Tone.WARNING),
-    **dict.fromkeys((FAILING, ROLLING_BACK, NEEDS_YOU), Tone.BAD),
+    **dict.fromkeys((OK, READY, OBSERVING), TextColor.GOOD),
+    **dict.fromkeys((WAITING, HELD, ON_TRIAL, RECOVERED, ATTENTION), TextColor.WARNING),
+    **dict.fromkeys((FAILING, ROLLING_BACK, NEEDS_YOU), TextColor.BAD),
 }
 
 WHY: Final = "trialboot why"
@@ -41,14 +48,14 @@ class NothingToDo(NamedTuple):
         return f"nothing{self.suffix}"
 
 
-class Situation(NamedTuple):
+class StatusWithAdvice(NamedTuple):
     """A state word with its meaning here, the advice, a command, and the way to overrule it."""
 
     word: str
     text: str
     todo: str | NothingToDo = ""
     command: str = ""
-    accept: Command | None = None
+    accept: SuggestedCommand | None = None
 
     @property
     def headline(self) -> Headline:
@@ -65,8 +72,8 @@ class Situation(NamedTuple):
         if isinstance(self.todo, NothingToDo):
             yield success_text("Nothing to do", self.todo.suffix)
         elif self.todo:
-            yield ColoredText(Tone.STRONG, "To do", f": {self.todo}")
+            yield ColoredText(TextColor.STRONG, "To do", f": {self.todo}")
         if self.accept:
             yield self.accept
         if self.command and self.command != screen:
-            yield Command(self.command, "More:" if self.command in _SHOWING else "Run:")
+            yield SuggestedCommand(self.command, "More:" if self.command in _SHOWING else "Run:")

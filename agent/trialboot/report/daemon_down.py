@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.core.errors import ConfigError
 from trialboot.host.host import Host
-from trialboot.readers import systemd_progress
+from trialboot.readers import systemd_startup_state
 
 _SLICES: Final = tuple(
     f"/sys/fs/cgroup/{hierarchy}system.slice" for hierarchy in ("", "systemd/", "unified/")
@@ -68,14 +68,14 @@ def why_daemon_is_delayed(host: Host) -> str:
 
 
 def _has_pending_job(host: Host, unit: str) -> bool:
-    return systemd_progress.has_pending_job(host, unit) is True
+    return systemd_startup_state.has_pending_job(host, unit) is True
 
 
 def is_shutting_down(host: Host) -> bool:
     """Return whether systemd reports a shutdown, which explains why the daemon has stopped."""
     asked = (
-        systemd_progress.has_pending_job(host, _SHUTDOWN),
-        systemd_progress.is_unit_active(host, _SHUTDOWN),
+        systemd_startup_state.has_pending_job(host, _SHUTDOWN),
+        systemd_startup_state.is_unit_active(host, _SHUTDOWN),
     )
     return True in asked
 

@@ -1,25 +1,25 @@
 """Warns before the boot loader is given back to a host whose own default is known to be bad."""
 
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import Answer
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.update.change_summary import format_truncated_name_list
 from trialboot.host.host import Host
 from trialboot.records import trial_records
-from trialboot.report.blame import failure_reasons
-from trialboot.report.next_boot import failure_of_own_default
-from trialboot.report.state import StateSources, build_state_json
+from trialboot.report.next_boot import failure_of_host_default_entry
 from trialboot.report.state_file import read_state
-from trialboot.report.state_types import State
+from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.state_json_types import StateJson
+from trialboot.report.why_boot_failed import failure_reasons
 
 
-def read_warning_before_leaving(host: Host) -> list[str]:
+def read_warning_before_disarm(host: Host) -> list[str]:
     """Return the lines that `disarm` and a removal print first; usually none."""
     try:
         state = read_state(host)
     except HostError:  # the daemon has not run in this boot
         trial = trial_records.read_trial(host)
         state = build_state_json(
-            StateSources(at=host.timestamp(), mode="observe", trial=trial, next_boot=None)
+            StateFileInputs(at=host.timestamp(), mode="observe", trial=trial, next_boot=None)
         )
     if not (why := _why_own_default_is_bad(state)):
         return []
@@ -33,9 +33,9 @@ def read_warning_before_leaving(host: Host) -> list[str]:
     ]
 
 
-def _why_own_default_is_bad(state: State) -> str:
+def _why_own_default_is_bad(state: StateJson) -> str:
     next_boot, refused, fleet = state["next"], state["refused"], state["fleet"]
-    failed, verb = failure_of_own_default(state), "will"
+    failed, verb = failure_of_host_default_entry(state), "will"
     if state["condemned"] and (not next_boot or not next_boot["wanted"] or next_boot["outdated"]):
         failed, verb = failed or state["condemned"][-1], "may"
     if failed:
@@ -53,7 +53,7 @@ def _why_own_default_is_bad(state: State) -> str:
     if refused and refused["objections"]:
         cause = refused["objections"][0]
         return f"the next boot will load {refused['release']}, which failed a pre-check: {cause}"
-    if state["candidate"] and fleet and fleet["answer"] == Answer.FAILED:
+    if state["candidate"] and fleet and fleet["answer"] == BoardAnswer.FAILED:
         release = state["candidate"]["release"]
         return f"the next boot will load {release}, whose rollout has stopped: {fleet['why']}"
     return ""

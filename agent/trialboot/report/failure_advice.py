@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from trialboot.core.update.part import PartKind, select_parts
 from trialboot.report.advice import RETRY, WHY, NothingToDo
-from trialboot.report.blame import describe_retry_after_cni_upgrade
-from trialboot.report.state_types import FailureJson, State
+from trialboot.report.state_json_types import FailureJson, StateJson
+from trialboot.report.why_boot_failed import describe_retry_after_cni_upgrade
 
 
 class FailureAdvice(NamedTuple):
@@ -20,7 +20,7 @@ class FailureAdvice(NamedTuple):
     removes_kernel: bool = False
 
 
-def advise_on_failed_update(state: State) -> FailureAdvice:
+def advise_on_failed_update(state: StateJson) -> FailureAdvice:
     """Return the advice on the last failure, which is final and counts against its update."""
     failed = state["condemned"][-1] if state["condemned"] else None
     brought, differences = state["brought"], state["differences"]

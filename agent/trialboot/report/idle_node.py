@@ -4,12 +4,12 @@ The daemon decides that, and has no memory to spare for `situation`, which finds
 situation with advice for a steady node needs its condition here too.
 """
 
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.report.monitoring_summary import has_excess_crashes_on_probation
-from trialboot.report.state_types import State
+from trialboot.report.state_json_types import StateJson
 
 
-def is_node_idle(state: State) -> bool:
+def is_node_idle(state: StateJson) -> bool:
     """Return whether the node is armed and sound, a reboot changes nothing, and nothing waits."""
     next_boot, verdict, fleet = state["next"], state["verdict"], state["fleet"]
     if not (next_boot and verdict and state["may_reboot"]["answer"]):

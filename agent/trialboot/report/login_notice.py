@@ -4,12 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.failure_cause import summarize_cause
-from trialboot.core.shared_terms import Phase, phase_display_name
-from trialboot.report.blame import (
-    failure_reasons,
-    is_change_to_blame,
-    verdict_reasons_and_evidence,
-)
+from trialboot.core.status_enums import Phase, phase_display_name
 from trialboot.report.monitoring_summary import is_rolled_back, is_verdict_worse
 from trialboot.report.next_boot import (
     describe_next_boot,
@@ -18,11 +13,16 @@ from trialboot.report.next_boot import (
     format_boot_set,
     is_delayed_by_foreign_one_shot,
     is_waiting_for_fleet,
-    list_rehearsal_cautions,
+    list_rehearsal_warnings,
 )
-from trialboot.report.observe_mode import bad_change_that_runs, describe_observed_boot
-from trialboot.report.state_types import State, present
-from trialboot.report.wrapping import WIDTH, wrap_text
+from trialboot.report.observe_mode import describe_observed_boot, find_running_update_never_sound
+from trialboot.report.state_json_types import StateJson, require_present
+from trialboot.report.text_wrapping import WIDTH, wrap_text
+from trialboot.report.why_boot_failed import (
+    failure_reasons,
+    is_change_to_blame,
+    verdict_reasons_and_evidence,
+)
 
 MAX_NOTICE: Final = 4
 """The maximum number of lines. The scripts that print the notice stop after one more."""
@@ -30,7 +30,7 @@ _PREFIX: Final = "trialboot: "
 _UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 
-def trial_protection_gaps(state: State) -> list[str]:
+def trial_protection_gaps(state: StateJson) -> list[str]:
     """Return what the next boot would not recover from, if it is a trial."""
     if state["phase"] != Phase.ARMED or not state["next"] or is_waiting_for_fleet(state):
         return []
@@ -38,16 +38,18 @@ def trial_protection_gaps(state: State) -> list[str]:
     return [why for why in protection["reasons"] if why not in protection["this_boot_only"]]
 
 
-def protection_warning_lines(state: State) -> list[str]:
+def protection_warning_lines(state: StateJson) -> list[str]:
     """Return, before a trial, which failure this host would not undo by itself."""
     if not (reasons := trial_protection_gaps(state)):
         return []
     first, *others = reasons
     more = f" (and {len(others)} more: trialboot doctor)" if others else ""
-    return [f"Protection is {present(state['next'])['protection']['level']}: {first}{more}."]
+    return [
+        f"Protection is {require_present(state['next'])['protection']['level']}: {first}{more}."
+    ]
 
 
-def _known_good_damage_lines(state: State) -> list[str]:
+def _known_good_damage_lines(state: StateJson) -> list[str]:
     """Return the known-good's damage, unless the sentence about the next boot mentions it."""
     next_boot = state["next"]
     if not next_boot:
@@ -56,7 +58,7 @@ def _known_good_damage_lines(state: State) -> list[str]:
     return [f"The known-good is not whole: {w}." for w in next_boot["damage"] if w not in shown]
 
 
-def _previous_failure_lines(state: State) -> list[str]:
+def _previous_failure_lines(state: StateJson) -> list[str]:
     """Return a line if the candidate has failed here before."""
     why = state["failed_before"]
     if reason := state["retried_with"]:
@@ -64,7 +66,7 @@ def _previous_failure_lines(state: State) -> list[str]:
     return [f"It has failed here before: {why}."] if why else []
 
 
-def build_login_notice_lines(state: State) -> list[str]:
+def build_login_notice_lines(state: StateJson) -> list[str]:
     """Return a few lines for the login screen and the end of a package run; often none.
 
     They are wrapped here, because nothing wraps them later. Each text is cut after two lines.
@@ -83,7 +85,7 @@ def build_login_notice_lines(state: State) -> list[str]:
     return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end)]
 
 
-def _notices_by_urgency(state: State) -> Iterator[str]:
+def _notices_by_urgency(state: StateJson) -> Iterator[str]:
     """Yield what everybody at this host should know, the worst first."""
     next_boot, refused = state["next"], state["refused"]
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
@@ -95,7 +97,7 @@ def _notices_by_urgency(state: State) -> Iterator[str]:
         yield describe_next_boot(state)
     yield from _known_good_damage_lines(state)
     if state["phase"] == Phase.ARMED:
-        yield from (f"Caution: {text}." for text in list_rehearsal_cautions(state))
+        yield from (f"Caution: {text}." for text in list_rehearsal_warnings(state))
         yield from _previous_failure_lines(state)
     if (
         refused
@@ -107,12 +109,12 @@ def _notices_by_urgency(state: State) -> Iterator[str]:
     yield from protection_warning_lines(state)
 
 
-def _notices_when_steady_or_armed(state: State) -> Iterator[str]:
+def _notices_when_steady_or_armed(state: StateJson) -> Iterator[str]:
     if state["report_only"]:
         yield "the record could not be read: only reports are made"
     if is_verdict_worse(state):
         cause = summarize_cause(verdict_reasons_and_evidence(state["verdict"]))
-        bad = bad_change_that_runs(state)
+        bad = find_running_update_never_sound(state)
         what = describe_observed_boot(bad) if bad else "this node is worse than before"
         yield f"{what}: {cause}"
     if is_rolled_back(state):
@@ -121,7 +123,7 @@ def _notices_when_steady_or_armed(state: State) -> Iterator[str]:
         yield f"No reboot: it would load {failed['release']}, which has failed here."
 
 
-def _notices_during_or_after_trial(state: State) -> Iterator[str]:
+def _notices_during_or_after_trial(state: StateJson) -> Iterator[str]:
     yield f"{phase_display_name(state['phase'])}: {state['meaning']}"
     if state["phase"] == Phase.TRIAL:
         yield (f"a reboot now rolls back to the known-good {format_boot_set(state['known_good'])}")
@@ -129,7 +131,7 @@ def _notices_during_or_after_trial(state: State) -> Iterator[str]:
         yield _describe_last_failure(state)
 
 
-def _describe_last_failure(state: State) -> str:
+def _describe_last_failure(state: StateJson) -> str:
     failed = state["condemned"][-1]
     how = "failed" if is_change_to_blame(failed) else "not passed"
     return f"{how}: {failed['release']}: {summarize_cause(failure_reasons(failed))}"

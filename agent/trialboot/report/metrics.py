@@ -12,19 +12,19 @@ from typing import Any, Final, NamedTuple, TypeAlias
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
-from trialboot.core import shared_terms
-from trialboot.core.check_name import CheckName
-from trialboot.core.packages.transaction import RunState
+from trialboot.core import status_enums
+from trialboot.core.check_table import CheckName
+from trialboot.core.packages.transaction import PackageRunState
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.rollout.answer_age import OFFER_LASTS
+from trialboot.core.rollout.board_answer_age import OFFER_LASTS
 from trialboot.core.safe_text import escape_to_single_line
-from trialboot.core.shared_terms import Level, Outcome, Phase, Risk
+from trialboot.core.status_enums import ChangeRisk, Outcome, Phase, ProtectionLevel
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verdict import CheckAnswer
-from trialboot.report.blame import is_change_to_blame
 from trialboot.report.monitoring_summary import is_rolled_back
-from trialboot.report.state_types import FleetJson, State
+from trialboot.report.state_json_types import FleetJson, StateJson
+from trialboot.report.why_boot_failed import is_change_to_blame
 
 _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 """A number for each combination of a metric's labels."""
@@ -42,7 +42,7 @@ _EPOCH: Final = Timestamp("1970-01-01T00:00:00Z")
 _ENDS: Final = ("blessed", "condemned", "recovered", "stranded")
 
 
-class _TimedState(State):
+class _TimedState(StateJson):
     """The state, with the Unix time at which the page is written and what kured has shown."""
 
     now: float
@@ -66,7 +66,7 @@ class _StaticCollector(NamedTuple):
     collect: Callable[[], Iterable[Any]]
 
 
-def render_metrics_page(state: State, now: float, *, is_kured_paused: bool = False) -> bytes:
+def render_metrics_page(state: StateJson, now: float, *, is_kured_paused: bool = False) -> bytes:
     """Return the page in the text format of Prometheus; `now` is Unix time in seconds."""
     timed: _TimedState = {**state, "now": now, "is_kured_paused": is_kured_paused}
     families = [_build_metric_family(metric, timed) for metric in METRICS]
@@ -107,14 +107,14 @@ def _phase_samples(state: _TimedState) -> _Samples:
     return _one_hot_samples(Phase, Phase.RECOVERED if is_recent else state["phase"])
 
 
-def _info_metric_samples(state: State) -> _Samples:
+def _info_metric_samples(state: StateJson) -> _Samples:
     releases = (
         each["release"] if each else "" for each in (state["running"], state["known_good"])
     )
     return {(state["version"], state["mode"], *releases): 1}
 
 
-def _boot_set_samples(state: State) -> _Samples:
+def _boot_set_samples(state: StateJson) -> _Samples:
     newest = state["condemned"][::-1]
     failed = dict.fromkeys(item["release"] for item in newest if is_change_to_blame(item))
     others = [item for item in newest if not is_change_to_blame(item)]
@@ -130,12 +130,12 @@ def _boot_set_samples(state: State) -> _Samples:
     return {(name, release): 1 for name, found in releases.items() for release in found}
 
 
-def _samples_for_check_success(state: State) -> _Samples:
+def _samples_for_check_success(state: StateJson) -> _Samples:
     answers = state["verdict"]["checks"] if state["verdict"] else {}
     return {(c,): _ANSWERS[answers[c]] for c in CHECKS if answers.get(c) in _ANSWERS}
 
 
-def _samples_for_undecided_checks(state: State) -> _Samples:
+def _samples_for_undecided_checks(state: StateJson) -> _Samples:
     verdict = state["verdict"]
     if not verdict:
         return {}
@@ -143,38 +143,38 @@ def _samples_for_undecided_checks(state: State) -> _Samples:
     return {(check,): check in verdict["undecided"] for check in busy}
 
 
-def _bpf_instruction_count_samples(state: State) -> _Samples:
+def _bpf_instruction_count_samples(state: StateJson) -> _Samples:
     largest = state["verdict"]["headroom"] if state["verdict"] else []
     return {(size["program"],): size["verified_instructions"] for size in largest}
 
 
-def _crash_count_samples(state: State) -> _Samples:
+def _crash_count_samples(state: StateJson) -> _Samples:
     running, counts = state["running"], state["crashes"]["by_release"]
     counts = {running["release"]: 0, **counts} if running else counts
     return {(release,): count for release, count in counts.items()}
 
 
-def _count_next_boot_changes(state: State) -> int | None:
+def _count_next_boot_changes(state: StateJson) -> int | None:
     rows = state["next"] and state["next"]["changes"]
     return None if rows is None else sum(row["unlisted"] or 1 for row in rows)
 
 
-def _changes_by_risk_samples(state: State) -> _Samples:
+def _changes_by_risk_samples(state: StateJson) -> _Samples:
     rows = state["next"] and state["next"]["changes"]
     if rows is None:
         return {}
     counts = [(row["risk"], row["unlisted"] or 1) for row in rows]
-    return {(str(risk),): sum(n for each, n in counts if each == risk) for risk in Risk}
+    return {(str(risk),): sum(n for each, n in counts if each == risk) for risk in ChangeRisk}
 
 
-def _fleet_answer_samples(state: State) -> _Samples:
+def _fleet_answer_samples(state: StateJson) -> _Samples:
     fleet = state["fleet"]
     return _one_hot_samples(
-        shared_terms.Answer, fleet["answer"] if fleet else shared_terms.Answer.OFF
+        status_enums.BoardAnswer, fleet["answer"] if fleet else status_enums.BoardAnswer.OFF
     )
 
 
-def _seconds_waiting_for_other_nodes(state: State) -> float | None:
+def _seconds_waiting_for_other_nodes(state: StateJson) -> float | None:
     fleet = state["fleet"]
     if not (fleet and fleet["at"] and (since := fleet["trying_since"])):
         return None
@@ -183,30 +183,32 @@ def _seconds_waiting_for_other_nodes(state: State) -> float | None:
     )  # that node may have ended its trial since
 
 
-def _answered_fleet(state: State) -> FleetJson | None:
+def _answered_fleet(state: StateJson) -> FleetJson | None:
     fleet = state["fleet"]
-    return fleet if fleet and fleet["answer"] not in {None, shared_terms.Answer.AWAY} else None
+    return (
+        fleet if fleet and fleet["answer"] not in {None, status_enums.BoardAnswer.AWAY} else None
+    )
 
 
-def _offer_expiry(state: State) -> float | None:
+def _offer_expiry(state: StateJson) -> float | None:
     fleet = state["fleet"]
     if not (fleet and fleet["at"] and fleet["spacing"]):
         return None
     return seconds_between(_EPOCH, fleet["at"]) + OFFER_LASTS
 
 
-def _pending_since(state: State) -> float | None:
+def _pending_since(state: StateJson) -> float | None:
     since = (behind := state["behind"]) and behind["since"]
     return seconds_between(_EPOCH, since) if since else None
 
 
-def _pending_return_samples(state: State) -> _Samples:
+def _pending_return_samples(state: StateJson) -> _Samples:
     is_pending = bool(state["wants_reboot"])
     is_recall = any(last["recalled"] for last in state["condemned"][-1:])
     return {("recalled",): is_pending and is_recall, ("unwell",): is_pending and not is_recall}
 
 
-def _observed_boot_samples(state: State) -> _Samples:
+def _observed_boot_samples(state: StateJson) -> _Samples:
     return {(result,): count for result, count in state["observed"]["counts"].items()}
 
 
@@ -262,7 +264,7 @@ METRICS: Final = (
         "trialboot_protection",
         "1 for what this host can survive",
         lambda state: _one_hot_samples(
-            Level, state["next"] and state["next"]["protection"]["level"]
+            ProtectionLevel, state["next"] and state["next"]["protection"]["level"]
         ),
         ("level",),
     ),
@@ -413,7 +415,7 @@ METRICS: Final = (
         "1 for the last package run's state: `open`, `closed`, `failed`, `interrupted`, "
         "`superseded`",
         lambda state: _one_hot_samples(
-            RunState,
+            PackageRunState,
             state["transactions"][-1]["state"] if state["transactions"] else None,
         ),
         ("state",),

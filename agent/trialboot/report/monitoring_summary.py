@@ -3,28 +3,28 @@
 from collections.abc import Iterator
 from typing import Final
 
-from trialboot.core.shared_terms import Outcome, Phase, phase_display_name
-from trialboot.report.blame import is_change_to_blame
+from trialboot.core.status_enums import Outcome, Phase, phase_display_name
 from trialboot.report.next_boot import is_waiting_for_fleet
-from trialboot.report.state_types import State
+from trialboot.report.state_json_types import StateJson
+from trialboot.report.why_boot_failed import is_change_to_blame
 
 FINE, LOOK, BAD, NOT_KNOWN = range(4)
 """Exit codes of `status --exit-code`, as used by monitoring plugins."""
 _BAD_PHASES: Final = frozenset({Phase.CONDEMNED, Phase.STRANDED})
 
 
-def is_verdict_worse(state: State) -> bool:
+def is_verdict_worse(state: StateJson) -> bool:
     """Return whether the verdict on this boot is worse."""
     return state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.WORSE
 
 
-def has_excess_crashes_on_probation(state: State) -> bool:
+def has_excess_crashes_on_probation(state: StateJson) -> bool:
     """Return whether the known-good crashes more than usual on probation."""
     probation = state["probation"]
     return bool(probation and probation["holds_fleet"])
 
 
-def is_rolled_back(state: State) -> bool:
+def is_rolled_back(state: StateJson) -> bool:
     """Return whether the node is back from a failed trial, and no fix has arrived since."""
     if state["rest_waits"]:
         last = state["condemned"][-1]
@@ -32,7 +32,7 @@ def is_rolled_back(state: State) -> bool:
     return state["phase"] == Phase.RECOVERED
 
 
-def monitoring_exit_code(state: State) -> int:
+def monitoring_exit_code(state: StateJson) -> int:
     """Return `BAD` if the node or the rollback is broken, `LOOK` for lesser problems."""
     damage = state["next"] and state["next"]["damage"]
     if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage or state["broken"]:
@@ -47,7 +47,7 @@ def monitoring_exit_code(state: State) -> int:
     return LOOK if needs_look or is_unsure else FINE
 
 
-def format_one_line_status(state: State) -> str:
+def format_one_line_status(state: StateJson) -> str:
     """Return the phase, the running release, its verdict and other notable facts in one line."""
     running, verdict = state["running"], state["verdict"]
     release = running["release"] if running else "what runs is not known"
@@ -60,7 +60,7 @@ def format_one_line_status(state: State) -> str:
     )
 
 
-def _short_status_remarks(state: State) -> Iterator[str]:
+def _short_status_remarks(state: StateJson) -> Iterator[str]:
     if state["mode"] == "observe":
         yield "only observed"
     if state["phase"] == Phase.ARMED and state["candidate"]:

@@ -3,26 +3,26 @@
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.shared_terms import (
+from trialboot.core.status_enums import (
     KNOWN_GOOD,
     WAITS_FOR_BASELINE,
-    Answer,
-    Area,
+    BoardAnswer,
+    ChangeArea,
+    ChangeRisk,
     Outcome,
     Phase,
     RebootRefusal,
-    Risk,
     short_fingerprint,
 )
-from trialboot.core.update.change import Kind
-from trialboot.report.state_types import (
+from trialboot.core.update.next_boot_change import ChangeKind
+from trialboot.report.state_json_types import (
     BootSetJson,
     ChangeJson,
     FailureJson,
     NextBootJson,
     ObservedBootJson,
-    State,
-    present,
+    StateJson,
+    require_present,
 )
 
 _FIRST: Final[Mapping[str, str]] = {
@@ -47,16 +47,16 @@ def is_same_boot_set(one: BootSetJson | None, other: BootSetJson | None) -> bool
     return bool(one["fingerprint"] == other["fingerprint"])
 
 
-def describe_next_boot(state: State) -> str:
+def describe_next_boot(state: StateJson) -> str:
     """Return what the next boot loads or changes, in one sentence."""
     good = _describe_known_good_as_next_boot(state)
     first = find_override_of_default_entry(state)
     if good and first:
         return _FIRST[first["subject"]].format(first["after"])
-    return good or present(state["next"])["sentence"]
+    return good or require_present(state["next"])["sentence"]
 
 
-def needs_reboot_to_identify_boot_set(state: State) -> bool:
+def needs_reboot_to_identify_boot_set(state: StateJson) -> bool:
     """Return whether it is not known what runs, and the next boot will show it."""
     next_boot = state["next"]
     if state["running"] or not next_boot:
@@ -64,14 +64,14 @@ def needs_reboot_to_identify_boot_set(state: State) -> bool:
     return bool(next_boot["wanted"]) and next_boot["changes"] is None
 
 
-def is_change_held_back(state: State) -> bool:
+def is_change_held_back(state: StateJson) -> bool:
     """Return whether this host wants another boot set than the known-good, which boots."""
     return bool(why_known_good_boots_next(state)) or (
-        is_pinned_but_record_lost(state) and bool(present(state["next"])["changes"])
+        is_pinned_but_record_lost(state) and bool(require_present(state["next"])["changes"])
     )
 
 
-def is_waiting_for_fleet(state: State) -> bool:
+def is_waiting_for_fleet(state: StateJson) -> bool:
     """Return whether an armed candidate waits until the fleet lets this node try it."""
     return (
         state["phase"] == Phase.ARMED
@@ -80,30 +80,30 @@ def is_waiting_for_fleet(state: State) -> bool:
     )
 
 
-def is_board_not_asked_yet(state: State) -> bool:
+def is_board_not_asked_yet(state: StateJson) -> bool:
     """Return whether the armed candidate waits only because it is newer than the last poll."""
     fleet, armed = state["fleet"], state["candidate"]
     if not (fleet and armed and is_waiting_for_fleet(state)):
         return False
-    return fleet["fingerprint"] != armed["fingerprint"] and fleet["answer"] != Answer.AWAY
+    return fleet["fingerprint"] != armed["fingerprint"] and fleet["answer"] != BoardAnswer.AWAY
 
 
-def list_rehearsal_cautions(state: State) -> list[str]:
+def list_rehearsal_warnings(state: StateJson) -> list[str]:
     """Return what the next kernel has refused in a rehearsal, although it is still tried."""
     rows = (state["next"] and state["next"]["changes"]) or ()
     return [
         f"a rehearsal saw «{row['subject']}» refused ({row['why']})"
         for row in rows
-        if row["kind"] == Kind.REHEARSAL_LOST
+        if row["kind"] == ChangeKind.REHEARSAL_LOST
     ]
 
 
-def is_reboot_safe_but_not_a_trial(state: State) -> bool:
+def is_reboot_safe_but_not_a_trial(state: StateJson) -> bool:
     """Return whether the only reason against a reboot is that it would not try the change."""
     return state["may_reboot"]["refusal"] == RebootRefusal.HELD_BACK
 
 
-def is_delayed_by_foreign_one_shot(state: State) -> bool:
+def is_delayed_by_foreign_one_shot(state: StateJson) -> bool:
     """Return whether the change is tried as soon as a foreign one-shot has booted."""
     next_boot, refused = state["next"], state["refused"]
     if not next_boot or not refused or not next_boot["once"]:
@@ -111,7 +111,7 @@ def is_delayed_by_foreign_one_shot(state: State) -> bool:
     return any(f"«{next_boot['loads']}»" in why for why in refused["obstacles"])
 
 
-def describe_wait_for_baseline(state: State) -> str:
+def describe_wait_for_baseline(state: StateJson) -> str:
     """Return what the change waits for if that is only this node's baseline; otherwise empty."""
     refused = state["refused"]
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
@@ -124,9 +124,13 @@ def describe_wait_for_baseline(state: State) -> str:
     return f"waits for a baseline{details}" if is_waiting else ""
 
 
-def _describe_known_good_as_next_boot(state: State) -> str:
+def _describe_known_good_as_next_boot(state: StateJson) -> str:
     """Return why the known-good boots next; empty if it does not, or that needs no mention."""
-    good, running, next_boot = state["known_good"], state["running"], present(state["next"])
+    good, running, next_boot = (
+        state["known_good"],
+        state["running"],
+        require_present(state["next"]),
+    )
     why, damage = why_known_good_boots_next(state), next_boot["damage"]
     if is_pinned_but_record_lost(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
@@ -141,7 +145,7 @@ def _describe_known_good_as_next_boot(state: State) -> str:
         return ""
     verb = "rolls back to" if leaves else "stays on"
     if is_waiting_for_fleet(state):
-        new = present(state["candidate"])["release"]
+        new = require_present(state["candidate"])["release"]
         name = "the update" if good and new == good["release"] else new
         why = why.rstrip(".")  # it is about the candidate
         return (
@@ -149,34 +153,38 @@ def _describe_known_good_as_next_boot(state: State) -> str:
             f"waits: {why}."
         )
     if waits := describe_wait_for_baseline(state):
-        why = f"{present(state['refused'])['release']} {waits}"
+        why = f"{require_present(state['refused'])['release']} {waits}"
     return (
         f"The next boot {verb} the known-good {format_boot_set(good)}{f': {why}' if why else ''}."
     )
 
 
-def is_pinned_but_record_lost(state: State) -> bool:
+def is_pinned_but_record_lost(state: StateJson) -> bool:
     """Return whether a kept boot set is still the default, though the record of it was lost."""
-    return bool(state["report_only"]) and present(state["next"])["loads"] == KNOWN_GOOD
+    return bool(state["report_only"]) and require_present(state["next"])["loads"] == KNOWN_GOOD
 
 
-def why_known_good_boots_next(state: State) -> str:
+def why_known_good_boots_next(state: StateJson) -> str:
     """Return why the known-good boots next instead of the wanted boot set; or empty."""
     # A recall asks for a reboot, so nothing is `held_back`.
-    next_boot = present(state["next"])
+    next_boot = require_present(state["next"])
     is_recalled = state["phase"] != Phase.ARMED and next_boot["changes"]
     return next_boot["held_back"] or (state["wants_reboot"] if is_recalled else "")
 
 
-def find_override_of_default_entry(state: State) -> ChangeJson | None:
+def find_override_of_default_entry(state: StateJson) -> ChangeJson | None:
     """Return the change that boots before the loader's default; None if there is none."""
-    for row in present(state["next"])["changes"] or ():
-        if row["area"] == Area.LOADER and row["risk"] == Risk.DANGER and row["subject"] in _FIRST:
+    for row in require_present(state["next"])["changes"] or ():
+        if (
+            row["area"] == ChangeArea.LOADER
+            and row["risk"] == ChangeRisk.DANGER
+            and row["subject"] in _FIRST
+        ):
             return row
     return None
 
 
-def failure_of_own_default(state: State) -> FailureJson | ObservedBootJson | None:
+def failure_of_host_default_entry(state: StateJson) -> FailureJson | ObservedBootJson | None:
     """Return the failure of what this host boots without trialboot; None if none is known.
 
     A kernel that has failed still counts after its initrd was rebuilt, until it runs well.
@@ -198,7 +206,7 @@ def failure_of_own_default(state: State) -> FailureJson | ObservedBootJson | Non
     return next(failures, None)
 
 
-def _observed_failure(state: State) -> list[ObservedBootJson]:
+def _observed_failure(state: StateJson) -> list[ObservedBootJson]:
     """Return the last changed boot of observe mode, if it was bad and has not worked since."""
     last = state["observed"]["last"]
     if not last or last["result"] != "rolled-back":
@@ -207,15 +215,17 @@ def _observed_failure(state: State) -> list[ObservedBootJson]:
     return [] if any(is_same_boot_set(last, each) for each in working) else [last]
 
 
-def failure_that_boots_next(state: State) -> FailureJson | ObservedBootJson | None:
+def failure_that_boots_next(state: StateJson) -> FailureJson | ObservedBootJson | None:
     """Return the failed boot set that a reboot would start, because nothing holds it back."""
     failed = (
-        None if state["pinned"] or state["mode"] != "observe" else failure_of_own_default(state)
+        None
+        if state["pinned"] or state["mode"] != "observe"
+        else failure_of_host_default_entry(state)
     )
     return None if is_same_boot_set(failed, state["running"]) else failed
 
 
-def is_trial_being_prepared(state: State) -> bool:
+def is_trial_being_prepared(state: StateJson) -> bool:
     """Return whether nothing speaks against a change, and the daemon has yet to arm it."""
     # A probation's one-shot is deleted in a decision of its own, before the change is armed.
     is_due = state["next"] is not None and state["next"]["arming_due"]

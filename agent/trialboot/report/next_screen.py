@@ -5,20 +5,19 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from trialboot.core.shared_terms import KNOWN_GOOD, Area, Phase, Risk
-from trialboot.core.update.change import Kind
+from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea, ChangeRisk, Phase
+from trialboot.core.update.next_boot_change import ChangeKind
 from trialboot.report.advice import NEEDS_YOU
-from trialboot.report.layout import (
-    Block,
-    Cell,
-    Command,
-    Headline,
-    Table,
-    Tone,
-    dimmed_text,
-    error_text,
-    warning_text,
+from trialboot.report.common_screen_rows import (
+    AT_REST,
+    Row,
+    boot_set_display_name,
+    labeled_rows,
+    rows_on_why_change_is_not_tried,
+    second_trial_rows,
+    truncate_value_list,
 )
+from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.login_notice import trial_protection_gaps
 from trialboot.report.next_boot import (
     describe_wait_for_baseline,
@@ -32,23 +31,24 @@ from trialboot.report.next_boot import (
     is_waiting_for_fleet,
     why_known_good_boots_next,
 )
-from trialboot.report.rows import (
-    AT_REST,
-    Row,
-    boot_set_display_name,
-    labeled_rows,
-    rows_on_why_change_is_not_tried,
-    second_trial_rows,
-    truncate_value_list,
+from trialboot.report.screen_frame import Screen
+from trialboot.report.screen_layout import (
+    Block,
+    Cell,
+    Headline,
+    SuggestedCommand,
+    Table,
+    TextColor,
+    dimmed_text,
+    error_text,
+    warning_text,
 )
-from trialboot.report.screens import Screen
-from trialboot.report.situation import most_urgent_situation
-from trialboot.report.state_types import ChangeJson, NextBootJson, State, present
+from trialboot.report.state_json_types import ChangeJson, NextBootJson, StateJson, require_present
 
 _MAX_ROWS: Final = 5
 """How many changes of one area, or reasons of one kind, are listed without --verbose."""
-_LABELS: Final[Mapping[str, str]] = {Area.COMMAND_LINE: "cmdline"}
-_OUTSIDE: Final = frozenset({Area.LOADER, Area.DEVICES, Area.SETTINGS})
+_LABELS: Final[Mapping[str, str]] = {ChangeArea.COMMAND_LINE: "cmdline"}
+_OUTSIDE: Final = frozenset({ChangeArea.LOADER, ChangeArea.DEVICES, ChangeArea.SETTINGS})
 """The areas outside a boot set, whose changes no trial undoes."""
 _OVERRIDES: Final = {
     "one-shot": ("{}, once", "somebody has set a one-shot"),
@@ -73,14 +73,14 @@ _MODALIAS: Final = re.compile(
 class NextBootHeadline(NamedTuple):
     """What the next boot loads, with the state word of that."""
 
-    tone: Tone
+    tone: TextColor
     word: str
     boots: str
     why: str = ""
     is_held_back: bool = False
 
 
-def summarize_next_boot(state: State) -> NextBootHeadline:
+def summarize_next_boot(state: StateJson) -> NextBootHeadline:
     """Return what the next boot loads, and why that is not the wanted boot set."""
     next_boot = state["next"]
     if not next_boot:
@@ -88,10 +88,10 @@ def summarize_next_boot(state: State) -> NextBootHeadline:
     if first := find_override_of_default_entry(state):
         boots, why = _OVERRIDES[first["subject"]]
         title = first["after"].replace("«", "").replace("»", "")  # so that it can be wrapped
-        return NextBootHeadline(Tone.WARNING, "OVERRIDDEN", boots.format(title), why)
+        return NextBootHeadline(TextColor.WARNING, "OVERRIDDEN", boots.format(title), why)
     if is_pinned_but_record_lost(state):
         return NextBootHeadline(
-            Tone.WARNING, "HELD BACK", "the kept boot set", "it is still the default"
+            TextColor.WARNING, "HELD BACK", "the kept boot set", "it is still the default"
         )
     if next_boot["loads"] is not None and (found := _summarize_if_known_good_boots_next(state)):
         return found
@@ -101,84 +101,86 @@ def summarize_next_boot(state: State) -> NextBootHeadline:
 
 
 def _summarize_unknown_next_boot(why: str) -> NextBootHeadline:
-    return NextBootHeadline(Tone.WARNING, "UNKNOWN", "not known", why)
+    return NextBootHeadline(TextColor.WARNING, "UNKNOWN", "not known", why)
 
 
-def _summarize_if_known_good_boots_next(state: State) -> NextBootHeadline | None:
+def _summarize_if_known_good_boots_next(state: StateJson) -> NextBootHeadline | None:
     """Return the known-good if it boots in place of what is wanted or running, or is damaged."""
-    next_boot, good = present(state["next"]), state["known_good"]
+    next_boot, good = require_present(state["next"]), state["known_good"]
     if not good or not state["pinned"]:
         return None
     boots, is_default = f"{good['release']}, the known-good", state["phase"] != Phase.ARMED
     if is_default and next_boot["damage"] and next_boot["loads"] == KNOWN_GOOD:
-        return NextBootHeadline(Tone.BAD, "DANGER", f"{boots}, which is damaged")
+        return NextBootHeadline(TextColor.BAD, "DANGER", f"{boots}, which is damaged")
     leaves = state["running"] and not is_same_boot_set(good, state["running"])
     word = "ROLLS BACK" if leaves else "HELD BACK"
     if is_board_not_asked_yet(state):
         new = boot_set_display_name(state, state["candidate"])
         why = f"the rollout board has not been asked yet; without its consent {boots}, boots"
-        return NextBootHeadline(Tone.WARNING, "WAITING", f"{new} if it is this node's turn", why)
+        return NextBootHeadline(
+            TextColor.WARNING, "WAITING", f"{new} if it is this node's turn", why
+        )
     if why := why_known_good_boots_next(state).rstrip("."):
         if is_waiting_for_fleet(state):
             why = f"{boot_set_display_name(state, state['candidate'])} waits: {why}"
         elif waits := describe_wait_for_baseline(state):
             why = f"{boot_set_display_name(state, state['refused'])} {waits}"
-        return NextBootHeadline(Tone.WARNING, word, boots, why, is_held_back=True)
+        return NextBootHeadline(TextColor.WARNING, word, boots, why, is_held_back=True)
     is_wanted = not next_boot["changes"] or is_same_boot_set(good, next_boot["wanted"])
     return (
-        NextBootHeadline(Tone.WARNING, word, boots)
+        NextBootHeadline(TextColor.WARNING, word, boots)
         if leaves and is_default and is_wanted
         else None
     )
 
 
-def _summarize_wanted_boot_set(state: State) -> NextBootHeadline:
-    next_boot = present(state["next"])
+def _summarize_wanted_boot_set(state: StateJson) -> NextBootHeadline:
+    next_boot = require_present(state["next"])
     new = boot_set_display_name(state, next_boot["wanted"])
     if not _drop_changes_of_passed_trial(state, next_boot["changes"] or []):
         seen = ", as far as can be seen" if next_boot["not_seen"] else ""
-        return NextBootHeadline(Tone.GOOD, "NO CHANGE", f"the same as this boot{seen}")
+        return NextBootHeadline(TextColor.GOOD, "NO CHANGE", f"the same as this boot{seen}")
     if failure_that_boots_next(state):
         why = "it has failed here before"
-        return NextBootHeadline(Tone.BAD, "DANGER", f"{new}, without a trial", why)
-    is_danger = any(row["risk"] == Risk.DANGER for row in next_boot["changes"] or ())
+        return NextBootHeadline(TextColor.BAD, "DANGER", f"{new}, without a trial", why)
+    is_danger = any(row["risk"] == ChangeRisk.DANGER for row in next_boot["changes"] or ())
     if state["phase"] == Phase.ARMED:
-        tone, word, boots = Tone.GOOD, "TRIAL", f"{new}, once, as a trial"
+        tone, word, boots = TextColor.GOOD, "TRIAL", f"{new}, once, as a trial"
     else:
-        tone, word, boots = Tone.WARNING, "NO TRIAL", f"{new}, without a trial"
+        tone, word, boots = TextColor.WARNING, "NO TRIAL", f"{new}, without a trial"
         if is_same_boot_set(
             next_boot["wanted"], state["known_good"] if state["pinned"] else state["running"]
         ):
             boots = f"{new} again, with changes that no trial covers"
     return (
-        NextBootHeadline(Tone.BAD, "DANGER", boots)
+        NextBootHeadline(TextColor.BAD, "DANGER", boots)
         if is_danger
         else NextBootHeadline(tone, word, boots)
     )
 
 
-def _drop_changes_of_passed_trial(state: State, rows: list[ChangeJson]) -> list[ChangeJson]:
+def _drop_changes_of_passed_trial(state: StateJson, rows: list[ChangeJson]) -> list[ChangeJson]:
     """Drop what a snapshot from before a blessing lists against the previous known-good."""
-    next_boot = present(state["next"])
+    next_boot = require_present(state["next"])
     is_kept = state["pinned"] and is_same_boot_set(next_boot["wanted"], state["known_good"])
     if is_kept and is_snapshot_due(next_boot):
         return [row for row in rows if row["area"] in _OUTSIDE]
     return rows
 
 
-def build_next_boot_screen(state: State, *, verbose: bool = False) -> Screen:
+def build_next_boot_screen(state: StateJson, *, verbose: bool = False) -> Screen:
     """Return what boots next, how it differs, and what keeps it from being tried."""
     following, next_boot = summarize_next_boot(state), state["next"]
     headline = Headline(following.tone, following.word, f"the next boot is {following.boots}")
     if not next_boot:
         return Screen(headline, [Table([("reason", following.why)])])
     # A broken boot loader endangers the known-good too, and is never held back.
-    loader = [row for row in _pending_changes(state) if row["area"] == Area.LOADER]
-    is_broken = any(row["risk"] == Risk.DANGER for row in loader)
+    loader = [row for row in _pending_changes(state) if row["area"] == ChangeArea.LOADER]
+    is_broken = any(row["risk"] == ChangeRisk.DANGER for row in loader)
     if is_broken or next_boot["damage"] or state["half_installed"]:
-        headline = headline._replace(tone=Tone.BAD, state="DANGER")
+        headline = headline._replace(tone=TextColor.BAD, state="DANGER")
     elif next_boot["outdated"]:
-        headline = headline._replace(tone=Tone.WARNING, state="OUTDATED")
+        headline = headline._replace(tone=TextColor.WARNING, state="OUTDATED")
     facts = [*_reason_and_problem_rows(state, following, verbose=verbose)]
     told = "\n".join(_cell_text(value) for _, value in facts)
     changes = [*_change_rows(_pending_changes(state), told, verbose=verbose)]
@@ -210,9 +212,9 @@ def _pad_label(label: Cell, width: int) -> Cell:
 
 
 def _reason_and_problem_rows(
-    state: State, following: NextBootHeadline, *, verbose: bool
+    state: StateJson, following: NextBootHeadline, *, verbose: bool
 ) -> Iterator[Row]:
-    next_boot = present(state["next"])
+    next_boot = require_present(state["next"])
     if next_boot["outdated"]:
         yield warning_text("outdated"), next_boot["outdated"]
     if following.why:
@@ -227,15 +229,15 @@ def _reason_and_problem_rows(
     )
 
 
-def failed_firmware_rows(state: State) -> Iterator[Row]:
+def failed_firmware_rows(state: StateJson) -> Iterator[Row]:
     """Yield what becomes of installed firmware that has failed."""
     if sentence := state["next"] and state["next"]["failed_firmware"]:
         yield warning_text("firmware"), sentence
         yield "", "a package with another version of it ends that"
 
 
-def _upcoming_trial_rows(state: State) -> Iterator[Row]:
-    next_boot = present(state["next"])
+def _upcoming_trial_rows(state: StateJson) -> Iterator[Row]:
+    next_boot = require_present(state["next"])
     if next_boot["rehearsed"]:
         yield "rehearsal", next_boot["rehearsed"].removeprefix("Rehearsed: ")
     if state["phase"] == Phase.ARMED and not is_waiting_for_fleet(state):
@@ -250,9 +252,9 @@ def _upcoming_trial_rows(state: State) -> Iterator[Row]:
         yield "fallback", warning_text("none", " in observe mode")
 
 
-def _is_unprotected_due_to_observe_mode(state: State) -> bool:
+def _is_unprotected_due_to_observe_mode(state: StateJson) -> bool:
     """Return whether only observe mode keeps a changed boot set from having a fallback."""
-    areas = {row["area"] for row in present(state["next"])["changes"] or ()}
+    areas = {row["area"] for row in require_present(state["next"])["changes"] or ()}
     return state["mode"] == "observe" and not state["pinned"] and bool(areas - _OUTSIDE)
 
 
@@ -268,15 +270,15 @@ def _rows_for_unknowns_and_reboot_hints(
     )
 
 
-def _advice_blocks(state: State) -> Iterator[Block]:
+def _advice_blocks(state: StateJson) -> Iterator[Block]:
     """Yield the advice of `status`, if it is about the next boot."""
-    next_boot = present(state["next"])
+    next_boot = require_present(state["next"])
     if command := next_boot["firmware_command"]:
-        yield Command(command, "To put the known-good's firmware back, run:")
-    situation = most_urgent_situation(state)
+        yield SuggestedCommand(command, "To put the known-good's firmware back, run:")
+    situation = choose_most_urgent_status(state)
     if state["mode"] == "observe" and situation.word != NEEDS_YOU:
         if _is_unprotected_due_to_observe_mode(state):
-            yield Command("trialboot arm", "For a trial with a fallback, run:")
+            yield SuggestedCommand("trialboot arm", "For a trial with a fallback, run:")
     elif state["phase"] in AT_REST and (next_boot["changes"] != [] or situation.word == NEEDS_YOU):
         yield from situation.advice_blocks("trialboot next")
 
@@ -284,19 +286,19 @@ def _advice_blocks(state: State) -> Iterator[Block]:
 # --- the diff -----------------------------------------------------------------------------------
 
 
-def _pending_changes(state: State) -> list[ChangeJson]:
+def _pending_changes(state: StateJson) -> list[ChangeJson]:
     """Return the changes that are still to come, except the one in the headline."""
-    next_boot, shown = present(state["next"]), find_override_of_default_entry(state)
+    next_boot, shown = require_present(state["next"]), find_override_of_default_entry(state)
     rows = [row for row in next_boot["changes"] or () if row != shown]
     rows = _drop_changes_of_passed_trial(state, rows)
     if is_same_boot_set(next_boot["wanted"], state["running"]) and is_change_held_back(state):
-        return [row for row in rows if row["area"] == Area.LOADER]  # the others run already
+        return [row for row in rows if row["area"] == ChangeArea.LOADER]  # the others run already
     return rows
 
 
 def _change_rows(changes: Sequence[ChangeJson], told: str, *, verbose: bool) -> Iterator[Row]:
     """Yield the changes by area, the most dangerous first. Harmless ones are only counted."""
-    for area in dict.fromkeys((Area.KERNEL, *(row["area"] for row in changes))):
+    for area in dict.fromkeys((ChangeArea.KERNEL, *(row["area"] for row in changes))):
         rows = [row for row in changes if row["area"] == area]
         minor = [] if verbose else [row for row in rows if _is_minor_change(row)]
         cells = [
@@ -305,7 +307,7 @@ def _change_rows(changes: Sequence[ChangeJson], told: str, *, verbose: bool) -> 
             if verbose or not _is_minor_change(row)
             for cell in _cells_for_change(row, told)
         ]
-        if area != Area.COMMAND_LINE:
+        if area != ChangeArea.COMMAND_LINE:
             cells = truncate_value_list(cells, _MAX_ROWS, verbose=verbose, lines=0)
         yield from labeled_rows(
             _LABELS.get(area, area), [*cells, *_summarize_minor_changes(area, minor)]
@@ -313,19 +315,21 @@ def _change_rows(changes: Sequence[ChangeJson], told: str, *, verbose: bool) -> 
 
 
 def _is_minor_change(change: ChangeJson) -> bool:
-    return change["risk"] == Risk.NOTICE or bool(_module_renamed_or_rebuilt_label(change))
+    return change["risk"] == ChangeRisk.NOTICE or bool(_module_renamed_or_rebuilt_label(change))
 
 
 def _module_renamed_or_rebuilt_label(change: ChangeJson) -> str:
     """Return what has happened to a module that is still there; empty for any other change."""
     kind = change["kind"]
-    if kind == Kind.MODULE_RENAMED and not change["why"]:  # with a reason, it is just not needed
+    if (
+        kind == ChangeKind.MODULE_RENAMED and not change["why"]
+    ):  # with a reason, it is just not needed
         return "renamed"
-    return "rebuilt" if kind == Kind.MODULE_REBUILT else ""
+    return "rebuilt" if kind == ChangeKind.MODULE_REBUILT else ""
 
 
 def _summarize_minor_changes(area: str, changes: Sequence[ChangeJson]) -> list[Cell]:
-    other = "not used by this host" if area == Area.FIRMWARE else "minor"
+    other = "not used by this host" if area == ChangeArea.FIRMWARE else "minor"
     counts: Counter[str] = Counter()
     for change in changes:
         counts[_module_renamed_or_rebuilt_label(change) or other] += change["unlisted"] or 1
@@ -335,23 +339,23 @@ def _summarize_minor_changes(area: str, changes: Sequence[ChangeJson]) -> list[C
 
 def _cells_for_change(change: ChangeJson, told: str) -> list[Cell]:
     """Return a change with its reason, unless the rows above already give the reason."""
-    if change["area"] == Area.COMMAND_LINE:
+    if change["area"] == ChangeArea.COMMAND_LINE:
         return [*_diff_kernel_arguments(change["before"], change["after"])]
     why = f" ({change['why']})" if change["why"] and change["why"] not in told else ""
     text = (
         f"{_prefix_naming_what_changed(change)}"
         f"{_format_before_after(change['before'], change['after'])}{why}"
     )
-    if change["kind"] == Kind.REHEARSAL_LOST:
+    if change["kind"] == ChangeKind.REHEARSAL_LOST:
         return [warning_text("CAUTION", f" {text}")]
-    return [error_text("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
+    return [error_text("DANGER", f" {text}") if change["risk"] == ChangeRisk.DANGER else text]
 
 
 def _prefix_naming_what_changed(change: ChangeJson) -> str:
     subject = change["subject"]
-    if subject == "release" or change["area"] == Area.INITRD:
+    if subject == "release" or change["area"] == ChangeArea.INITRD:
         return ""
-    if change["area"] == Area.DRIVERS and (device := _MODALIAS.match(subject)):
+    if change["area"] == ChangeArea.DRIVERS and (device := _MODALIAS.match(subject)):
         bus, vendor, product = device.groups()  # as lspci(8) and lsusb(8) print them
         return f"{bus.upper()} {vendor.lower()}:{product.lower()}: "
     return f"{subject}: "

@@ -22,8 +22,8 @@ from trialboot.report.daemon_down import (
 )
 from trialboot.report.login_notice import build_login_notice_lines
 from trialboot.report.monitoring_summary import format_duration
-from trialboot.report.older_states import complete_state
-from trialboot.report.state_types import State, present
+from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.state_json_types import StateJson, require_present
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
@@ -44,7 +44,7 @@ def to_json_without_type_tags(value: Any) -> Any:
     return strip_type_tags(to_json_value(value))
 
 
-def stale_state_warning_lines(host: Host, state: State) -> list[str]:
+def stale_state_warning_lines(host: Host, state: StateJson) -> list[str]:
     """Return why the state is stale: the daemon is not running, or has only just started."""
     if not is_daemon_down(host):
         before = (
@@ -61,7 +61,7 @@ def stale_state_warning_lines(host: Host, state: State) -> list[str]:
     ]
 
 
-def _is_state_from_another_boot(host: Host, state: State) -> bool:
+def _is_state_from_another_boot(host: Host, state: StateJson) -> bool:
     try:
         return state["boot"] not in {"", host.boot_id()}
     except HostError:  # no /proc
@@ -73,7 +73,7 @@ def format_age(host: Host, at: Timestamp) -> str:
     return format_duration(seconds_between(at, host.timestamp()))
 
 
-def write_state_and_login_message(host: Host, state: State) -> None:
+def write_state_and_login_message(host: Host, state: StateJson) -> None:
     """Write the state file and the login message. All users may read them: they have no secret."""
     target = host.path(STATE_FILE)
     target.parent.mkdir(parents=True, exist_ok=True)
@@ -85,10 +85,10 @@ def write_state_and_login_message(host: Host, state: State) -> None:
             _write_lines(host, _MESSAGE_FOR_PAM, lines)
 
 
-def write_package_run_notice(host: Host, state: State) -> None:
+def write_package_run_notice(host: Host, state: StateJson) -> None:
     """Write the notice that is printed at the end of a package run."""
     lines = build_login_notice_lines(mask_json(state)) or [
-        f"trialboot: {present(state['next'])['sentence']}"
+        f"trialboot: {require_present(state['next'])['sentence']}"
     ]
     _write_lines(host, NOTICE, lines)
 
@@ -99,7 +99,7 @@ def _write_lines(host: Host, path: str, lines: Sequence[str]) -> None:
     write_durably(target, text.encode(), mode=0o644)
 
 
-def read_state(host: Host) -> State:
+def read_state(host: Host) -> StateJson:
     """Return the state from its file. Raises `HostError` that says what to do."""
     try:
         state = json.loads(host.read_text(STATE_FILE))
@@ -118,4 +118,4 @@ def read_state(host: Host) -> State:
         raise HostError(
             f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
         )
-    return complete_state(mask_json(state))  # an older release may have written it
+    return add_missing_state_keys(mask_json(state))  # an older release may have written it

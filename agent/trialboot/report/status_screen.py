@@ -3,16 +3,33 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.shared_terms import Level, Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase, ProtectionLevel
 from trialboot.core.timestamp import seconds_between
-from trialboot.report.blame import (
-    failure_reasons,
-    is_change_to_blame,
-    verdict_reasons_and_evidence,
+from trialboot.report.blocked_drain_advice import read_blockers
+from trialboot.report.blocked_drain_text import describe_blocker
+from trialboot.report.common_screen_rows import (
+    ANSWERS,
+    AT_REST,
+    Row,
+    boot_set_display_name,
+    boot_set_if_last_trial_failed,
+    check_label,
+    describe_cordon,
+    format_month_day_time,
+    labeled_rows,
+    observed_boot_rows,
+    probation_rows,
+    rehearsal_warning_rows,
+    rows_on_why_change_is_not_tried,
+    second_trial_rows,
+    truncate_value_list,
 )
-from trialboot.report.drain import describe_blocker
-from trialboot.report.drain_situation import read_blockers
-from trialboot.report.layout import (
+from trialboot.report.headline_and_advice import choose_most_urgent_status
+from trialboot.report.monitoring_summary import format_duration
+from trialboot.report.next_boot import format_boot_set, is_same_boot_set
+from trialboot.report.next_screen import failed_firmware_rows, summarize_next_boot
+from trialboot.report.screen_frame import Screen
+from trialboot.report.screen_layout import (
     Block,
     Cell,
     Table,
@@ -22,30 +39,13 @@ from trialboot.report.layout import (
     success_text,
     warning_text,
 )
-from trialboot.report.monitoring_summary import format_duration
-from trialboot.report.next_boot import format_boot_set, is_same_boot_set
-from trialboot.report.next_screen import failed_firmware_rows, summarize_next_boot
-from trialboot.report.progress import VerifyProgress
-from trialboot.report.rows import (
-    ANSWERS,
-    AT_REST,
-    Row,
-    boot_set_display_name,
-    boot_set_if_last_trial_failed,
-    caution_rows,
-    check_label,
-    describe_cordon,
-    format_month_day_time,
-    labeled_rows,
-    observed_rows,
-    probation_rows,
-    rows_on_why_change_is_not_tried,
-    second_trial_rows,
-    truncate_value_list,
+from trialboot.report.state_json_types import BootSetJson, StateJson, VerdictJson
+from trialboot.report.verification_progress import VerifyProgress
+from trialboot.report.why_boot_failed import (
+    failure_reasons,
+    is_change_to_blame,
+    verdict_reasons_and_evidence,
 )
-from trialboot.report.screens import Screen
-from trialboot.report.situation import most_urgent_situation
-from trialboot.report.state_types import BootSetJson, State, VerdictJson
 
 _MAX_REASONS: Final = 3
 _NOTABLY_BEHIND: Final = 3600.0
@@ -65,10 +65,10 @@ _CHECK_LINES: Final = 13
 
 
 def build_status_screen(
-    state: State, progress: VerifyProgress | None = None, *, verbose: bool = False
+    state: StateJson, progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return how this node is, its facts as rows, the checks that are running, and what to do."""
-    situation = most_urgent_situation(state, progress)
+    situation = choose_most_urgent_status(state, progress)
     # A running trial leaves the room to its checks.
     live = None if state["verdict"] or state["phase"] in AT_REST else progress
     is_full = verbose or live is None
@@ -78,7 +78,7 @@ def build_status_screen(
         *(_failed_boot_set_rows(state, verbose=verbose) if is_full else ()),
         *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
         *failed_firmware_rows(state),
-        *caution_rows(state),
+        *rehearsal_warning_rows(state),
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
@@ -94,7 +94,7 @@ def build_status_screen(
     return Screen(situation.headline, body, [*situation.advice_blocks("trialboot status")])
 
 
-def _boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _boot_set_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     running, known_good = state["running"], state["known_good"]
     are_twins = (
         running and known_good and boot_set_display_name(state, running) != running["release"]
@@ -118,7 +118,7 @@ def _boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         yield "previous", f"{format_name(before)}, kept for a rollback"
 
 
-def _format_pin_status_suffix(state: State, *, verbose: bool) -> str:
+def _format_pin_status_suffix(state: StateJson, *, verbose: bool) -> str:
     if not state["pinned"]:
         return ", not the boot loader's default"
     # If the menu is not understood, it is not known whether the loader sees the known-good.
@@ -129,7 +129,7 @@ def _format_pin_status_suffix(state: State, *, verbose: bool) -> str:
     return ", kept, and the loader's default"
 
 
-def _describe_missing_known_good(state: State) -> Cell:
+def _describe_missing_known_good(state: StateJson) -> Cell:
     if state["report_only"]:
         return warning_text("not known")
     if state["mode"] == "observe":
@@ -140,7 +140,7 @@ def _describe_missing_known_good(state: State) -> Cell:
 
 
 def _verdict_rows(
-    state: State, progress: VerifyProgress | None, *, verbose: bool
+    state: StateJson, progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
     verdict = state["verdict"]
     if not verdict:
@@ -176,7 +176,7 @@ def undecided_check_reasons(verdict: VerdictJson) -> list[str]:
 
 
 def _check_result_rows(
-    state: State, progress: VerifyProgress | None, *, verbose: bool
+    state: StateJson, progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
     """Yield a row for each check, the worst first. Passing ones share a row if room is short."""
     verdict = state["verdict"]
@@ -204,7 +204,7 @@ def _check_result_rows(
         )
 
 
-def _failed_boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _failed_boot_set_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     """Yield the boot set of the last trial if it failed; with `verbose`, earlier ones too."""
     last, reasons = (
         boot_set_if_last_trial_failed(state),
@@ -220,10 +220,10 @@ def _failed_boot_set_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         if cause not in reasons and failed["why"] != state["wants_reboot"]:
             yield "", cell_with_max_lines(cause, 0 if verbose else 2)
     yield from second_trial_rows(state, verbose=verbose)
-    yield from observed_rows(state)
+    yield from observed_boot_rows(state)
 
 
-def _behind_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _behind_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     """Yield for how long this node has had an update that it does not run, and why."""
     if not (behind := state["behind"]):
         return
@@ -234,7 +234,7 @@ def _behind_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         yield "behind", cell_with_max_lines(cell, 2 * (not verbose))
 
 
-def _next_boot_and_obstacle_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _next_boot_and_obstacle_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     """Yield the next boot, and what keeps a change from being tried."""
     following = summarize_next_boot(state)
     # These reasons are in the headline, or have a row of their own.
@@ -256,13 +256,13 @@ def _next_boot_and_obstacle_rows(state: State, *, verbose: bool) -> Iterator[Row
         yield "last drill", word(drilled["at"][:10], f": {drilled['text']}")
 
 
-def _accepted_loss_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _accepted_loss_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     losses = state["losses"]
     accepted = losses["accepted"] if losses else []
     return labeled_rows("accepted", truncate_value_list(accepted, _MAX_REASONS, verbose=verbose))
 
 
-def _cluster_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _cluster_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     cluster = state["cluster"]
     # Until the node worker has run once, it is not known whether this host has a cluster.
     if cluster["waiting"] and (cluster["cordon_wished"] or cluster["cordoned"] is not None):
@@ -277,16 +277,16 @@ def _cluster_rows(state: State, *, verbose: bool) -> Iterator[Row]:
             yield "", f"seen {format_month_day_time(seen_at)} UTC"
 
 
-def _mode_and_protection_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _mode_and_protection_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     yield "mode", state["mode"]
     if not state["next"]:
         return
     protection = state["next"]["protection"]
     level, reasons = protection["level"], [*protection["reasons"], *protection["notes"]]
-    if level == Level.FULL:
+    if level == ProtectionLevel.FULL:
         yield "protection", success_text(level)
     else:
-        word = error_text if level == Level.NONE else warning_text
+        word = error_text if level == ProtectionLevel.NONE else warning_text
         yield "protection", word(level, " (see «trialboot doctor»)")
     yield from labeled_rows("", reasons if verbose else ())
     kept = state["kept_entry"]
@@ -296,7 +296,7 @@ def _mode_and_protection_rows(state: State, *, verbose: bool) -> Iterator[Row]:
         yield "rollback", dimmed_text("not tested yet with this known-good")
 
 
-def trouble_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def trouble_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     """Yield what is wrong with trialboot itself, the known-good or the packages."""
     damage = state["next"]["damage"] if state["next"] else []
     others = [text for text in state["trouble"] if not text.startswith("known-good: ")]

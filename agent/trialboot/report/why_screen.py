@@ -5,12 +5,12 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from trialboot.core.failure_cause import (
+    extract_quoted_kernel_line,
     is_refused_probe,
-    unwrap_kernel_line,
-    without_count_of_others,
+    strip_count_of_other_findings,
 )
-from trialboot.core.packages.change import PackageChange, describe_package_change
-from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
+from trialboot.core.packages.package_changes import PackageChange, describe_package_change
+from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import format_short_time
 from trialboot.report.advice import (
@@ -21,70 +21,70 @@ from trialboot.report.advice import (
     RECOVERED,
     WAITING,
     WATCH,
-    Situation,
+    StatusWithAdvice,
 )
-from trialboot.report.blame import (
-    describe_retry_after_cni_upgrade,
-    describe_what_ends_failure,
-    failure_reasons,
-    is_change_to_blame,
-    verdict_reasons_and_evidence,
+from trialboot.report.common_screen_rows import (
+    AT_REST,
+    REST_IS_TRIED,
+    Row,
+    boot_set_display_name,
+    boot_set_if_last_trial_failed,
+    describe_cordon,
+    describe_package_run,
+    format_mm_ss,
+    format_month_day_time,
+    labeled_rows,
+    last_trial_start_or_end_event,
+    manual_rollback_rows,
+    observed_boot_rows,
+    probation_rows,
+    rehearsal_warning_rows,
+    rows_on_why_change_is_not_tried,
+    second_trial_rows,
+    text_if_in_cluster,
+    truncate_value_list,
 )
-from trialboot.report.layout import (
+from trialboot.report.headline_and_advice import choose_most_urgent_status
+from trialboot.report.monitoring_summary import is_verdict_worse
+from trialboot.report.next_boot import is_same_boot_set
+from trialboot.report.observe_mode import (
+    describe_observed_boot,
+    find_running_update_never_sound,
+    last_observed_boot,
+    observed_boot_failure_reasons,
+)
+from trialboot.report.screen_frame import Screen
+from trialboot.report.screen_layout import (
     Block,
     Cell,
     ColoredText,
     Table,
-    Tone,
+    TextColor,
     cell_with_max_lines,
     dimmed_text,
     error_text,
     success_text,
     warning_text,
 )
-from trialboot.report.monitoring_summary import is_verdict_worse
-from trialboot.report.next_boot import is_same_boot_set
-from trialboot.report.observe_mode import (
-    bad_change_that_runs,
-    describe_observed_boot,
-    last_observed_boot,
-    observed_reasons,
-)
-from trialboot.report.progress import VerifyProgress
-from trialboot.report.rows import (
-    AT_REST,
-    REST_IS_TRIED,
-    Row,
-    boot_set_display_name,
-    boot_set_if_last_trial_failed,
-    caution_rows,
-    describe_cordon,
-    describe_package_run,
-    format_mm_ss,
-    format_month_day_time,
-    if_in_cluster,
-    labeled_rows,
-    last_trial_start_or_end_event,
-    manual_rollback_rows,
-    observed_rows,
-    probation_rows,
-    rows_on_why_change_is_not_tried,
-    second_trial_rows,
-    truncate_value_list,
-)
-from trialboot.report.screens import Screen
-from trialboot.report.situation import most_urgent_situation
-from trialboot.report.state_types import (
+from trialboot.report.state_json_types import (
     BlameJson,
     FailureJson,
     ObservedBootJson,
-    State,
+    StateJson,
     TimelineEntryJson,
 )
 from trialboot.report.status_screen import (
     format_passed_check_count,
     trouble_rows,
     undecided_check_reasons,
+)
+from trialboot.report.verification_progress import VerifyProgress
+from trialboot.report.why_boot_failed import (
+    describe_retry_after_cni_upgrade,
+    describe_what_ends_failure,
+    failure_reasons,
+    is_change_to_blame,
+    verdict_reasons_and_evidence,
 )
 
 _MAX_MOMENTS: Final = 5
@@ -112,27 +112,31 @@ _NOISE: Final = re.compile(
 )
 """What is past by now, repeats the step, or only `status --verbose` needs."""
 _COMPARED: Final[Mapping[str | None, str]] = {
-    ComparisonResult.DOUBTED: "the fault may lie elsewhere; the known-good will show that",
-    ComparisonResult.NODE: "the known-good had the same fault, so the update is not to blame",
-    ComparisonResult.ELSEWHERE: (
+    KnownGoodComparison.DOUBTED: "the fault may lie elsewhere; the known-good will show that",
+    KnownGoodComparison.NODE: "the known-good had the same fault, so the update is not to blame",
+    KnownGoodComparison.ELSEWHERE: (
         "the known-good had the same fault; its cause may lie outside this node"
     ),
-    ComparisonResult.OVER: "the known-good had the same fault, which is over now",
+    KnownGoodComparison.OVER: "the known-good had the same fault, which is over now",
 }
 
 
 def build_why_screen(
-    state: State, progress: VerifyProgress | None = None, *, verbose: bool = False
+    state: StateJson, progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return the result of the last trial, its cause and what to do, and then its timeline."""
     situation, failed, turn = (
-        most_urgent_situation(state, progress),
+        choose_most_urgent_status(state, progress),
         boot_set_if_last_trial_failed(state),
         last_trial_start_or_end_event(state),
     )
     rows: list[Row] = []
     observed = last_observed_boot(state)
-    if state["broken"] and state["phase"] in AT_REST and not bad_change_that_runs(state):
+    if (
+        state["broken"]
+        and state["phase"] in AT_REST
+        and not find_running_update_never_sound(state)
+    ):
         failed = observed = None  # an earlier trial does not explain this boot's fault
     if observed and (not turn or turn["at"] <= observed["at"]):
         return _build_observed_boot_screen(state, observed, situation, verbose=verbose)
@@ -143,7 +147,9 @@ def build_why_screen(
     elif turn and (tag := turn["tag"]) in BLESSINGS and _is_calm(state, situation):
         how = "was blessed by hand" if tag == TimelineTag.BLESSED_BY_HAND else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
-        situation = Situation(OK, f"{name} {how} at {format_month_day_time(turn['at'])} UTC")
+        situation = StatusWithAdvice(
+            OK, f"{name} {how} at {format_month_day_time(turn['at'])} UTC"
+        )
         rows += _passed_trial_rows(state, turn, verbose=verbose)
     else:
         rows += _main_cause_and_other_reason_rows(
@@ -153,7 +159,7 @@ def build_why_screen(
     rows += [
         *_crash_rows(state, verbose=verbose),
         *second_trial_rows(state, verbose=verbose),
-        *caution_rows(state),
+        *rehearsal_warning_rows(state),
         *probation_rows(state),
         *_downtime_and_cordon_rows(state),
     ]
@@ -178,7 +184,7 @@ def build_why_screen(
     return Screen(situation.headline, [Table(rows)], advice, [_timeline_table(state, lines)])
 
 
-def _is_calm(state: State, situation: Situation) -> bool:
+def _is_calm(state: StateJson, situation: StatusWithAdvice) -> bool:
     """Return whether the node is sound, and waits at most for its own routine work."""
     verdict = state["verdict"]
     is_sound = state["phase"] == Phase.STEADY and verdict and verdict["outcome"] == Outcome.SOUND
@@ -187,18 +193,18 @@ def _is_calm(state: State, situation: Situation) -> bool:
 
 
 def _build_observed_boot_screen(
-    state: State, boot: ObservedBootJson, situation: Situation, *, verbose: bool
+    state: StateJson, boot: ObservedBootJson, situation: StatusWithAdvice, *, verbose: bool
 ) -> Screen:
     """Return what an armed node would have done with the last changed boot, and why."""
-    is_broken = bad_change_that_runs(state)
+    is_broken = find_running_update_never_sound(state)
     if situation.word == OBSERVING:
         situation = situation._replace(text=describe_observed_boot(boot))
     # A fault that came later is not blamed on the change.
     later = [] if is_broken else verdict_reasons_and_evidence(state["verdict"])
     rows = [
         *labeled_rows("now", truncate_value_list(later, 2, verbose=verbose)),
-        *_main_cause_and_other_reason_rows(observed_reasons(boot), verbose=verbose),
-        *observed_rows(state),
+        *_main_cause_and_other_reason_rows(observed_boot_failure_reasons(boot), verbose=verbose),
+        *observed_boot_rows(state),
         *(
             [("", "inconclusive, so a second trial would have followed")]
             if boot["in_doubt"]
@@ -214,8 +220,8 @@ def _build_observed_boot_screen(
 
 
 def _with_failure_as_headline(
-    situation: Situation, state: State, failed: FailureJson
-) -> Situation:
+    situation: StatusWithAdvice, state: StateJson, failed: FailureJson
+) -> StatusWithAdvice:
     """Return the situation with the failure as its subject."""
     word = RECOVERED if situation.word in {OK, READY, OBSERVING, HELD} else situation.word
     return situation._replace(
@@ -233,7 +239,7 @@ def _describe_how_trial_ended(name: str, failed: FailureJson) -> str:
 
 
 def _failure_and_origin_rows(
-    state: State, failed: FailureJson, situation: Situation, *, verbose: bool
+    state: StateJson, failed: FailureJson, situation: StatusWithAdvice, *, verbose: bool
 ) -> Iterator[Row]:
     """Yield a failure with either what earns it a new trial or how to remove its kernel."""
     brought = state["brought"]
@@ -244,7 +250,7 @@ def _failure_and_origin_rows(
     yield from _package_change_rows(state, situation, may_undo=may_undo, verbose=verbose)
 
 
-def _is_new_trial_promised(state: State, failed: FailureJson, removal: str | None) -> bool:
+def _is_new_trial_promised(state: StateJson, failed: FailureJson, removal: str | None) -> bool:
     """Return whether the screen announces a trial that advice on undoing would contradict."""
     if state["rest_waits"] or failed["caused_by_verifier"]:
         return True
@@ -258,7 +264,7 @@ def _is_new_trial_promised(state: State, failed: FailureJson, removal: str | Non
 
 
 def _failed_trial_rows(
-    state: State, failed: FailureJson, *, is_removed: bool, verbose: bool
+    state: StateJson, failed: FailureJson, *, is_removed: bool, verbose: bool
 ) -> Iterator[Row]:
     reasons = failure_reasons(failed)
     yield from _main_cause_and_other_reason_rows(reasons, verbose=verbose)
@@ -276,27 +282,31 @@ def _failed_trial_rows(
 
 def _main_cause_and_other_reason_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
     """Yield the cause, which is never cut, and the first of the other findings."""
-    yield from labeled_rows(ColoredText(Tone.STRONG, "cause"), reasons[:1])
-    others = [why for why in reasons[1:] if not (unwrap_kernel_line(why) or is_refused_probe(why))]
+    yield from labeled_rows(ColoredText(TextColor.STRONG, "cause"), reasons[:1])
+    others = [
+        why
+        for why in reasons[1:]
+        if not (extract_quoted_kernel_line(why) or is_refused_probe(why))
+    ]
     yield from labeled_rows("also", truncate_value_list(others, 1, verbose=verbose, lines=1))
     probes = [why.removeprefix("load test: ") for why in reasons[1:] if is_refused_probe(why)]
     yield from labeled_rows("load test", truncate_value_list(probes, 1, verbose=verbose, lines=3))
-    quotes = list(filter(None, map(unwrap_kernel_line, reasons[1:])))
+    quotes = list(filter(None, map(extract_quoted_kernel_line, reasons[1:])))
     yield from labeled_rows("kernel log", truncate_value_list(quotes, 1, verbose=verbose))
 
 
-def _is_known_good_running(state: State) -> bool:
+def _is_known_good_running(state: StateJson) -> bool:
     return is_same_boot_set(state["known_good"], state["running"])
 
 
-def _describe_rollback_result(state: State) -> Cell:
+def _describe_rollback_result(state: StateJson) -> Cell:
     """Return what trialboot has done about a failure, and how far that has got."""
     name, verdict = boot_set_display_name(state, state["known_good"]), state["verdict"]
     if not state["known_good"]:
         return error_text("no rollback", ": there is no known-good")
     if not _is_known_good_running(state):
         if state["phase"] == Phase.STRANDED:
-            stays = if_in_cluster(state, ", and the node stays cordoned")
+            stays = text_if_in_cluster(state, ", and the node stays cordoned")
             return error_text("no rollback", f": {name} does not run{stays}")
         return warning_text("rollback pending", f": {name} boots next")
     if not verdict:
@@ -308,7 +318,7 @@ def _describe_rollback_result(state: State) -> Cell:
 
 
 def _package_change_rows(
-    blame: BlameJson, situation: Situation, *, may_undo: bool = True, verbose: bool
+    blame: BlameJson, situation: StatusWithAdvice, *, may_undo: bool = True, verbose: bool
 ) -> Iterator[Row]:
     """Yield what differed, what brought it and what undoes it."""
     todo = f"{situation.todo} {situation.command}"
@@ -332,7 +342,9 @@ def _package_change_rows(
         yield "hold", f"«{brought['hold']}»"
 
 
-def _other_package_rows(state: State, *, verbose: bool, is_beside_update: bool) -> Iterator[Row]:
+def _other_package_rows(
+    state: StateJson, *, verbose: bool, is_beside_update: bool
+) -> Iterator[Row]:
     others = state["other_packages"]
     if not others or not (is_beside_update or is_verdict_worse(state)):
         return
@@ -350,7 +362,7 @@ def _other_package_rows(state: State, *, verbose: bool, is_beside_update: bool) 
 
 
 def _passed_trial_rows(
-    state: State, blessed: TimelineEntryJson, *, verbose: bool
+    state: StateJson, blessed: TimelineEntryJson, *, verbose: bool
 ) -> Iterator[Row]:
     yield "result", "it is the known-good"
     # Later verdicts of this boot replace that of the trial, and a later boot's is not about it.
@@ -364,7 +376,7 @@ def _passed_trial_rows(
         yield from labeled_rows("", untried)
 
 
-def _crash_rows(state: State, *, verbose: bool) -> Iterator[Row]:
+def _crash_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     """Yield the last crash with its first lines, if it happened since the story began."""
     last = state["crashes"]["last"]
     if not last or (state["story"] and last["at"] < state["story"][0]["at"]):
@@ -380,7 +392,7 @@ def _crash_rows(state: State, *, verbose: bool) -> Iterator[Row]:
     yield from labeled_rows("", truncate_value_list(last["lines"], 3, verbose=verbose, lines=1))
 
 
-def _downtime_and_cordon_rows(state: State) -> Iterator[Row]:
+def _downtime_and_cordon_rows(state: StateJson) -> Iterator[Row]:
     seconds = state["out_of_service_seconds"]
     if seconds is not None:
         yield (
@@ -394,7 +406,7 @@ def _downtime_and_cordon_rows(state: State) -> Iterator[Row]:
         yield "cluster", describe_cordon(state)
 
 
-def _timeline_table(state: State, lines: int) -> Block:
+def _timeline_table(state: StateJson, lines: int) -> Block:
     """Return the last moments, each cut after `lines`; with 0, all moments, whole."""
     rows: list[Row] = []
     for moment in state["story"][-_MAX_MOMENTS if lines else 0 :]:
@@ -410,7 +422,7 @@ def _timeline_table(state: State, lines: int) -> Block:
             (
                 dimmed_text(format_short_time(moment["at"])),
                 step,
-                _NOISE.sub("", without_count_of_others(text)),
+                _NOISE.sub("", strip_count_of_other_findings(text)),
             )
         )
     if not any(step for _, step, _ in rows):

@@ -3,24 +3,31 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
-from trialboot.core.command_line import get_argument_value, normalize_command_line
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, hash_file_tree
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.formats.microcode import find_revisions
-from trialboot.core.kernel import Kernel
+from trialboot.core.kernel_command_line import get_argument_value, normalize_command_line
 from trialboot.core.menus.menu import CANDIDATE, CANDIDATE_WORD, Menu, MenuEntry
-from trialboot.core.update.facts import ModuleTree
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
+from trialboot.core.update.modules_and_devices import ModuleTree
 from trialboot.core.update.part import GONE
-from trialboot.core.update.snapshot import BootDetail, Snapshot
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, hash_tree
 from trialboot.host.host import Host
-from trialboot.host.module_links import resolve_symlinks_leaving_module_tree
+from trialboot.host.module_symlinks import resolve_symlinks_leaving_module_tree
 from trialboot.loaders import menu_files as bootmenu
-from trialboot.readers import firmware_files, initrd, kernel, kernel_files, modules, platform
+from trialboot.readers import (
+    cpu_disk_and_cgroups,
+    firmware_files,
+    initrd,
+    kernel,
+    kernel_files,
+    modules,
+)
 from trialboot.snapshot.read_errors import try_read, value_or_raise_host_error
-from trialboot.writers.boot_store import boot_sets, layout, linked_modules, parts
+from trialboot.writers.boot_store import boot_sets, file_layout, kept_parts, linked_modules
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,12 +63,12 @@ class _EntryContents:
     boot_set: BootSet
 
 
-def read_boot_set_details(context: NextBootContext, entry: MenuEntry) -> BootDetail | Unknown:
+def read_boot_set_details(context: NextBootContext, entry: MenuEntry) -> BootSetDetails | Unknown:
     """Read and hash the files that a menu entry would load now."""
     return try_read(lambda: _read_boot_set_details_or_raise(context, entry))
 
 
-def _read_boot_set_details_or_raise(context: NextBootContext, entry: MenuEntry) -> BootDetail:
+def _read_boot_set_details_or_raise(context: NextBootContext, entry: MenuEntry) -> BootSetDetails:
     if entry.id == CANDIDATE:
         return _read_kept_set_details_or_raise(context, _load_kept_candidate(context.host, entry))
     firmware = value_or_raise_host_error(context.snapshot.firmware)
@@ -70,7 +77,7 @@ def _read_boot_set_details_or_raise(context: NextBootContext, entry: MenuEntry) 
     damages = (initrd.why_initrd_damaged(context.host, file, context.cache) for file in initrds)
     sections = [*entry.image.files.values()][1:] if entry.image else []
     starts = [(file, 0) for file in initrds] + [(loaded.files[0], at) for at, _ in sections]
-    return BootDetail(
+    return BootSetDetails(
         boot_set=loaded.boot_set,
         firmware=_treat_empty_firmware_as_unchanged(context, firmware),
         modules=_read_module_tree(context, release, f"{MODULES}/{release}"),
@@ -102,21 +109,23 @@ def _load_kept_candidate(host: Host, entry: MenuEntry) -> BootSet:
     return replace(kept, command_line=normalize_command_line(entry.arguments))
 
 
-def read_kept_boot_set_details(context: NextBootContext, kept: BootSet) -> BootDetail | Unknown:
+def read_kept_boot_set_details(
+    context: NextBootContext, kept: BootSet
+) -> BootSetDetails | Unknown:
     """Read a boot set from the boot store."""
     return try_read(lambda: _read_kept_set_details_or_raise(context, kept))
 
 
-def _read_kept_set_details_or_raise(context: NextBootContext, kept: BootSet) -> BootDetail:
-    folder = context.host.path(layout.kept_firmware_path(kept.fingerprint))
-    modules_kept = layout.kept_modules_path(kept)
+def _read_kept_set_details_or_raise(context: NextBootContext, kept: BootSet) -> BootSetDetails:
+    folder = context.host.path(file_layout.kept_firmware_path(kept.fingerprint))
+    modules_kept = file_layout.kept_modules_path(kept)
     if not context.host.exists(modules_kept):  # an old version kept it without modules
         modules_kept = f"/lib/modules/{kept.release}"
-    initrds = parts.kept_initrd_paths(context.host, kept)
+    initrds = kept_parts.kept_initrd_paths(context.host, kept)
     starts = initrds if isinstance(initrds, Unknown) else [(file, 0) for file in initrds]
-    image = parts.kept_boot_files_folder(context.host, kept.fingerprint) / layout.KERNEL
+    image = kept_parts.kept_boot_files_folder(context.host, kept.fingerprint) / file_layout.KERNEL
     banner = kernel_files.read_version_banner(image, 0, kept.kernel, context.cache)
-    return BootDetail(
+    return BootSetDetails(
         boot_set=kept,
         firmware=hash_tree(folder, cache=context.cache, links=context.links),
         modules=_read_module_tree(context, kept.release, modules_kept),
@@ -131,7 +140,7 @@ def _read_kept_set_details_or_raise(context: NextBootContext, kept: BootSet) -> 
 
 
 def _read_entry_contents(
-    source: HashingContext, entry: MenuEntry, firmware: Tree, running: str = ""
+    source: HashingContext, entry: MenuEntry, firmware: HashedFileTree, running: str = ""
 ) -> _EntryContents:
     def hash_file(path: str, part: tuple[int, int] | None = None) -> str:
         return cached_sha256(source.host.path(path), source.cache, part)
@@ -154,7 +163,7 @@ def _read_entry_contents(
     if running not in {"", release} and _is_whole_module_tree_missing(
         source.host, release, folder
     ):
-        modules = hash_file_tree(Tree(files=()))
+        modules = hash_file_tree(HashedFileTree(files=()))
     else:
         modules = _compute_module_tree_identity(source, release, folder)
     device_tree = entry.devicetree and value_or_raise_host_error(
@@ -189,7 +198,7 @@ def entry_file_paths(host: Host, entry: MenuEntry) -> list[str]:
     return files
 
 
-def hash_module_files(source: HashingContext, release: str) -> Tree:
+def hash_module_files(source: HashingContext, release: str) -> HashedFileTree:
     """Return the modules of a release with their hashes, including the targets of links.
 
     Raises `OSError`.
@@ -200,7 +209,7 @@ def hash_module_files(source: HashingContext, release: str) -> Tree:
     )
 
 
-def _hash_modules_in_folder(source: HashingContext, folder: str) -> Tree:
+def _hash_modules_in_folder(source: HashingContext, folder: str) -> HashedFileTree:
     place = source.host.path(folder)
     return hash_tree(place, cache=source.cache, links=source.links, endings=MODULE_ENDINGS)
 
@@ -214,7 +223,9 @@ def _compute_module_tree_identity(source: HashingContext, release: str, folder: 
     return linked_modules.compute_module_tree_identity(source.host, kept, release, tree, whole)
 
 
-def _treat_empty_firmware_as_unchanged(context: NextBootContext, firmware: Tree) -> Tree:
+def _treat_empty_firmware_as_unchanged(
+    context: NextBootContext, firmware: HashedFileTree
+) -> HashedFileTree:
     """Return the firmware tree; an empty one counts as unchanged if no module requests firmware.
 
     The only sign of when the folder was deleted is the time of its parent folder, which installing
@@ -268,8 +279,8 @@ def _read_microcode(
 
 
 def _read_microcode_revision(host: Host, initrds: Iterable[tuple[str, int]] | Unknown) -> str:
-    """Return the value for `BootDetail.microcode_revision`."""
-    processor = platform.read_processor(host)
+    """Return the value for `BootSetDetails.microcode_revision`."""
+    processor = cpu_disk_and_cgroups.read_processor(host)
     if isinstance(processor, Unknown) or isinstance(initrds, Unknown):
         return ""
     file = try_read(lambda: initrd.read_microcode_file(host, initrds, f"{processor.vendor}.bin"))

@@ -9,17 +9,17 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Mode, read_mode
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.command_line import (
+from trialboot.core.errors import HostError, StoreError
+from trialboot.core.kernel_command_line import (
     get_argument_value,
     normalize_command_line,
     without_argument,
 )
-from trialboot.core.errors import HostError, StoreError
-from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.menus.booted_entry import (
+    find_booted_candidate_fingerprint,
     find_booted_entry,
-    find_booted_kept_candidate,
     was_booted_from_known_good_entry,
 )
 from trialboot.core.menus.menu import (
@@ -31,15 +31,15 @@ from trialboot.core.menus.menu import (
     MenuEntry,
     resolve_wanted_entry,
 )
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.update.first_known_good import can_be_provisional_known_good
-from trialboot.core.update.snapshot import BootDetail, BootedSet
+from trialboot.core.update.first_known_good import can_be_first_known_good
+from trialboot.core.update.host_snapshot import BootedSet, BootSetDetails
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.readers.kernel import parse_kernel_build_string
 from trialboot.records.snapshot_records import BOOTED_RECORDS
-from trialboot.snapshot.boot_marks import read_predicted_boot_entry
+from trialboot.snapshot.boot_marker_files import read_predicted_boot_entry
 from trialboot.snapshot.boot_set_details import (
     NextBootContext,
     hash_module_files,
@@ -98,7 +98,7 @@ def _provisional_set_if_files_changed(
 
 
 def _find_provisional_boot_set(
-    context: NextBootContext, trial: Trial, entry: EntryId, present: BootDetail, why: str
+    context: NextBootContext, trial: Trial, entry: EntryId, present: BootSetDetails, why: str
 ) -> BootedSet | None:
     """Return the running entry with its present files, if that is the only fallback; or None."""
     if trial.pinned or isinstance(context.menu, Unknown):
@@ -111,7 +111,7 @@ def _find_provisional_boot_set(
             )
         )
     )
-    if isinstance(wanted, Unknown) or not can_be_provisional_known_good(
+    if isinstance(wanted, Unknown) or not can_be_first_known_good(
         present,
         wanted,
         context.snapshot,
@@ -127,7 +127,7 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     line = _booted_entry_command_line(context)
     fingerprint = get_argument_value(line, BOOT_WORD)
     selected = context.menu.booted if isinstance(context.menu, Menu) else ""
-    candidate = find_booted_kept_candidate(line, selected)
+    candidate = find_booted_candidate_fingerprint(line, selected)
     if candidate and not find_unmounted_boot_partition(context.host):
         return _read_booted_kept_set(context, CANDIDATE, candidate)
     if (
@@ -224,7 +224,9 @@ def _find_booted_candidate(
     return None if isinstance(detail, Unknown) else _make_booted_set(context, entry, detail)
 
 
-def _make_booted_set(context: NextBootContext, entry: EntryId, detail: BootDetail) -> BootedSet:
+def _make_booted_set(
+    context: NextBootContext, entry: EntryId, detail: BootSetDetails
+) -> BootedSet:
     # After a downgrade in this boot, the older release has to read the record.
     detail = replace(detail, microcode_revision="")
     return BootedSet(
@@ -233,7 +235,7 @@ def _make_booted_set(context: NextBootContext, entry: EntryId, detail: BootDetai
 
 
 def _describe_file_changed_since_boot(
-    context: NextBootContext, entry: MenuEntry, detail: BootDetail
+    context: NextBootContext, entry: MenuEntry, detail: BootSetDetails
 ) -> str:
     """Return which file has changed since this boot, by ctime; empty if none has."""
     if detail.boot_set.release != context.kernel.release:

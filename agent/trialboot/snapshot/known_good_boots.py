@@ -7,11 +7,11 @@ initrd, so it is not known to boot until it has.
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.update.snapshot import BootedSet
+from trialboot.core.update.host_snapshot import BootedSet
 from trialboot.host.host import Host
 from trialboot.records.snapshot_records import KEPT_BOOTS
 

@@ -3,41 +3,41 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, why_default_not_pinned
 from trialboot.core.trial.events import BootPartitionFull
-from trialboot.core.trial.state import Trial, desired_loader
-from trialboot.core.update.snapshot import BootDetail
+from trialboot.core.trial.state import Trial, desired_loader_state
+from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.host.files import free_bytes
 from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_path
 from trialboot.host.host import Host
-from trialboot.loaders import known_good_entry
+from trialboot.loaders import known_good_entry_edits
 from trialboot.snapshot.boot_set_details import NextBootContext, read_kept_boot_set_details
 from trialboot.snapshot.read_errors import try_read, value_or_raise_host_error
 from trialboot.snapshot.rollback_safety import find_unmounted_boot_partition
 from trialboot.writers.boot_store import (
+    file_layout,
     fips,
     free_space,
     initrd_hard_links,
-    layout,
+    kept_parts,
     linked_modules,
     module_trees,
-    parts,
     second_initrd,
 )
 
 
 def find_known_good_damage(
-    context: NextBootContext, trial: Trial, base: BootDetail | Unknown
+    context: NextBootContext, trial: Trial, base: BootSetDetails | Unknown
 ) -> tuple[str, ...]:
     """Return what has changed on disk since the boot set in our menu entry was kept.
 
     No damage is reported while its partition is not mounted.
     """
-    good = desired_loader(trial).default
+    good = desired_loader_state(trial).default
     if good is None or find_unmounted_boot_partition(context.host):
         return ()
     if good != trial.known_good:
@@ -56,12 +56,12 @@ def find_known_good_damage(
     )
 
 
-def measure_boot_shortfall(context: NextBootContext, trial: Trial) -> int | Unknown:
+def measure_missing_space_in_boot(context: NextBootContext, trial: Trial) -> int | Unknown:
     """Return the bytes that the next kernel update may lack, even without the previous set."""
     if not (trial.pinned and trial.known_good):
         return 0
     good, before = (
-        parts.kept_boot_files_folder(context.host, kept.fingerprint)
+        kept_parts.kept_boot_files_folder(context.host, kept.fingerprint)
         for kept in (trial.known_good, trial.previous or trial.known_good)
     )
 
@@ -72,7 +72,7 @@ def measure_boot_shortfall(context: NextBootContext, trial: Trial) -> int | Unkn
     return try_read(measure)
 
 
-def detect_previous_set_crowded_out(
+def detect_space_needed_from_previous_known_good(
     context: NextBootContext, trial: Trial
 ) -> BootPartitionFull | None:
     """Return an event if the previous known-good uses space that package runs need.
@@ -83,7 +83,8 @@ def detect_previous_set_crowded_out(
     if good is None or before is None:
         return None
     folders = [
-        parts.kept_boot_files_folder(context.host, kept.fingerprint) for kept in (good, before)
+        kept_parts.kept_boot_files_folder(context.host, kept.fingerprint)
+        for kept in (good, before)
     ]
     has_good, has_before = (try_read(folder.exists) for folder in folders)
     why = try_read(lambda: free_space.why_old_boot_set_takes_needed_space(*folders))
@@ -104,7 +105,7 @@ def boot_store_space_obstacles(host: Host, trial: Trial, wanted: BootSet) -> tup
 
 
 def _find_boot_file_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
-    wanted = parts.read_expected_boot_file_hashes(context.host, good.fingerprint)
+    wanted = kept_parts.read_expected_boot_file_hashes(context.host, good.fingerprint)
     if isinstance(wanted, Unknown):
         return (wanted.why,)
     return tuple(_why_file_damaged(context, path, identity) for path, identity in wanted)
@@ -137,22 +138,22 @@ def _find_initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str
             context.host, good.fingerprint, is_padded=is_padded
         )
     )
-    yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
+    yield f"the kernel does not find the kept {kept_parts.SECOND}" if misplaced is True else ""
 
 
 def _why_hmac_file_damaged(host: Host, good: BootSet) -> str:
     why = try_read(
         lambda: fips.why_fips_boot_would_halt(
-            host, value_or_raise_host_error(parts.read_manifest(host, good.fingerprint))
+            host, value_or_raise_host_error(kept_parts.read_manifest(host, good.fingerprint))
         )
     )
     return "" if isinstance(why, Unknown) else why
 
 
 def _why_kept_firmware_damaged(
-    context: NextBootContext, good: BootSet, base: BootDetail | Unknown
+    context: NextBootContext, good: BootSet, base: BootSetDetails | Unknown
 ) -> str:
-    folder = layout.kept_firmware_path(good.fingerprint)
+    folder = file_layout.kept_firmware_path(good.fingerprint)
     if try_read(lambda: context.host.exists(folder)) is False:
         return f"{folder} is gone"
     if isinstance(base, Unknown) or hash_file_tree(base.firmware) == good.firmware:
@@ -165,7 +166,7 @@ def _find_module_tree_damage(context: NextBootContext, good: BootSet) -> Iterato
 
     By hash: the kept modules are links, and some tools write to files in place.
     """
-    folder, names = context.host.path(layout.kept_modules_path(good)), None
+    folder, names = context.host.path(file_layout.kept_modules_path(good)), None
     kept = try_read(lambda: hash_tree(folder, cache=context.cache, links=context.links))
     if not isinstance(kept, Unknown):  # an old version kept it without modules
         names = tuple(name for name, _ in kept.files)
@@ -199,10 +200,10 @@ def _find_menu_entry_damage(context: NextBootContext, good: BootSet) -> tuple[st
     against = why_default_not_pinned(menu)
     default = () if isinstance(against, Unknown) else (against,)
     try:
-        kept = parts.boot_files(context.host, good.fingerprint)
+        kept = kept_parts.boot_files(context.host, good.fingerprint)
     except BootStoreError:
         return default  # reported by `_find_boot_file_damage`
     edits = try_read(
-        lambda: known_good_entry.find_foreign_edits_to_known_good(context.host, menu, kept)
+        lambda: known_good_entry_edits.find_foreign_edits_to_known_good(context.host, menu, kept)
     )
     return default if isinstance(edits, Unknown) else (*edits, *default)

@@ -1,21 +1,21 @@
 """Finds the menu entry by which a person can boot the last kernel that worked."""
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import MenuEntry
 from trialboot.core.trial.state import Trial
 from trialboot.host.hashes import cached_sha256
-from trialboot.records import status_records
+from trialboot.records import duration_and_counter_records
 from trialboot.snapshot.boot_set_details import NextBootContext, entry_file_paths
 
 
-def find_good_entry(context: NextBootContext, trial: Trial) -> str:
+def find_entry_of_last_good_kernel(context: NextBootContext, trial: Trial) -> str:
     """Return the title of that entry while another kernel runs unpinned; otherwise empty.
 
     The entry that once booted it will not do: a menu's first entry passes to each newer kernel.
     """
-    good, menu = status_records.load_observed(context.host).good, context.menu
+    good, menu = duration_and_counter_records.load_observed_boots(context.host).good, context.menu
     if trial.pinned or good is None or isinstance(menu, Unknown):
         return ""
     if good.release == context.kernel.release:

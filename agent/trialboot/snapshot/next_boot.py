@@ -6,12 +6,10 @@ from functools import partial
 from typing import TypeAlias
 
 from trialboot.config import read_config
-from trialboot.core.board_update import BoardUpdate
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import UNREAD, BootSet, Fingerprint
 from trialboot.core.checks.cni_version import describe_cni_version
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.kernel import Kernel
 from trialboot.core.menus.menu import (
     CANDIDATE,
     KNOWN_GOOD,
@@ -23,52 +21,59 @@ from trialboot.core.menus.menu import (
     resolve_one_shot_entry_id,
     resolve_wanted_entry,
 )
-from trialboot.core.protection import Protection, minimum_protection_errors
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.protection_level import Protection, minimum_protection_errors
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.update.boot_programs import BootPrograms
-from trialboot.core.update.change import Change, limit_changes_per_kind
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.boot_loader_programs import BootPrograms
 from trialboot.core.update.change_summary import NOTHING_SEEN, summarize_changes
-from trialboot.core.update.compare import list_boot_changes, list_objections
-from trialboot.core.update.parts import describe_update, name_dependencies
-from trialboot.core.update.snapshot import BootDetail, BootedSet, FactsOutsideBootSet, Snapshot
-from trialboot.core.update.update import Dependency, Update
+from trialboot.core.update.changed_parts import describe_update, list_current_dependency_versions
+from trialboot.core.update.compare_boots import list_boot_changes, list_failed_pre_checks
+from trialboot.core.update.host_snapshot import (
+    BootedSet,
+    BootSetDetails,
+    FactsOutsideBootSet,
+    Snapshot,
+)
+from trialboot.core.update.next_boot_change import Change, limit_changes_per_kind
+from trialboot.core.update.update import FailureDependency, Update
+from trialboot.core.update_on_board import BoardUpdate
 from trialboot.host.hashes import Cache, Links
 from trialboot.host.host import Host
 from trialboot.loaders import host_menu_backup
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders.detection import can_trialboot_write_loader, loader_for_menu
-from trialboot.readers import initrd, modules, platform
-from trialboot.snapshot.baseline_wait import (
-    describe_temporary_baseline_wait,
-    read_baseline_wait,
-    read_cni_images,
-)
+from trialboot.readers import cpu_disk_and_cgroups, initrd, modules
 from trialboot.snapshot.boot_set_details import (
     NextBootContext,
     read_boot_set_details,
     read_kept_boot_set_details,
 )
 from trialboot.snapshot.booted_set import read_booted_set
-from trialboot.snapshot.firmware_substitution import WantedFirmware, read_wanted_firmware
+from trialboot.snapshot.firmware_to_try import WantedFirmware, read_wanted_firmware
+from trialboot.snapshot.how_this_boot_started import read_how_this_boot_started
 from trialboot.snapshot.known_good_boots import read_known_good_boot_history
 from trialboot.snapshot.known_good_damage import (
     boot_store_space_obstacles,
-    detect_previous_set_crowded_out,
+    detect_space_needed_from_previous_known_good,
     find_known_good_damage,
-    measure_boot_shortfall,
+    measure_missing_space_in_boot,
 )
-from trialboot.snapshot.last_good_entry import find_good_entry
-from trialboot.snapshot.last_start import read_how_this_boot_started
+from trialboot.snapshot.last_good_entry import find_entry_of_last_good_kernel
 from trialboot.snapshot.read_errors import try_read, value_or_raise_host_error
-from trialboot.snapshot.started_programs import (
+from trialboot.snapshot.started_boot_loader import (
     read_kernel_signing_status,
     read_loader_programs_of_this_boot,
 )
 from trialboot.snapshot.unreadable_parts import describe_unreadable_parts
+from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting
 from trialboot.snapshot.used_modules import read_used_modules
-from trialboot.snapshot.waiting_update import is_candidate_waiting
+from trialboot.snapshot.wait_for_baseline import (
+    describe_temporary_wait_for_baseline,
+    read_cni_images,
+    read_why_update_awaits_baseline,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +88,13 @@ class RehearsedChanges:
 
 
 Identify: TypeAlias = Callable[
-    [Host, Snapshot, BootDetail | Unknown, BootDetail | Unknown, tuple[Change, ...] | Unknown],
+    [
+        Host,
+        Snapshot,
+        BootSetDetails | Unknown,
+        BootSetDetails | Unknown,
+        tuple[Change, ...] | Unknown,
+    ],
     BoardUpdate | None,
 ]
 """Names the changes from one boot set to another as other nodes know them."""
@@ -161,10 +172,10 @@ def read_next_boot(
         boot=context.kernel.boot,
         running=booted
         if isinstance(booted, Unknown)
-        else BootTarget(entry=booted.entry, boot_set=booted.detail.boot_set),
+        else BootSetWithEntry(entry=booted.entry, boot_set=booted.detail.boot_set),
         wanted=wanted
         if isinstance(wanted, Unknown)
-        else BootTarget(
+        else BootSetWithEntry(
             entry=wanted.booted_by,
             boot_set=wanted.detail.boot_set,
             summary=text,
@@ -196,11 +207,11 @@ def read_next_boot(
         needed_by=start.needed_by,
         misled=start.misled,
         silent_seconds=start.silent_seconds,
-        good_entry=find_good_entry(context, trial),
+        good_entry=find_entry_of_last_good_kernel(context, trial),
         damage=find_known_good_damage(context, trial, kept),
-        crowded=detect_previous_set_crowded_out(context, trial),
-        boot_shortfall=measure_boot_shortfall(context, trial),
-        baseline_wait=describe_temporary_baseline_wait(host),
+        crowded=detect_space_needed_from_previous_known_good(context, trial),
+        boot_shortfall=measure_missing_space_in_boot(context, trial),
+        baseline_wait=describe_temporary_wait_for_baseline(host),
         cni=describe_cni_version(read_cni_images(host)),
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
@@ -240,7 +251,7 @@ def _build_next_boot_context(
 @dataclass(frozen=True, slots=True)
 class _WantedBoot:
     entry: MenuEntry
-    detail: BootDetail
+    detail: BootSetDetails
     fell_back: str
     """Why the first entry of the menu boots, although the default names another one; or empty."""
     is_kept: bool = False
@@ -268,7 +279,7 @@ def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
 def _with_wanted_firmware(
     context: NextBootContext,
     trial: Trial,
-    kept: BootDetail | Unknown,
+    kept: BootSetDetails | Unknown,
     own: _WantedBoot | Unknown,
     identify: Identify,
 ) -> tuple[_WantedBoot | Unknown, WantedFirmware | None]:
@@ -290,8 +301,8 @@ def _describe_update(
         return None
     loaded = context.snapshot.modules
     installed = replace(own.detail, unpacked=firmware.detail.unpacked)
-    present = [*name_dependencies(installed, loaded, read_cni_images(context.host))]
-    present += [f"{Dependency.PROGRAMS} {tried.taken_with}"] if tried.taken_with else []
+    present = [*list_current_dependency_versions(installed, loaded, read_cni_images(context.host))]
+    present += [f"{FailureDependency.PROGRAMS} {tried.taken_with}"] if tried.taken_with else []
     return describe_update(firmware.base, firmware.detail, tried.rows, loaded, present)
 
 
@@ -305,16 +316,16 @@ def _one_shot_or_waiting_candidate(
     context: NextBootContext,
     trial: Trial,
     wanted: _WantedBoot | Unknown,
-    waiting: BootTarget | None,
+    waiting: BootSetWithEntry | None,
     update: Update | None,
-) -> BootTarget | Unknown | None:
+) -> BootSetWithEntry | Unknown | None:
     """Return the boot loader's one-shot or, without one, the waiting candidate.
 
     Until the trial has identified this boot, the candidate comes first: a one-shot that somebody
     else has set since must not look like the end of its trial.
     """
 
-    def read_one_shot() -> BootTarget | None:
+    def read_one_shot() -> BootSetWithEntry | None:
         menu = value_or_raise_host_error(context.menu)
         once, found = (
             value_or_raise_host_error(resolve_one_shot_entry_id(menu)),
@@ -323,18 +334,18 @@ def _one_shot_or_waiting_candidate(
         if once is None:
             return None
         if isinstance(found, Unknown):
-            return BootTarget(entry=once, boot_set=UNREAD)
+            return BootSetWithEntry(entry=once, boot_set=UNREAD)
         if isinstance(wanted, _WantedBoot) and wanted.entry == found.entry and not wanted.is_kept:
-            return BootTarget(entry=once, boot_set=wanted.detail.boot_set, update=update)
+            return BootSetWithEntry(entry=once, boot_set=wanted.detail.boot_set, update=update)
         detail = read_boot_set_details(context, found.entry)
         boot_set = UNREAD if isinstance(detail, Unknown) else detail.boot_set
-        return BootTarget(entry=once, boot_set=boot_set)
+        return BootSetWithEntry(entry=once, boot_set=boot_set)
 
     is_known = trial.boot == context.kernel.boot and trial.running is not None
     if waiting and not is_known:
         return waiting
     once = try_read(read_one_shot) or waiting
-    if is_known and isinstance(once, BootTarget) and once.entry == CANDIDATE:
+    if is_known and isinstance(once, BootSetWithEntry) and once.entry == CANDIDATE:
         # A one-shot whose entry is lost counts as gone, so that both are written again.
         is_lost = isinstance(context.menu, Menu) and not kept_candidate_fingerprint(context.menu)
         return None if is_lost else once
@@ -352,14 +363,14 @@ def _collect_objections(
     if isinstance(rows, Unknown):
         return ()
     if trial.known_good is None or not trial.pinned:
-        return list_objections(rows)
+        return list_failed_pre_checks(rows)
     lost = host_menu_backup.read_dropped_args_and_initrds(
         context.host, wanted.entry, trial.known_good
     )
     return (
-        (*list_objections(rows), host_menu_backup.describe_dropped_args_and_initrds(lost))
+        (*list_failed_pre_checks(rows), host_menu_backup.describe_dropped_args_and_initrds(lost))
         if lost
-        else list_objections(rows)
+        else list_failed_pre_checks(rows)
     )
 
 
@@ -375,7 +386,7 @@ def _collect_obstacles(
     if not rows:  # the guard of a probation needs a one-shot, too
         return _loader_obstacles(context, protection, wanted.entry) if trial.probation else lack
     against = _loader_obstacles(context, protection, wanted.entry)
-    no_trial = read_baseline_wait(context.host).why
+    no_trial = read_why_update_awaits_baseline(context.host).why
     return (*against, *lack, *([no_trial] if no_trial else []))
 
 
@@ -402,7 +413,7 @@ def _loader_obstacles(
 def _list_next_boot_changes(
     context: NextBootContext,
     trial: Trial,
-    base: BootDetail,
+    base: BootSetDetails,
     wanted: _WantedBoot,
     *,
     booted: BootedSet | Unknown,
@@ -418,8 +429,12 @@ def _list_next_boot_changes(
         programs_then=started,
         signed=read_kernel_signing_status(context, booted, wanted.entry),
         used_modules=context.used_modules,
-        root_drivers=platform.read_root_disk_drivers(context.host) if is_changed else (),
-        pod_controllers=platform.read_pod_cgroup_controllers(context.host) if is_changed else (),
+        root_drivers=cpu_disk_and_cgroups.read_root_disk_drivers(context.host)
+        if is_changed
+        else (),
+        pod_controllers=cpu_disk_and_cgroups.read_pod_cgroup_controllers(context.host)
+        if is_changed
+        else (),
     )
     return list_boot_changes(base, wanted.detail, taken, ahead)
 

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import TypeVar
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.facts import Unknown
 
 _T = TypeVar("_T")
 

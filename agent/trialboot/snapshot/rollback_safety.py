@@ -1,33 +1,37 @@
 """Checks whether a reboot of this machine starts an intact known-good.
 
 A bad kernel may lack the module for the file system that holds the boot loader's files. In that
-case, what the previous shutdown read from them is used: see `core.trial.queries.boot_marks`.
+case, what the previous shutdown read from them is used: see
+`core.trial.queries.boot_marker_evidence`.
 """
 
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import BootStoreError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import Menu, without_one_shot
 from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
-from trialboot.core.trial.queries import boot_marks
+from trialboot.core.trial.queries import boot_marker_evidence
 from trialboot.core.trial.state import Trial
 from trialboot.host.hashes import cached_sha256
 from trialboot.host.host import Host
 from trialboot.host.mounts import Mount, find_mount_for_path
-from trialboot.loaders import known_good_entry
+from trialboot.loaders import known_good_entry_edits
 from trialboot.loaders.boot_files import list_file_names
 from trialboot.loaders.detection import read_writable_loader_and_menu
 from trialboot.loaders.menu_files import find_path_on_menu_file_system, kept_boot_sets_dir
 from trialboot.loaders.systemd_boot_files import why_efi_vars_select_other_entry
-from trialboot.readers.efi import describe_efi_boot_next
-from trialboot.records.boot_mark_records import FORETOLD
-from trialboot.snapshot.boot_marks import list_marked_boot_ids, read_predicted_boot_entry
+from trialboot.readers.uefi_boot_next import describe_efi_boot_next
+from trialboot.records.expected_boot_records import FORETOLD
+from trialboot.snapshot.boot_marker_files import (
+    list_boot_ids_with_marker,
+    read_predicted_boot_entry,
+)
 from trialboot.snapshot.read_errors import try_read, value_or_raise_host_error
 from trialboot.writers import hash_cache
 from trialboot.writers.boot_store import boot_sets as boot_store
-from trialboot.writers.boot_store import parts
+from trialboot.writers.boot_store import kept_parts
 
 _AUTOMOUNT: Final = "autofs"
 
@@ -78,16 +82,18 @@ def fallback_fingerprint_if_intact(
 def _is_default_an_intact_known_good(host: Host, menu: Menu, good: BootSet) -> bool:
     """Return whether the default boots a kept boot set. Cached hashes are trusted."""
     try:
-        kept = parts.boot_files(host, good.fingerprint)
+        kept = kept_parts.boot_files(host, good.fingerprint)
     except BootStoreError:
         return False
     files, cache = (
-        value_or_raise_host_error(parts.read_expected_boot_file_hashes(host, good.fingerprint)),
+        value_or_raise_host_error(
+            kept_parts.read_expected_boot_file_hashes(host, good.fingerprint)
+        ),
         hash_cache.load(host),
     )
     if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
         return False
-    edits = known_good_entry.find_foreign_edits_in_menu(host, menu, kept)
+    edits = known_good_entry_edits.find_foreign_edits_in_menu(host, menu, kept)
     return not (edits or why_reset_may_not_boot_known_good(without_one_shot(menu), "", good))
 
 
@@ -97,7 +103,9 @@ def _is_default_an_intact_known_good(host: Host, menu: Menu, good: BootSet) -> b
 def find_unmounted_boot_partition(host: Host) -> str:
     """Return which boot partition was mounted at the last shutdown and is not now; or empty."""
     foretold = FORETOLD.load(host)
-    places = foretold.partitions if isinstance(foretold, boot_marks.PredictedBoot) else ()
+    places = (
+        foretold.partitions if isinstance(foretold, boot_marker_evidence.PredictedBoot) else ()
+    )
     return next((place for place in places if _is_unmounted(host, place)), "")
 
 
@@ -120,6 +128,6 @@ def why_rollback_unsafe_without_menu(host: Host, good: BootSet | None) -> str:
     if next_by_firmware:
         return f"{next_by_firmware} is to be booted once"
     foretold = read_predicted_boot_entry(host, boot)
-    return boot_marks.why_default_unconfirmed_at_shutdown(
-        foretold, good, boot, list_marked_boot_ids(host)
+    return boot_marker_evidence.why_default_unconfirmed_at_shutdown(
+        foretold, good, boot, list_boot_ids_with_marker(host)
     ) or why_efi_vars_select_other_entry(host)

@@ -2,21 +2,21 @@
 
 from dataclasses import replace
 
-from trialboot.core.facts import Unknown
-from trialboot.core.update.snapshot import Snapshot
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.update.host_snapshot import Snapshot
 from trialboot.host.hashes import Cache, Links
 from trialboot.host.host import Host
 from trialboot.readers import (
-    boot_programs,
+    boot_loader_programs,
+    boot_time_settings,
     dkms,
-    efi,
     firmware_files,
     kernel,
     modules,
     packages,
-    reboot_hints,
+    reboot_required_files,
     rpmdb,
-    settings,
+    uefi_boot_next,
 )
 from trialboot.readers.hardware import inventory
 from trialboot.snapshot.read_errors import try_read
@@ -36,7 +36,9 @@ def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snaps
         installed = by_rpm if isinstance(by_rpm, tuple) else installed
     by_uefi = host.exists("/sys/firmware/efi")
     read_programs = (
-        boot_programs.read_esp_programs if by_uefi else boot_programs.read_bios_grub_programs
+        boot_loader_programs.read_esp_programs
+        if by_uefi
+        else boot_loader_programs.read_bios_grub_programs
     )
     loaded = (
         running
@@ -52,8 +54,8 @@ def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snaps
         condition=replace(database.condition, unfinished=rpmdb.read_unfinished_transactions(host)),
         equipment=inventory.read_hardware_inventory(host),
         dkms=dkms.read_dkms_modules(host),
-        settings=settings.read_boot_time_settings(host),
-        boot_next=efi.describe_efi_boot_next(host),
+        settings=boot_time_settings.read_boot_time_settings(host),
+        boot_next=uefi_boot_next.describe_efi_boot_next(host),
         programs=read_programs(host, cache),
-        evidence=reboot_hints.describe_reboot_flags_and_stray_args(host),
+        evidence=reboot_required_files.describe_reboot_flags_and_stray_args(host),
     )

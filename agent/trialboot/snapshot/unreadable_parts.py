@@ -1,13 +1,13 @@
 """Lists what a snapshot could not see of the next boot."""
 
-from trialboot.core.command_line import get_argument_value
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.kernel_command_line import get_argument_value
 from trialboot.core.menus.booted_entry import (
-    find_booted_kept_candidate,
+    find_booted_candidate_fingerprint,
     was_booted_from_known_good_entry,
 )
 from trialboot.core.menus.menu import FIRMWARE_WORD, Menu
-from trialboot.core.update.snapshot import BootDetail
+from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.host.bind_mounts import (
     did_trialboot_run_in_initrd,
     list_kept_trees_not_bind_mounted,
@@ -16,7 +16,7 @@ from trialboot.snapshot.boot_set_details import NextBootContext
 
 
 def describe_unreadable_parts(
-    context: NextBootContext, base: BootDetail | Unknown, after: BootDetail | Unknown
+    context: NextBootContext, base: BootSetDetails | Unknown, after: BootSetDetails | Unknown
 ) -> tuple[str, ...]:
     """Return what could not be read and might show more changes: the list may be incomplete."""
     taken = context.snapshot
@@ -29,7 +29,7 @@ def describe_unreadable_parts(
         ("settings", taken.settings),
     ]
     for when, detail in (("before", base), ("next", after)):
-        if isinstance(detail, BootDetail):
+        if isinstance(detail, BootSetDetails):
             parts += [
                 (f"drivers of devices, {when}", detail.modules.drivers),
                 (f"kernel options, {when}", detail.options),
@@ -45,7 +45,7 @@ def _missing_bind_mount_warnings(context: NextBootContext) -> tuple[str, ...]:
     line, menu = context.kernel.command_line, context.menu
     selected = menu.booted if isinstance(menu, Menu) else ""
     is_ours = was_booted_from_known_good_entry(line, selected) is not False
-    is_ours |= bool(find_booted_kept_candidate(line, selected))
+    is_ours |= bool(find_booted_candidate_fingerprint(line, selected))
     if not is_ours or isinstance(get_argument_value(line, FIRMWARE_WORD), Unknown):
         return ()
     if did_trialboot_run_in_initrd(context.host):

@@ -2,9 +2,9 @@
 
 from contextlib import suppress
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Unknown
-from trialboot.core.update.snapshot import Snapshot
+from trialboot.core.update.host_snapshot import Snapshot
 from trialboot.core.update.used_modules import update_used_modules
 from trialboot.host.host import Host
 from trialboot.records.snapshot_records import USED_MODULES

@@ -6,42 +6,42 @@ from glob import escape
 from typing import Final
 
 from trialboot.core.baseline.baseline import (
-    Amendments,
     Baseline,
+    BaselineAmendments,
     apply_amendments,
-    baseline_cni_if_agents_stable,
+    identify_cni_if_agents_stable,
     learn_baseline,
     renew_baseline,
     with_non_network_items,
 )
-from trialboot.core.checks.baseline_wait import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.active_proof import ProofResult
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.checks.preexisting_faults import PreexistingFaults, find_preexisting_faults
+from trialboot.core.checks.wait_for_baseline import (
     explain_why_no_baseline_learned,
     has_pod_network,
     is_cni_replaced,
 )
-from trialboot.core.checks.network.active_proof import Proof
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.checks.preexisting_faults import PreexistingFaults, find_preexisting_faults
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Unknown
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.facts import Cni, Observation
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.sample.network_facts import Cni, NodeSample
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.host import record_repair
 from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.readers import kernel
-from trialboot.records import node_records, verdict_records
+from trialboot.records import node_object_records, verdict_records
 from trialboot.records.baseline_records import BASELINES, BASELINES_KEPT
-from trialboot.records.observation_records import OLD_FAULTS
-from trialboot.records.proof_records import PROOF
-from trialboot.records.shared_records import REACHED
+from trialboot.records.cluster_view_records import REACHED
+from trialboot.records.earlier_verification_records import OLD_FAULTS
+from trialboot.records.ping_records import PROOF
 from trialboot.verification import proof as proving
-from trialboot.verification.amendments import read_baseline_amendments
-from trialboot.verification.loss_store import end_acceptances, store_losses
-from trialboot.verification.workload_store import remember_workloads
+from trialboot.verification.accepted_loss_store import expire_accepted_losses, store_losses
+from trialboot.verification.baseline_amendments import read_baseline_amendments
+from trialboot.verification.remember_pods import remember_workloads
 
 _NOT_READY: Final = "the cluster says that this node is not Ready"
 LOST: Final = (
@@ -66,7 +66,7 @@ def load_newest_baseline(host: Host) -> Baseline | Unknown | None:
 
 
 def is_baseline_outdated_by_new_cni(
-    baseline: Baseline | Unknown | None, cni: Cni, amendments: Amendments
+    baseline: Baseline | Unknown | None, cni: Cni, amendments: BaselineAmendments
 ) -> bool:
     """Return whether the baseline's CNI has been replaced, and the operator has pinned nothing."""
     return isinstance(baseline, Baseline) and not amendments.pin and is_cni_replaced(baseline, cni)
@@ -89,7 +89,7 @@ def repair_baseline_records(host: Host) -> None:
 
 
 def learn_and_store_baseline(
-    host: Host, judgement: Judgement, seen: Observation
+    host: Host, judgement: Judgement, seen: NodeSample
 ) -> Baseline | Unknown:
     """Renew and store the baseline from a sound boot; Unknown if there is nothing to learn from.
 
@@ -100,7 +100,7 @@ def learn_and_store_baseline(
         return _learn_and_store(host, judgement, seen)
 
 
-def _learn_and_store(host: Host, judgement: Judgement, seen: Observation) -> Baseline | Unknown:
+def _learn_and_store(host: Host, judgement: Judgement, seen: NodeSample) -> Baseline | Unknown:
     remember_workloads(host, judgement, seen.cluster)
     is_worse = judgement.verdict.outcome is Outcome.WORSE
     newest = load_newest_baseline(host) if is_worse else None
@@ -117,11 +117,11 @@ def _learn_and_store(host: Host, judgement: Judgement, seen: Observation) -> Bas
     is_first = not older or is_baseline_outdated_by_new_cni(older[0], seen.cni, amendments)
     baseline = fresh if is_first else renew_baseline(older[0], fresh, amendments.pin)
     BASELINES.save(host, (baseline, *older)[:BASELINES_KEPT])
-    end_acceptances(host, baseline)
+    expire_accepted_losses(host, baseline)
     return baseline
 
 
-def _update_old_faults(host: Host, judgement: Judgement, seen: Observation) -> None:
+def _update_old_faults(host: Host, judgement: Judgement, seen: NodeSample) -> None:
     """Store what broke in a boot that had been sound. The next sound verdict forgets it."""
     old, outcome = OLD_FAULTS.load(host), judgement.verdict.outcome
     if outcome is Outcome.UNSURE or (outcome is Outcome.SOUND and old is None):
@@ -133,7 +133,7 @@ def _update_old_faults(host: Host, judgement: Judgement, seen: Observation) -> N
     if outcome is Outcome.SOUND:
         if isinstance(old, PreexistingFaults) and old.boot != judgement.boot:
             # The soak must not fail by them, and the agents are too young for a new baseline.
-            without = Amendments(ignore=tuple(map(escape, old.subjects)))
+            without = BaselineAmendments(ignore=tuple(map(escape, old.subjects)))
             BASELINES.save(host, (apply_amendments(newest, without), *older))
         OLD_FAULTS.remove(host)
     elif newest.boot == judgement.boot:
@@ -141,7 +141,7 @@ def _update_old_faults(host: Host, judgement: Judgement, seen: Observation) -> N
 
 
 def _store_old_faults(
-    host: Host, judgement: Judgement, seen: Observation, kept: tuple[Baseline, ...]
+    host: Host, judgement: Judgement, seen: NodeSample, kept: tuple[Baseline, ...]
 ) -> None:
     """Store the faults of a node that works, and renew the lines that change with its cluster."""
     (newest, *older), amendments = kept, read_baseline_amendments(host)
@@ -151,7 +151,7 @@ def _store_old_faults(
         OLD_FAULTS.remove(host)
         return
     proof = PROOF.load(host)
-    if isinstance(proof, Proof):
+    if isinstance(proof, ProofResult):
         faults |= {one.target for one in proof.reaches if not one.reached}
     OLD_FAULTS.save(host, PreexistingFaults(boot=judgement.boot, subjects=tuple(sorted(faults))))
     fresh = with_non_network_items(newest, seen, newest)
@@ -168,11 +168,11 @@ def load_preexisting_faults(host: Host) -> tuple[str, ...]:
 
 
 def _learn_baseline_from_this_boot(
-    host: Host, judgement: Judgement, seen: Observation
+    host: Host, judgement: Judgement, seen: NodeSample
 ) -> Baseline | Unknown:
     if why := _why_baseline_cannot_be_learned(host, judgement, seen):
         return Unknown(why)
-    running, cni = kernel.read_running_kernel_info(host), baseline_cni_if_agents_stable(seen.cni)
+    running, cni = kernel.read_running_kernel_info(host), identify_cni_if_agents_stable(seen.cni)
     if isinstance(running, Unknown):
         return running
     if isinstance(cni, Unknown):
@@ -190,13 +190,13 @@ def _learn_baseline_from_this_boot(
     )
 
 
-def _why_baseline_cannot_be_learned(host: Host, judgement: Judgement, seen: Observation) -> str:
+def _why_baseline_cannot_be_learned(host: Host, judgement: Judgement, seen: NodeSample) -> str:
     """Return why the verdict or the cluster rules out learning from this boot; otherwise ""."""
     if judgement.verdict.outcome is not Outcome.SOUND:
         return f"the verdict is {judgement.verdict.outcome}"
     if isinstance(seen.cluster, ClusterView) and seen.cluster.is_of_this_boot:
         return _NOT_READY if seen.cluster.unready else ""
-    delivered = node_records.load_delivered_state(host)
+    delivered = node_object_records.load_delivered_state(host)
     if isinstance(delivered, Unknown):
         return f"it is not known whether this node is Ready: {delivered.why}"
     is_unready = delivered is not None and delivered.ready is False
@@ -204,7 +204,7 @@ def _why_baseline_cannot_be_learned(host: Host, judgement: Judgement, seen: Obse
 
 
 def store_why_no_baseline_was_learned(
-    host: Host, learned: Baseline | Unknown, seen: Observation
+    host: Host, learned: Baseline | Unknown, seen: NodeSample
 ) -> None:
     """Store why nothing was learned from a sample. No change is tried without a baseline."""
     if isinstance(learned, Unknown) and has_pod_network(seen.cni):
@@ -218,5 +218,5 @@ def store_why_no_baseline_was_learned(
 def store_reached_targets_if_sound(host: Host, judgement: Judgement) -> None:
     """Store what a sound boot reached from its pods: later boots are compared with it."""
     proof = PROOF.load(host)
-    if judgement.verdict.outcome is Outcome.SOUND and isinstance(proof, Proof):
+    if judgement.verdict.outcome is Outcome.SOUND and isinstance(proof, ProofResult):
         proving.store_reached_targets(host, proof)

@@ -4,17 +4,17 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.config import Config, read_config
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.operator_checks import (
     OperatorCheck,
     judge_operator_check_exit,
     make_result_for_unrunnable_check,
 )
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.host.host import Host
-from trialboot.readers.operator_programs import CheckProgram, list_check_programs
+from trialboot.readers.operator_checks_and_notifiers import CheckProgram, list_check_programs
 from trialboot.records.operator_check_records import OPERATOR_CHECKS
-from trialboot.verification.sub_workers import run_sub_worker
+from trialboot.verification.run_helper_service import run_worker_in_own_service
 
 MAX_CHECKS: Final = 64
 MAX_SECONDS: Final = 240.0
@@ -29,7 +29,7 @@ def run_checks_via_systemd_service(host: Host) -> tuple[OperatorCheck, ...] | Un
             return None
     except HostError as error:
         return Unknown(str(error))
-    return run_sub_worker(
+    return run_worker_in_own_service(
         host,
         "operator-checks",
         run_checks_and_store_results,

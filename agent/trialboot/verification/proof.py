@@ -6,12 +6,13 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config, read_config
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
     DefaultGateway,
     ProbeAddress,
     ProbeMethod,
-    Proof,
-    Target,
+    ProbeTarget,
+    ProofResult,
     TargetResult,
     fill_in_service_address,
     parse_target,
@@ -21,7 +22,7 @@ from trialboot.core.checks.network.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
     LocalTopology,
-    PingOrder,
+    PingRequest,
     PlannedPing,
     collect_ping_results,
     group_probes_by_sender,
@@ -30,9 +31,8 @@ from trialboot.core.checks.network.ping_plan import (
 )
 from trialboot.core.checks.network.pings import Ping
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import NODE_DEVICES
-from trialboot.core.sample.facts import empty_if_unknown
+from trialboot.core.sample.cni_profiles import NODE_DEVICES
+from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.host import systemd
 from trialboot.host.host import Host
 from trialboot.host.netns import read_process_network_namespace
@@ -41,11 +41,11 @@ from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.links_and_routes import read_network
 from trialboot.readers.pod_networks import PodNetworkEndpoint, read_pod_network_endpoints
 from trialboot.readers.reachability import SILENCE
-from trialboot.records.packet_records import ProbeResults
-from trialboot.records.proof_records import PING_ORDER, PROOF
-from trialboot.records.shared_records import REACHED
+from trialboot.records.cluster_view_records import REACHED
+from trialboot.records.ping_records import PING_ORDER, PROOF
+from trialboot.records.pod_probe_records import ProbeResults
+from trialboot.verification.run_helper_service import run_worker_in_own_service
 from trialboot.verification.send_probes import probe_from_namespace
-from trialboot.verification.sub_workers import run_sub_worker
 
 MAX_PODS: Final = 3
 _MAX_PING_SECONDS: Final = 2.0
@@ -55,8 +55,8 @@ _NODE: Final = DefaultGateway(index=0, gateway="")
 
 
 def run_proof_via_systemd_service(
-    host: Host, config: Config, order: PingOrder
-) -> Proof | Unknown | None:
+    host: Host, config: Config, order: PingRequest
+) -> ProofResult | Unknown | None:
     """Start the service that sends the packets, and return its result; None if none are wanted.
 
     Pings that could not be sent do not count against a boot, because the operator did not ask for
@@ -67,11 +67,13 @@ def run_proof_via_systemd_service(
         return None
     try:
         PING_ORDER.save(host, order)
-        found = run_sub_worker(host, "prove", run_proof_and_store_result, PROOF, limit=4 * 60 + 10)
+        found = run_worker_in_own_service(
+            host, "prove", run_proof_and_store_result, PROOF, limit=4 * 60 + 10
+        )
     except StoreError as error:
         found = Unknown(str(error))
     if isinstance(found, Unknown) and not asked.enabled:
-        return Proof(pods=(), untried=found.why)
+        return ProofResult(pods=(), untried=found.why)
     return found
 
 
@@ -80,7 +82,7 @@ def load_reached_targets(host: Host) -> tuple[str, ...] | Unknown | None:
     return REACHED.load(host)
 
 
-def store_reached_targets(host: Host, proof: Proof) -> None:
+def store_reached_targets(host: Host, proof: ProofResult) -> None:
     """Store the targets that a sound boot has reached. Raises `StoreError`."""
     before = load_reached_targets(host)
     if isinstance(before, Unknown):
@@ -99,7 +101,7 @@ def run_proof_and_store_result(host: Host) -> None:
     PROOF.save(host, run_active_proof(host, read_config(host)))
 
 
-def run_active_proof(host: Host, config: Config) -> Proof:
+def run_active_proof(host: Host, config: Config) -> ProofResult:
     """Send all packets that the configuration asks for. Raises `HostError`."""
     pods = read_pod_network_endpoints(host)
     if isinstance(pods, Unknown):
@@ -107,7 +109,7 @@ def run_active_proof(host: Host, config: Config) -> Proof:
     if config.prove.enabled:
         proof = _probe_targets_from_pods(host, config, pods)
     else:
-        proof = Proof(pods=tuple(pod.kind for pod in pods[:MAX_MEMBERS]))
+        proof = ProofResult(pods=tuple(pod.kind for pod in pods[:MAX_MEMBERS]))
     return replace(proof, pings=_send_pings(host, config, pods)) if config.prove.pings else proof
 
 
@@ -115,7 +117,7 @@ def _send_pings(
     host: Host, config: Config, pods: Sequence[PodNetworkEndpoint]
 ) -> tuple[Ping, ...]:
     """Send the pings from the node, then from pods what got no answer. Raises `HostError`."""
-    order = PING_ORDER.load(host) or PingOrder()
+    order = PING_ORDER.load(host) or PingRequest()
     if isinstance(order, Unknown):
         raise HostError(order.why)
     around = _read_topology_for_pings(host, pods)
@@ -163,7 +165,7 @@ def _read_topology_for_pings(host: Host, pods: Sequence[PodNetworkEndpoint]) -> 
 
 def _probe_targets_from_pods(
     host: Host, config: Config, all_pods: Sequence[PodNetworkEndpoint]
-) -> Proof:
+) -> ProofResult:
     """Try each target from one pod after the other, until one reaches it.
 
     Raises `HostError` if nothing could be sent from any pod, as that says nothing about the
@@ -171,7 +173,7 @@ def _probe_targets_from_pods(
     """
     pods = tuple(all_pods[:MAX_PODS])
     if not pods:
-        return Proof(pods=())
+        return ProofResult(pods=())
     targets = tuple(map(parse_target, config.prove.targets))
     if any(way.means is ProbeMethod.SERVICE for target in targets for way in target.ways):
         service = _find_api_server_service(host, pods)
@@ -193,7 +195,7 @@ def _probe_targets_from_pods(
             errors[target] = errors[target] if error == SILENCE else error
     if len(untried) == len(pods):
         raise HostError("; ".join(untried))
-    return Proof(
+    return ProofResult(
         pods=tuple(pod.kind for pod in pods),
         reaches=tuple(
             TargetResult(target=t.text, reached=not e, why=e) for t, e in errors.items()
@@ -213,8 +215,8 @@ def _find_api_server_service(
 
 
 def _probe_targets_from_one_pod(
-    host: Host, pod: PodNetworkEndpoint, targets: Sequence[Target], seconds: float
-) -> dict[Target, str] | Unknown:
+    host: Host, pod: PodNetworkEndpoint, targets: Sequence[ProbeTarget], seconds: float
+) -> dict[ProbeTarget, str] | Unknown:
     """Try all ways of all targets from one pod; return their errors, empty for a reached one."""
     ways = tuple(dict.fromkeys(way for target in targets for way in target.ways))
     gateway_link = DefaultGateway(index=pod.index, gateway=pod.gateway)

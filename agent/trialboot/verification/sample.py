@@ -2,20 +2,20 @@
 
 from dataclasses import replace
 
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Network, Observation
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import Network, NodeSample
 from trialboot.host.host import Host
 from trialboot.readers import ebpf, links_and_routes, network_sysctls_and_modules
 from trialboot.readers.cni.inventory import read_cni_inventory
-from trialboot.readers.host_state import read_host_state
+from trialboot.readers.devices_and_mounts import read_host_state
 from trialboot.readers.network_policy import read_policy_enforcers
-from trialboot.readers.units import read_services
+from trialboot.readers.systemd_units import read_services
 
 
-def take_host_sample(host: Host) -> Observation:
+def take_host_sample(host: Host) -> NodeSample:
     """Take one sample. A part that cannot be read is Unknown; the others are not affected."""
     cni = read_cni_inventory(host)
-    return Observation(
+    return NodeSample(
         network=take_network_sample(host),
         cni=cni,
         modules=network_sysctls_and_modules.read_network_modules(host),

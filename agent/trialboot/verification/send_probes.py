@@ -6,15 +6,20 @@ systemd starts the service in that namespace, so that our code need not enter a 
 from collections.abc import Sequence
 from typing import BinaryIO, Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.host.host import Host
 from trialboot.host.netns import Namespace, enter_namespace, own_network_namespace_inode
 from trialboot.readers.pod_networks import parse_api_service_from_environ
 from trialboot.readers.reachability import SILENCE, probe_addresses
-from trialboot.records.packet_records import PACKET_ORDER, PACKET_RESULT, PacketOrder, ProbeResults
-from trialboot.verification.sub_workers import run_sub_worker
+from trialboot.records.pod_probe_records import (
+    PACKET_ORDER,
+    PACKET_RESULT,
+    ProbeRequest,
+    ProbeResults,
+)
+from trialboot.verification.run_helper_service import run_worker_in_own_service
 
 _MAX_WAIT_SECONDS: Final = 90.0
 """Seconds: a little more than the service may take (TimeoutStartSec=)."""
@@ -29,11 +34,11 @@ def probe_from_namespace(
     seconds: float,
 ) -> ProbeResults | Unknown:
     """Try addresses from a network namespace, for at most twice `seconds`."""
-    asked = PacketOrder(
+    asked = ProbeRequest(
         inode=namespace.inode, gateway_link=gateway_link, ways=tuple(ways), seconds=seconds
     )
     PACKET_ORDER.save(host, asked)
-    return run_sub_worker(
+    return run_worker_in_own_service(
         host,
         "reach",
         lambda host: _enter_namespace_and_probe(host, namespace),
@@ -59,7 +64,7 @@ def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
     `environment` belongs to the process that owns the namespace. Raises `HostError`, `StoreError`.
     """
     asked = PACKET_ORDER.load(host)
-    if not isinstance(asked, PacketOrder):
+    if not isinstance(asked, ProbeRequest):
         raise HostError(asked.why if asked else "nothing is asked")
     if own_network_namespace_inode(host) != asked.inode:
         raise HostError("its process has ended, and this is another network")

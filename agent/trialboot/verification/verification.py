@@ -6,68 +6,69 @@ from dataclasses import replace
 
 from trialboot.config import Config
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.check_name import CheckName
-from trialboot.core.checks.baseline_wait import has_pod_network
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
-from trialboot.core.checks.earlier_failures import broken_items_at_last_verdict
-from trialboot.core.checks.kernel_errors import KernelEvidence
+from trialboot.core.checks.failed_earlier_in_boot import broken_items_at_last_verdict
+from trialboot.core.checks.kernel_errors import BootKernelErrors
 from trialboot.core.checks.network.crash_loops import (
     StartingAgent,
     track_starting_agents,
     with_termination_messages,
 )
 from trialboot.core.checks.network.running_agents import is_unit_unhealthy
-from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.cni import REFUSAL
-from trialboot.core.sample.facts import Observation, empty_if_unknown
-from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
+from trialboot.core.sample.cni_profiles import REFUSAL
+from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
+from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK, list_passed_checks
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.reboot_cordon import AHEAD
-from trialboot.core.trial.machine.known_good_comparison import last_candidate_faults
 from trialboot.core.trial.state import Decision, Trial, is_network_drill_active
-from trialboot.core.trial.this_boot import EVERY_CHECK, list_passed_checks
+from trialboot.core.trial.state_machine.known_good_comparison import last_candidate_faults
 from trialboot.core.verdict import Check
 from trialboot.host.host import Host
-from trialboot.readers import units
+from trialboot.readers import systemd_units
 from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.links_and_routes import trigger_gateway_mac_resolution
-from trialboot.records import node_records, status_records, trial_records
-from trialboot.records.observation_records import SETTLED
-from trialboot.verification.amendments import read_baseline_amendments
+from trialboot.records import duration_and_counter_records, node_object_records, trial_records
+from trialboot.records.earlier_verification_records import SETTLED
+from trialboot.verification.api_server_poll import ClusterPoller
+from trialboot.verification.baseline_amendments import read_baseline_amendments
 from trialboot.verification.baseline_store import (
     is_baseline_outdated_by_new_cni,
     load_newest_baseline,
     load_preexisting_faults,
 )
-from trialboot.verification.cluster_poll import ClusterPoller
-from trialboot.verification.judge_readings import (
+from trialboot.verification.judge_samples import (
     MAX_READINGS,
-    Expectations,
+    BootExpectations,
     FeatureChecks,
-    Judge,
-    PendingVerdict,
-    Reading,
-    Recording,
+    SampleJudge,
+    SampleReadings,
+    SampleWithoutVerdict,
+    VerdictInputs,
     count_deciding_samples,
+    deduplicate_sample_in_memory,
     finish_verdict,
-    share_equal_parts,
 )
-from trialboot.verification.kernel_evidence import read_kernel_evidence
+from trialboot.verification.kernel_log_errors import read_kernel_evidence
+from trialboot.verification.operator_checks_and_proof import OperatorChecksAndProof
 from trialboot.verification.sample import take_host_sample
-from trialboot.verification.slow_checks import SlowChecks
 
-Look = Callable[[Host], Observation]
+Look = Callable[[Host], NodeSample]
 """Takes one sample. The API server is polled unless the sample has its view."""
 
 
-def read_expectations(host: Host, config: Config) -> Expectations:
+def read_boot_expectations(host: Host, config: Config) -> BootExpectations:
     """Read what this boot is compared with. Raises `ConfigError`."""
     decision = trial_records.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else Trial()
     baseline, amendments = load_newest_baseline(host), read_baseline_amendments(host)
     is_observed = (
-        baseline is not None and status_records.load_observed(host).unproven == host.boot_id()
+        baseline is not None
+        and duration_and_counter_records.load_observed_boots(host).unproven == host.boot_id()
     )
     ends_trial = (
         isinstance(decision, Unknown)
@@ -83,13 +84,13 @@ def read_expectations(host: Host, config: Config) -> Expectations:
     passed = () if ends_trial else _list_checks_passed_in_this_boot(host, trial, baseline)
     on_trial = EVERY_CHECK not in passed
     # The API server knows this node if a delivery record exists, even an unreadable one.
-    delivered = node_records.load_delivered_state(host) if config.node.enabled else None
-    answered_before = isinstance(delivered, node_records.DeliveredNodeState) and (
+    delivered = node_object_records.load_delivered_state(host) if config.node.enabled else None
+    answered_before = isinstance(delivered, node_object_records.DeliveredNodeState) and (
         is_observed or (ends_trial and delivered.desired.reason == AHEAD)
     )
     must_answer = is_candidate or _was_api_unreachable_in_failed_trial(trial)
     settled = SETTLED.load(host) if on_trial else None
-    return Expectations(
+    return BootExpectations(
         baseline=baseline,
         amendments=amendments,
         on_trial=on_trial,
@@ -119,7 +120,8 @@ def _list_checks_passed_in_this_boot(
 def _follows_inconclusive_failure(trial: Trial) -> bool:
     """Return whether a second trial follows, whatever this boot of the known-good shows."""
     return trial.phase is Phase.CONDEMNED and any(
-        last.in_doubt and last.control is ComparisonResult.DOUBTED for last in trial.condemned[-1:]
+        last.in_doubt and last.control is KnownGoodComparison.DOUBTED
+        for last in trial.condemned[-1:]
     )
 
 
@@ -131,21 +133,23 @@ def _was_api_unreachable_in_failed_trial(trial: Trial) -> bool:
 def verify_this_boot(
     host: Host,
     config: Config,
-    progress: Callable[[PendingVerdict], None],
+    progress: Callable[[SampleWithoutVerdict], None],
     look: Look = take_host_sample,
-    expectations: Expectations | None = None,
+    expectations: BootExpectations | None = None,
     *,
     features: FeatureChecks = lambda *_: (),
-    record: Callable[[Recording], None] = lambda _: None,
-) -> tuple[Judgement, Observation]:
+    record: Callable[[VerdictInputs], None] = lambda _: None,
+) -> tuple[Judgement, NodeSample]:
     """Take samples until there is a verdict, and `record` what decided it. Raises `HostError`.
 
     Also returns the last sample: on a sound boot, the baseline is learned from it.
     """
-    expectations = expectations or read_expectations(host, config)
-    judge = Judge(expectations, config.verify, broken_items_at_last_verdict(expectations.before))
+    expectations = expectations or read_boot_expectations(host, config)
+    judge = SampleJudge(
+        expectations, config.verify, broken_items_at_last_verdict(expectations.before)
+    )
     sampler = _Sampler(host, config, expectations, look)
-    slow_checks = SlowChecks(
+    slow_checks = OperatorChecksAndProof(
         host,
         config,
         expectations.before,
@@ -153,7 +157,7 @@ def verify_this_boot(
         on_trial=expectations.on_trial,
     )
     most = min(count_deciding_samples(config.verify), MAX_READINGS)
-    readings: deque[Reading] = deque(maxlen=most)
+    readings: deque[SampleReadings] = deque(maxlen=most)
     last: tuple[Check, ...] = ()
     while True:
         reading = replace(sampler.read(last), failures=judge.failures)
@@ -162,7 +166,7 @@ def verify_this_boot(
         slow = slow_checks.run_if_due(mark_pods_and_resources_as_awaited(checks), seen.cluster)
         reading = replace(reading, features=more, slow=slow, absent=slow_checks.absent)
         is_complete = len(readings) < most
-        readings.append(share_equal_parts(reading, readings[-1] if readings else None))
+        readings.append(deduplicate_sample_in_memory(reading, readings[-1] if readings else None))
         if verdict := judge.add_sample(reading, checks):
             break
         progress(judge.pending)
@@ -170,11 +174,11 @@ def verify_this_boot(
         trigger_gateway_mac_resolution(seen.network)
         host.sleep(config.verify.interval_seconds)
     sampler.close()
-    kernel = KernelEvidence()
+    kernel = BootKernelErrors()
     if expectations.on_trial or verdict.outcome is not Outcome.SOUND:
         kernel = read_kernel_evidence(host, expectations.known_baseline)
     record(
-        Recording(
+        VerdictInputs(
             expectations=expectations,
             readings=tuple(readings),
             is_complete=is_complete,
@@ -188,7 +192,9 @@ def verify_this_boot(
 class _Sampler:
     """Takes the readings of one verification."""
 
-    def __init__(self, host: Host, config: Config, expectations: Expectations, look: Look) -> None:
+    def __init__(
+        self, host: Host, config: Config, expectations: BootExpectations, look: Look
+    ) -> None:
         self._host, self._config, self._expectations, self._look = host, config, expectations, look
         self._began = host.monotonic()
         # The machine's uptime counts towards settling, never towards the deadline: a run in the
@@ -209,12 +215,12 @@ class _Sampler:
             is_urgent=is_urgent,
         )
 
-    def read(self, last: tuple[Check, ...]) -> Reading:
+    def read(self, last: tuple[Check, ...]) -> SampleReadings:
         """Return the next reading; `last` are the checks of the one before."""
         host, baseline = self._host, self._expectations.known_baseline
         seen = self._look(host)
         expected = baseline.cni.agents if baseline else ()
-        cni = units.with_exiting_kubelet(host, seen.cni, expected)
+        cni = systemd_units.add_kubelet_restart_error(host, seen.cni, expected)
         view = seen.cluster or self._cluster.poll_if_due(
             is_cluster_node=bool(baseline and baseline.node_ready) or has_pod_network(seen.cni),
             last=last,
@@ -226,17 +232,21 @@ class _Sampler:
         young = frozenset(links - self._links if self._links else ())
         self._links |= links
         seen = replace(seen, cni=with_termination_messages(cni, view), cluster=view, young=young)
-        reading = complete_reading(host, self._config, self._expectations, seen, at)
+        reading = add_cluster_view_and_units_to_sample(
+            host, self._config, self._expectations, seen, at
+        )
         self._starting = track_starting_agents(self._starting, seen, reading.server, at, expected)
         self._measure_server_delay(reading)
         return replace(reading, starting=self._starting, server_delay=self._server_delay)
 
-    def _measure_server_delay(self, reading: Reading) -> None:
+    def _measure_server_delay(self, reading: SampleReadings) -> None:
         server = reading.server
-        is_silent = server is not None and (isinstance(server, Unknown) or not server.answered)
-        if is_silent and self._silent_since is None:
+        is_node_report_overdue = server is not None and (
+            isinstance(server, Unknown) or not server.answered
+        )
+        if is_node_report_overdue and self._silent_since is None:
             self._silent_since = reading.at
-        elif not is_silent and self._silent_since is not None:
+        elif not is_node_report_overdue and self._silent_since is not None:
             self._server_delay += reading.at - self._silent_since
             self._silent_since = None
 
@@ -245,27 +255,27 @@ class _Sampler:
         self._cluster.close()
 
 
-def complete_reading(
-    host: Host, config: Config, expectations: Expectations, seen: Observation, at: float
-) -> Reading:
+def add_cluster_view_and_units_to_sample(
+    host: Host, config: Config, expectations: BootExpectations, seen: NodeSample, at: float
+) -> SampleReadings:
     """Add to a sample the API server's answer, and what the operator named."""
-    services = units.read_unit_states(host, config.verify.units)
+    services = systemd_units.read_unit_states(host, config.verify.units)
     # Only the logs of failing services are read, because each read starts a process.
     ill = [unit.name for unit in empty_if_unknown(services) if is_unit_unhealthy(unit)]
-    return Reading(
+    return SampleReadings(
         at=at,
         seen=seen,
         server=_load_api_server_reachability(host, expectations, seen),
         units=services,
-        unit_refusals=units.read_kernel_refusals_from_journal(host, ill, REFUSAL),
-        processes=units.count_processes_by_name(host, config.verify.processes),
+        unit_refusals=systemd_units.read_kernel_refusals_from_journal(host, ill, REFUSAL),
+        processes=systemd_units.count_processes_by_name(host, config.verify.processes),
     )
 
 
 def _load_api_server_reachability(
-    host: Host, expectations: Expectations, seen: Observation
-) -> ApiServer | Unknown | None:
+    host: Host, expectations: BootExpectations, seen: NodeSample
+) -> ApiServerContact | Unknown | None:
     """Return whether the API server has answered in this boot; None if that is no question."""
     if not expectations.asks_cluster or isinstance(seen.cluster, ClusterView):
         return None
-    return node_records.API_SERVER.load(host) or Unknown("nobody has asked it yet")
+    return node_object_records.API_SERVER.load(host) or Unknown("nobody has asked it yet")

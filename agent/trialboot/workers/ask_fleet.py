@@ -12,9 +12,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from trialboot.cluster.api import Api
-from trialboot.cluster.node import resolve_node_name
+from trialboot.cluster.api import ApiClient
+from trialboot.cluster.update_node_object import resolve_node_name
 from trialboot.config import Config, is_armed, read_config
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import (
     ClusterAwayError,
     ClusterError,
@@ -22,51 +23,59 @@ from trialboot.core.errors import (
     StoreError,
     TrialbootError,
 )
-from trialboot.core.facts import Unknown
 from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
-from trialboot.core.rollout.board import Board, ClaimedTurn, LastAnswer, Permission, WaitingOneShot
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import (
+    Board,
+    LastBoardAnswer,
+    LastTakenTurn,
+    OneShotAwaitingTurn,
+    Permission,
+)
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.trial.desired_node_state import (
+    DesiredNodeState,
+    merge_with_previous_desired_state,
+)
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
-from trialboot.core.trial.node_state import DesiredState, merge_with_previous_desired_state
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
-from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.poll import build_entry_for_plain_reboot
+from trialboot.features.fleet.read_other_nodes import read_node_facts
+from trialboot.features.fleet.rules.board_poll import build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    apply_go_alone,
+    collect_own_node_facts,
+    decide_shutdown,
+    decide_shutdown_without_board,
+)
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
-from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
 from trialboot.features.fleet.rules.turn_reservation import (
     RESERVED,
     release_reservation,
     reservation_time_if_still_valid,
     why_stop_requesting_reboots,
 )
-from trialboot.features.fleet.rules.worker_steps import (
-    apply_go_alone,
-    decide_shutdown,
-    decide_unanswered_shutdown,
-    describe_this_node,
-)
-from trialboot.features.fleet.stored_state import (
+from trialboot.features.fleet.stored_board_answers import (
     RESERVATION,
     read_change_for_armed_candidate,
-    read_control_plane_flag,
+    read_if_node_is_control_plane,
     read_local_fleet_state,
     read_reservation,
 )
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
-from trialboot.readers import systemd_progress
-from trialboot.records import fleet_records, node_records, trial_records
-from trialboot.snapshot.waiting_update import is_candidate_waiting, needs_fleet_permission
+from trialboot.readers import systemd_startup_state
+from trialboot.records import fleet_records, node_object_records, trial_records
+from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting, needs_fleet_permission
 from trialboot.workers import service
 from trialboot.workers.node import work as update_node
 
 _SOCKET_SECONDS: Final = 5.0
 """The timeout of each wait for the API server; the unit's own limit is 45 seconds."""
-_OFF: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_OFF: Final = Permission(answer=BoardAnswer.OFF, why="this cluster has no board")
 
 
 class _UnreachedError(ClusterAwayError):
@@ -78,9 +87,9 @@ def work(host: Host) -> None:
     fleet_records.PERMISSION.remove(host)
     _prepare_trial(host)
     asked = fleet_records.PERMISSION.load(host)
-    if not isinstance(asked, LastAnswer) or asked.permission.answer in {
-        Answer.WAIT,
-        Answer.FAILED,
+    if not isinstance(asked, LastBoardAnswer) or asked.permission.answer in {
+        BoardAnswer.WAIT,
+        BoardAnswer.FAILED,
     }:
         _report_plain_reboot(host)
 
@@ -97,11 +106,11 @@ def _report_plain_reboot(host: Host) -> None:
     if (
         config.fleet.lock
         or not config.node.enabled
-        or systemd_progress.is_rebooting(host) is not True
+        or systemd_startup_state.is_rebooting(host) is not True
     ):
         return
     try:
-        with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+        with ApiClient(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
             node = resolve_node_name(api, config.node.name or None)
             if board := read_board(api):
                 now = api.server_time()
@@ -125,7 +134,7 @@ def _prepare_trial(host: Host) -> None:
     waits = is_candidate_waiting(host, decision.trial)
     if not waits and needs_fleet_permission(host):
         return  # it was booted already, or trialboot-take.service withdraws its one-shot
-    rebooting = systemd_progress.is_rebooting(host)
+    rebooting = systemd_startup_state.is_rebooting(host)
     if isinstance(rebooting, Unknown):
         raise HostError(f"no permission is asked for: {rebooting.why}")
     if not rebooting:
@@ -141,16 +150,16 @@ def _prepare_trial(host: Host) -> None:
     _try_cordon_node(host, desired_state_before_trial(decision.trial, armed, host.timestamp()))
 
 
-def _try_cordon_node(host: Host, desired: DesiredState) -> None:
+def _try_cordon_node(host: Host, desired: DesiredNodeState) -> None:
     """Cordon the node if the API server answers; the trial requests the cordon again anyway."""
     if not read_config(host).node.enabled:
         return
-    before = node_records.load_desired_state(host)
+    before = node_object_records.load_desired_state(host)
     try:
-        node_records.save_desired_state(
+        node_object_records.save_desired_state(
             host,
             merge_with_previous_desired_state(
-                before if isinstance(before, DesiredState) else None, desired
+                before if isinstance(before, DesiredNodeState) else None, desired
             ),
         )
         update_node(host, timeout=_SOCKET_SECONDS)
@@ -158,9 +167,9 @@ def _try_cordon_node(host: Host, desired: DesiredState) -> None:
         print_error(f"the node is cordoned once it runs again: {error}")
 
 
-def _request_permission(host: Host, trial: Trial, armed: BootTarget) -> LastAnswer:
+def _request_permission(host: Host, trial: Trial, armed: BootSetWithEntry) -> LastBoardAnswer:
     config, candidate = read_config(host), read_change_for_armed_candidate(host, armed)
-    asked = LastAnswer(
+    asked = LastBoardAnswer(
         at=host.timestamp(),
         permission=_OFF,
         fingerprint=armed.boot_set.fingerprint,
@@ -169,19 +178,19 @@ def _request_permission(host: Host, trial: Trial, armed: BootTarget) -> LastAnsw
     if not needs_fleet_permission(host):
         return asked
     if isinstance(candidate, Unknown):
-        return replace(asked, permission=Permission(answer=Answer.WAIT, why=candidate.why))
+        return replace(asked, permission=Permission(answer=BoardAnswer.WAIT, why=candidate.why))
     if config.fleet.lock:
         return replace(
             asked,
             permission=apply_go_alone(trial, _request_fleetlock_slot(host, config, trial)),
         )
-    claim = ClaimedTurn(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
+    claim = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
     known = read_local_fleet_state(host, trial, None)
     reservation = known.reservation
     try:
         asked = _request_turn_on_board(host, config, asked, claim, known)
     except (ClusterError, HostError) as error:
-        permission, missed = decide_unanswered_shutdown(
+        permission, missed = decide_shutdown_without_board(
             known, armed, str(error), asked.at, is_unreached=isinstance(error, _UnreachedError)
         )
         if missed and missed != reservation:
@@ -196,11 +205,11 @@ def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permiss
     """Ask the FleetLock server for a slot; without an answer, rely on a reserved one."""
     reservation = read_reservation(host, trial)
     if why := why_stop_requesting_reboots(reservation):
-        return Permission(answer=Answer.WAIT, why=why)
+        return Permission(answer=BoardAnswer.WAIT, why=why)
     permission = fleetlock_client.request_slot_for_this_host(
         host, config.fleet.lock, config.fleet.group
     )
-    if permission.answer is Answer.AWAY and reservation_time_if_still_valid(
+    if permission.answer is BoardAnswer.AWAY and reservation_time_if_still_valid(
         reservation, host.timestamp()
     ):
         return RESERVED
@@ -210,17 +219,21 @@ def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permiss
 
 
 def _request_turn_on_board(
-    host: Host, config: Config, asked: LastAnswer, claim: ClaimedTurn, known: LocalFleetState
-) -> LastAnswer:
+    host: Host,
+    config: Config,
+    asked: LastBoardAnswer,
+    claim: LastTakenTurn,
+    known: LocalFleetState,
+) -> LastBoardAnswer:
     """Decide by the board; if the answer is yes, first record this node's trial on it."""
     answers = [_OFF]
-    with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
-        this = describe_this_node(
+    with ApiClient(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+        this = collect_own_node_facts(
             resolve_node_name(api, config.node.name or None),
             known,
             asked.at,
             wanted=claim.candidate,
-            is_control_plane=read_control_plane_flag(host),
+            is_control_plane=read_if_node_is_control_plane(host),
             late=config.fleet.late_seconds,
             second_trial=config.boot.second_trial,
         )
@@ -245,27 +258,31 @@ def _request_turn_on_board(
     )
 
 
-def _store_answer_for_later_boots(host: Host, armed: BootTarget, asked: LastAnswer) -> LastAnswer:
+def _store_answer_for_later_boots(
+    host: Host, armed: BootSetWithEntry, asked: LastBoardAnswer
+) -> LastBoardAnswer:
     """Store what the answer means for later boots. If that fails, there is no permission.
 
     The candidate is stored as waiting before the claim is stored, because a claimed candidate that
     is neither waiting nor running counts as failed.
     """
     membership = fleet_records.load_fleet_membership(host)
-    if asked.permission.answer is Answer.OFF:
+    if asked.permission.answer is BoardAnswer.OFF:
         membership = replace(membership, seen=False)
     if asked.permission.is_granted and asked.candidate:
-        claim = ClaimedTurn(
+        claim = LastTakenTurn(
             fingerprint=armed.boot_set.fingerprint, candidate=asked.candidate, at=asked.at
         )
         membership = replace(membership, claim=claim)
     try:
         if asked.permission.is_granted:
-            waiting = WaitingOneShot(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
+            waiting = OneShotAwaitingTurn(
+                entry=armed.entry, fingerprint=armed.boot_set.fingerprint
+            )
             fleet_records.WAITING.save(host, waiting)
             fleet_records.MEMBERSHIP.save(host, membership)
     except StoreError as error:
-        return replace(asked, permission=Permission(answer=Answer.WAIT, why=str(error)))
+        return replace(asked, permission=Permission(answer=BoardAnswer.WAIT, why=str(error)))
     return asked
 
 

@@ -7,7 +7,7 @@ import sys
 
 from trialboot.config import Mode, read_config
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.host.host import Host
 from trialboot.readers.boot_counting import (

@@ -2,7 +2,7 @@
 
 import sys
 
-from trialboot.core.trial.execution.pinning import decision_if_pinned
+from trialboot.core.trial.execution.known_good_pinning import decision_if_known_good_is_default
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.records import trial_records
@@ -18,7 +18,7 @@ _WARNING = (
 
 def work(host: Host) -> None:
     """Prepare the boot loader of an armed host, and warn of what the older release may do."""
-    if decision := decision_if_pinned(trial_records.read_decision(host)):
+    if decision := decision_if_known_good_is_default(trial_records.read_decision(host)):
         prepare_boot_loader_for_downgrade(host, decision)
         for line in _WARNING:
             print_error(f"trialboot: {line}")

@@ -9,19 +9,19 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import is_armed
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.trial.execution.drill_boot import (
     DrillBootFacts,
     why_failure_must_not_be_injected,
 )
-from trialboot.core.trial.machine.drill import DrillOrder
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import DrillFault
+from trialboot.core.trial.state_machine.drill import DrillOrder
+from trialboot.core.trial.state_types import DrillFault
 from trialboot.host.host import Host
-from trialboot.loaders import safety_facts
-from trialboot.readers import efi, kernel
+from trialboot.loaders import panic_and_watchdog_settings
+from trialboot.readers import kernel, uefi_boot_next
 from trialboot.records import trial_records
-from trialboot.records.drill_order import ORDER
+from trialboot.records.pending_drill import ORDER
 from trialboot.snapshot.rollback_safety import read_menu_if_loader_writable, why_known_good_damaged
 from trialboot.workers import service
 from trialboot.writers import drill_faults
@@ -69,7 +69,7 @@ def _wait_for_required_hardware(host: Host, failure: DrillFault) -> str:
     if failure is DrillFault.NETWORK and not _poll_until_present(
         host, drill_faults.has_network_card
     ):
-        return "there is no NIC whose driver could be taken away"
+        return "there is no NIC whose driver could be unbound"
     return ""
 
 
@@ -98,11 +98,11 @@ def _read_drill_facts(
         trial=trial,
         order=order,
         kernel=running,
-        reset=safety_facts.read_reboot_on_failure_facts(
+        reset=panic_and_watchdog_settings.read_reboot_on_failure_facts(
             host, running if isinstance(running, Unknown) else running.command_line
         ),
         menu=read_menu_if_loader_writable(host),
-        boot_next=efi.describe_efi_boot_next(host),
+        boot_next=uefi_boot_next.describe_efi_boot_next(host),
     )
 
 

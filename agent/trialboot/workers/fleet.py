@@ -8,60 +8,60 @@ import sys
 from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.cluster.api import Api
-from trialboot.cluster.node import resolve_node_name
-from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
+from trialboot.cluster.api import ApiClient
+from trialboot.cluster.read_node_and_pods import has_control_plane_role, read_node_and_pods
+from trialboot.cluster.update_node_object import resolve_node_name
 from trialboot.config import Config, is_armed, read_config
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
-from trialboot.core.rollout.board import Board, BoardMembership, LastAnswer, Permission
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet import fleetlock_client
-from trialboot.features.fleet.bad_soak import handle_bad_soak
 from trialboot.features.fleet.board_client import (
     supports_admission_policies,
     update_entry_with_retries,
 )
-from trialboot.features.fleet.large_board import (
+from trialboot.features.fleet.failed_soak_event import create_event_for_failing_soak
+from trialboot.features.fleet.large_cluster_polls import (
     prune_board,
     read_board_unless_unchanged,
     remember_cluster_size,
 )
-from trialboot.features.fleet.node_facts import read_node_facts
-from trialboot.features.fleet.rules.board_entry import ThisNode
+from trialboot.features.fleet.read_other_nodes import read_node_facts
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_poll import PollState, without_stale_running_boot_set
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.poll import PollState, without_stale_running_boot_set
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    collect_own_node_facts,
+    decide_poll,
+    has_soaked,
+    is_soak_new,
+    must_read_pods_for_soak,
+    must_request_reboot,
+    must_reserve_turn,
+)
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
-from trialboot.features.fleet.rules.soak_trouble import find_own_soak_trouble
 from trialboot.features.fleet.rules.turn_reservation import (
-    Reservation,
+    TurnReservation,
     has_reboot_skipped_candidate,
     reservation_time_if_still_valid,
     update_reservation,
     why_stop_requesting_reboots,
 )
-from trialboot.features.fleet.rules.worker_steps import (
-    decide_poll,
-    describe_this_node,
-    has_soaked,
-    is_soak_new,
-    must_observe_pods,
-    must_request_reboot,
-    must_reserve_turn,
-)
+from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
 from trialboot.features.fleet.soak import judge_soak
-from trialboot.features.fleet.stored_state import (
+from trialboot.features.fleet.stored_board_answers import (
     LOOKED,
     RESERVATION,
     read_change_for_armed_candidate,
-    read_control_plane_flag,
+    read_if_node_is_control_plane,
     read_last_fleet_answer,
     read_local_fleet_state,
     read_reservation,
@@ -70,18 +70,23 @@ from trialboot.features.fleet.stored_state import (
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
-from trialboot.records import boot_records, fleet_records, node_records, trial_records
-from trialboot.records.fleet_firmware import save_fleet_firmware_failures
-from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.verification.workload_store import load_known_workloads
-from trialboot.workers import service
-from trialboot.writers import reboot_flag
-
-_NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
-_NOT_ASKED: Final = Permission(
-    answer=Answer.GO, why="«trialboot may-reboot» asks the FleetLock server for a slot first"
+from trialboot.records import (
+    fleet_records,
+    next_and_past_boot_records,
+    node_object_records,
+    trial_records,
 )
-_HAS_SLOT: Final = Permission(answer=Answer.GO, why="this node has reserved a FleetLock slot")
+from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
+from trialboot.records.request_records import REBOOT_INTENT
+from trialboot.verification.remember_pods import load_known_workloads
+from trialboot.workers import service
+from trialboot.writers import reboot_required_file
+
+_NO_BOARD: Final = Permission(answer=BoardAnswer.OFF, why="this cluster has no board")
+_NOT_ASKED: Final = Permission(
+    answer=BoardAnswer.GO, why="«trialboot may-reboot» asks the FleetLock server for a slot first"
+)
+_HAS_SLOT: Final = Permission(answer=BoardAnswer.GO, why="this node has reserved a FleetLock slot")
 _INTENT_LASTS: Final = 60.0
 """Seconds for which `may-reboot` may still be waiting for its reservation."""
 
@@ -90,7 +95,7 @@ _INTENT_LASTS: Final = 60.0
 class _PollOutcome:
     """The result of one poll. Without a board it only records that there is none."""
 
-    asked: LastAnswer
+    asked: LastBoardAnswer
     looked: PollState
     has_policies: bool | None = None
     firmware: tuple[FirmwareFailure, ...] = ()
@@ -114,14 +119,14 @@ def _poll_board(host: Host, config: Config) -> None:
     """Poll the board. Once seen, it counts as present until the API server says otherwise."""
     trial, before = _read_trial(host), fleet_records.load_fleet_membership(host)
     candidate, seen = candidate_if_armed(trial), before.seen
-    without = LastAnswer(
+    without = LastBoardAnswer(
         at=host.timestamp(),
         permission=_NO_BOARD,
         fingerprint=candidate.boot_set.fingerprint if candidate else None,
     )
     result = _PollOutcome(asked=without, looked=PollState(boot=host.boot_id()))
     try:
-        with Api(host, config.node.kubeconfig or None) as api:
+        with ApiClient(host, config.node.kubeconfig or None) as api:
             board = read_board_unless_unchanged(host, api)
             seen = board is not None
             if board is not None:
@@ -143,7 +148,7 @@ def _poll_board(host: Host, config: Config) -> None:
 
 
 def _act_on_board(
-    host: Host, config: Config, api: Api, board: Board, trial: Trial, *, empty: _PollOutcome
+    host: Host, config: Config, api: ApiClient, board: Board, trial: Trial, *, empty: _PollOutcome
 ) -> _PollOutcome | None:
     """Do all that follows from the board as it was just read; None if it was deleted meanwhile."""
     board_bytes = api.received
@@ -156,27 +161,29 @@ def _act_on_board(
         host, api, board, member, empty, received=api.received - own_bytes
     )
     if found:
-        handle_bad_soak(api, member, found.asked)
+        create_event_for_failing_soak(api, member, found.asked)
     return found
 
 
-def _without_answer(host: Host, asked: LastAnswer, error: ClusterError) -> LastAnswer:
+def _without_answer(host: Host, asked: LastBoardAnswer, error: ClusterError) -> LastBoardAnswer:
     """Return the answer of a poll that failed. A control plane node may be down."""
-    asked = replace(asked, permission=Permission(answer=Answer.AWAY, why=str(error)))
+    asked = replace(asked, permission=Permission(answer=BoardAnswer.AWAY, why=str(error)))
     why = f"whether the other control plane nodes are up is not known: {error}"
     return (
         replace(asked, control_plane=True, quorum_waits=why) if was_control_plane(host) else asked
     )
 
 
-def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -> ThisNode:
-    armed, next_boot = candidate_if_armed(trial), boot_records.NEXT_BOOT.load(host)
+def _read_local_node_state(
+    host: Host, config: Config, api: ApiClient, trial: Trial
+) -> OwnNodeFacts:
+    armed, next_boot = candidate_if_armed(trial), next_and_past_boot_records.NEXT_BOOT.load(host)
     node = resolve_node_name(api, config.node.name or None)
-    is_control_plane = read_control_plane_flag(host)
+    is_control_plane = read_if_node_is_control_plane(host)
     if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
         is_control_plane = has_control_plane_role(api, node)
     wanted = read_change_for_armed_candidate(host, armed) if armed else Unknown("nothing is armed")
-    this = describe_this_node(
+    this = collect_own_node_facts(
         node,
         read_local_fleet_state(
             host, trial, next_boot if isinstance(next_boot, NextBoot) else None
@@ -187,12 +194,12 @@ def _read_local_node_state(host: Host, config: Config, api: Api, trial: Trial) -
         late=config.fleet.late_seconds,
         second_trial=config.boot.second_trial,
     )
-    ends = boot_records.load_boot_ends(host)
+    ends = next_and_past_boot_records.load_boot_ends(host)
     return replace(
         this,
         work=load_known_workloads(host),
         ends=ends.ends if ends else (),
-        is_undrainable=node_records.was_drain_given_up(host),
+        is_undrainable=node_object_records.was_drain_given_up(host),
     )
 
 
@@ -203,10 +210,12 @@ def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
     return is_new or bool(trial.wants_reboot) or host.exists(REBOOT_INTENT)
 
 
-def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
+def _with_node_health_if_soaking(
+    host: Host, api: ApiClient, board: Board, member: OwnNodeFacts
+) -> OwnNodeFacts:
     """Add what the API server shows of this node's work, if it soaks or watches a change."""
     now, claim = api.server_time(), member.claim
-    if claim is None or not must_observe_pods(board, member, now):
+    if claim is None or not must_read_pods_for_soak(board, member, now):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())
     observed = judge_soak(
@@ -222,7 +231,13 @@ def _with_node_health_if_soaking(host: Host, api: Api, board: Board, member: Thi
 
 
 def _update_entry_and_reservation(
-    host: Host, api: Api, board: Board, member: ThisNode, empty: _PollOutcome, *, received: int
+    host: Host,
+    api: ApiClient,
+    board: Board,
+    member: OwnNodeFacts,
+    empty: _PollOutcome,
+    *,
+    received: int,
 ) -> _PollOutcome | None:
     """Update this node's entry and its reservation, and return the answer that goes with them.
 
@@ -232,7 +247,9 @@ def _update_entry_and_reservation(
     candidate, held = candidate_if_armed(trial), read_reservation(host, trial)
     was_missed = has_reboot_skipped_candidate(trial, now, host.uptime())
     if must_request_reboot(member, held, was_missed=was_missed):
-        member = replace(member, must_call=not reboot_flag.is_reboot_requested_by_others(host))
+        member = replace(
+            member, must_call=not reboot_required_file.is_reboot_requested_by_others(host)
+        )
     must_reserve = must_reserve_turn(
         member, held, was_missed=was_missed, is_armed=is_armed(host) is True
     )
@@ -282,14 +299,16 @@ def _consume_reservation_request(host: Host) -> bool:
     return seconds_between(Timestamp(asked_at), host.timestamp()) < _INTENT_LASTS
 
 
-def _store_reservation(host: Host, before: Reservation | None, after: Reservation | None) -> None:
+def _store_reservation(
+    host: Host, before: TurnReservation | None, after: TurnReservation | None
+) -> None:
     if after is None and host.exists(RESERVATION):
         RESERVATION.remove(host)
     elif after and after != before:
         RESERVATION.save(host, after)
 
 
-def _query_admission_policy_support(api: Api) -> bool | None:
+def _query_admission_policy_support(api: ApiClient) -> bool | None:
     """Return `supports_admission_policies`, or None on failure, which delays no candidate."""
     try:
         return supports_admission_policies(api)
@@ -298,7 +317,7 @@ def _query_admission_policy_support(api: Api) -> bool | None:
         return None
 
 
-def _store_fleet_answer(host: Host, asked: LastAnswer) -> None:
+def _store_fleet_answer(host: Host, asked: LastBoardAnswer) -> None:
     service.save_if_possible(lambda: fleet_records.LAST_ANSWER.save(host, asked))
 
 
@@ -340,7 +359,7 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
         return bool(reserved)
     permission = _HAS_SLOT if reserved else _NOT_ASKED
     if why := why_stop_requesting_reboots(before):
-        permission = Permission(answer=Answer.WAIT, why=why)
+        permission = Permission(answer=BoardAnswer.WAIT, why=why)
     elif _consume_reservation_request(host):
         LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
         permission = fleetlock_client.request_slot_for_this_host(
@@ -348,7 +367,9 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
         )
         reserved = now if permission.is_granted else NEVER
     _store_reservation(host, before, update_reservation(before, trial, reserved))
-    asked = LastAnswer(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
+    asked = LastBoardAnswer(
+        at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint
+    )
     _store_fleet_answer(
         host,
         replace(

@@ -7,41 +7,46 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import BootStoreError, BootStoreFullError, HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import MenuEntry
-from trialboot.core.shared_terms import short_fingerprint
-from trialboot.core.trial.execution.pinning import boot_set_to_evict, find_substitution
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.update.firmware_substitution import Substitution
+from trialboot.core.status_enums import short_fingerprint
+from trialboot.core.trial.execution.known_good_pinning import (
+    boot_set_to_evict,
+    find_firmware_substitution,
+)
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
 from trialboot.host.bind_mounts import FIRMWARE, MODULES
+from trialboot.host.file_trees import copy_byte_range
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import Cache
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
-from trialboot.host.trees import copy_byte_range
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import is_secure_boot_enabled
-from trialboot.records import boot_records
-from trialboot.snapshot.firmware_substitution import build_extra_initrds, read_files_from_initrd
+from trialboot.records import next_and_past_boot_records
+from trialboot.snapshot.firmware_to_try import build_extra_initrds, read_files_from_initrd
 from trialboot.writers.boot_store import boot_sets, intact_parts
 from trialboot.writers.boot_store.boot_sets import BootSetSources
-from trialboot.writers.boot_store.layout import kept_firmware_path
+from trialboot.writers.boot_store.file_layout import kept_firmware_path
 
 _UNPACKED: Final = f"{STATE}/unpacked"
 
 
-def keep_menu_entry_files(host: Host, loader: Loader, target: BootTarget, cache: Cache) -> None:
+def keep_menu_entry_files(
+    host: Host, loader: Loader, target: BootSetWithEntry, cache: Cache
+) -> None:
     """Keep what a menu entry boots. Raises `BootStoreError`."""
     boot_set = target.boot_set
     if boot_set.fingerprint in boot_sets.list_kept_fingerprints(host):
         with suppress(BootStoreError):  # a damaged one is kept again, from the entry's files
             boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
             return
-    plan = find_substitution(boot_records.NEXT_BOOT.load(host), target)
+    plan = find_firmware_substitution(next_and_past_boot_records.NEXT_BOOT.load(host), target)
     name = plan.entry if plan else target.entry
     entry = next((each for each in loader.state().entries if each.id == name), None)
     if entry is None:
@@ -56,7 +61,7 @@ def keep_menu_entry_files(host: Host, loader: Loader, target: BootTarget, cache:
 
 
 def _with_known_good_firmware(
-    host: Host, sources: BootSetSources, plan: Substitution
+    host: Host, sources: BootSetSources, plan: FirmwareSubstitution
 ) -> BootSetSources:
     """Write the extra initrds to the temporary folder, and add them and the kept files."""
 

@@ -2,9 +2,9 @@
 
 import sys
 
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
+from trialboot.features.load_test.keep_cni_programs import keep_objects_for_load_test
 from trialboot.host.host import Host
 from trialboot.host.output import print_line
 from trialboot.records import verdict_records

@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.host.host import Host
 from trialboot.host.output import print_line
-from trialboot.readers import systemd_progress
+from trialboot.readers import systemd_startup_state
 from trialboot.workers import service
 
 LONGEST_START: Final = 1800.0
@@ -32,20 +32,23 @@ _TIMER: Final = "trialboot-late-start.timer"
 
 def work(host: Host) -> None:
     """Start the daemon without its dependencies; if that is impossible, leave the trial."""
-    if systemd_progress.is_unit_active(host, _DAEMON) is True:
+    if systemd_startup_state.is_unit_active(host, _DAEMON) is True:
         host.run(["systemctl", "stop", "--no-block", _TIMER])
         return
     # A daemon that the operator has stopped, or that has died, has no job and is left alone. The
     # daemon's record is on one of the file systems that sysinit.target waits for.
-    is_mounted = systemd_progress.is_unit_active(host, "sysinit.target") is True
-    if is_mounted and systemd_progress.has_pending_job(host, _DAEMON) is True:
+    is_mounted = systemd_startup_state.is_unit_active(host, "sysinit.target") is True
+    if is_mounted and systemd_startup_state.has_pending_job(host, _DAEMON) is True:
         if host.uptime() < _LOCAL_SECONDS and any(
-            systemd_progress.has_pending_job(host, unit) is True for unit in _LOCAL
+            systemd_startup_state.has_pending_job(host, unit) is True for unit in _LOCAL
         ):
             return
         print_line(f"{_DAEMON} is started now: what it waits for has not come up yet")
         host.run(["systemctl", "start", "--no-block", "--job-mode=ignore-dependencies", _DAEMON])
-    elif host.uptime() >= LONGEST_START and systemd_progress.has_finished_booting(host) is False:
+    elif (
+        host.uptime() >= LONGEST_START
+        and systemd_startup_state.has_finished_booting(host) is False
+    ):
         host.run(["systemctl", "start", "--no-block", _STANDSTILL])
 
 

@@ -13,20 +13,21 @@ from ipaddress import ip_address
 from typing import Final
 from urllib.parse import urlsplit
 
-from trialboot.cluster.api import SOCKET_SECONDS, Api, Body
-from trialboot.cluster.blocked_drain import look_at_drain
-from trialboot.cluster.credential import has_traces_of_kubelet
-from trialboot.cluster.drain import DrainProgress, check_pods_for_signs_of_drain
+from trialboot.cluster.api import SOCKET_SECONDS, ApiClient, Body
+from trialboot.cluster.blocked_drain import find_drain_and_its_blockers
+from trialboot.cluster.drain_detection import DrainProgress, check_pods_for_signs_of_drain
+from trialboot.cluster.kubelet_credential import has_kubelet_ever_run
 from trialboot.cluster.kured_cordon import find_start_of_cordon
-from trialboot.cluster.node import (
-    NodeUpdate,
+from trialboot.cluster.update_node_object import (
+    NodeWriteResult,
     create_event,
     reconcile_node,
     remove_condition_and_labels,
     resolve_node_name,
 )
 from trialboot.config import Config, read_config
-from trialboot.core.drain import Drain
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.drain_blockers import Drain
 from trialboot.core.errors import (
     ClusterAwayError,
     ClusterError,
@@ -34,30 +35,29 @@ from trialboot.core.errors import (
     StoreError,
     TrialbootError,
 )
-from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.node_state import DesiredState, Notice
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.downtime import Downtime, update_downtime
-from trialboot.features.fleet.node_facts import has_room_for_pods
 from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
+from trialboot.features.fleet.read_other_nodes import would_enough_nodes_stay_in_service
 from trialboot.features.fleet.rules.node_summary import NodeSummary, build_node_summary
 from trialboot.features.fleet.rules.turn_reservation import why_stop_requesting_reboots
-from trialboot.features.fleet.stored_state import read_reservation
+from trialboot.features.fleet.stored_board_answers import read_reservation
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
 from trialboot.records import (
-    boot_records,
-    node_records,
+    duration_and_counter_records,
+    next_and_past_boot_records,
+    node_object_records,
     request_records,
-    status_records,
     trial_records,
 )
-from trialboot.records.node_records import PODS, PodsSeen
+from trialboot.records.node_object_records import PODS, LastPodCheck
 from trialboot.records.request_records import RETRY_REQUEST
-from trialboot.report.drain import describe_blocked_drain
+from trialboot.report.blocked_drain_text import describe_blocked_drain
 from trialboot.workers import service
 
 _OVERRULED: Final = (
@@ -74,18 +74,18 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     `timeout` is in seconds, for each wait on the API server.
     """
     with suppress(StoreError):  # on a full disk the copy is still read
-        repair_record(host, node_records.DELIVERED, node_records.DeliveredNodeState)
+        repair_record(host, node_object_records.DELIVERED, node_object_records.DeliveredNodeState)
     desired, boot = _read_desired_state(host), host.boot_id()
     if desired is None or desired.boot != boot:
         return  # the desired state of another boot may not apply to this one
     config = read_config(host)
-    before = node_records.load_delivered_state(host)
+    before = node_object_records.load_delivered_state(host)
     if _note_if_without_cluster(host, config, was_node=before is not None):
         return
     summary = _read_node_summary(host, config, desired)
-    sent = before.notices if isinstance(before, node_records.DeliveredNodeState) else ()
+    sent = before.notices if isinstance(before, node_object_records.DeliveredNodeState) else ()
     with (
-        Api(host, config.node.kubeconfig or None, timeout=timeout) as api,
+        ApiClient(host, config.node.kubeconfig or None, timeout=timeout) as api,
         _record_api_reachability(host, api),
     ):
         name = resolve_node_name(api, config.node.name or None)
@@ -100,17 +100,17 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             labels=watch.look_and_decide_labels,
             asks_retry=partial(is_retry_requested, summary=summary),
             has_left=summary is None,
-            has_room=cache(partial(has_room_for_pods, api, name)),
+            has_room=cache(partial(would_enough_nodes_stay_in_service, api, name)),
         )
         _record_downtime(host, desired, result, now=api.server_time(), delivered=before)
     _handle_node_update_result(host, result)
-    notices = (*sent, *sorted(result.notices))[-node_records.NOTICES_REMEMBERED :]
+    notices = (*sent, *sorted(result.notices))[-node_object_records.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
         # The cordon is written; the rest is not stored as delivered, and follows later.
-        node_records.save_delivered_notices(host, notices)
+        node_object_records.save_delivered_notices(host, notices)
         raise ClusterAwayError(why)
-    delivered = node_records.DeliveredNodeState(
+    delivered = node_object_records.DeliveredNodeState(
         desired=desired,
         cordoned=result.cordoned,
         foreign=bool(result.whose),
@@ -121,7 +121,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         lacks_room=result.lacks_room,
     )
     if delivered != before:
-        node_records.save_delivered_state(host, delivered)
+        node_object_records.save_delivered_state(host, delivered)
         if desired.cordoned and not (result.cordoned or result.lacks_room):
             print_error(_OVERRULED)
     if why:
@@ -131,10 +131,12 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
 class _DrainWatch:
     """Finds out what blocks a drain, once the cordon is settled and before the summary is sent."""
 
-    def __init__(self, host: Host, api: Api, summary: NodeSummary | None, before: object) -> None:
+    def __init__(
+        self, host: Host, api: ApiClient, summary: NodeSummary | None, before: object
+    ) -> None:
         self._host, self._api, self._summary = host, api, summary
         self.drain: Drain | None = None
-        if summary and isinstance(before, node_records.DeliveredNodeState):
+        if summary and isinstance(before, node_object_records.DeliveredNodeState):
             self.drain = before.drain_in_boot(host.boot_id())
 
     def look_and_decide_labels(self, node: Body) -> Body | None:
@@ -150,7 +152,7 @@ class _DrainWatch:
 
     def _look(self, node: Body, summary: NodeSummary) -> None:
         """Update `drain`, and create one Event for each blocked drain."""
-        self.drain = look_at_drain(
+        self.drain = find_drain_and_its_blockers(
             self._host,
             self._api,
             node,
@@ -159,7 +161,7 @@ class _DrainWatch:
             has_update=summary.waits,
         )
         if self.drain and self.drain.blockers and (since := find_start_of_cordon(node)):
-            notice = Notice(
+            notice = NodeEvent(
                 key=f"DrainBlocked-{since}",
                 kind="Warning",
                 reason="DrainBlocked",
@@ -171,11 +173,11 @@ class _DrainWatch:
 
 def _note_if_without_cluster(host: Host, config: Config, *, was_node: bool) -> bool:
     """Store and return whether nothing shows that this host is, or was, a node of a cluster."""
-    if not (was_node or config.node.kubeconfig or config.node.name or has_traces_of_kubelet(host)):
-        node_records.NO_CLUSTER.save(host, host.timestamp())
+    if not (was_node or config.node.kubeconfig or config.node.name or has_kubelet_ever_run(host)):
+        node_object_records.NO_CLUSTER.save(host, host.timestamp())
         return True
-    if host.exists(node_records.NO_CLUSTER):
-        node_records.NO_CLUSTER.remove(host)
+    if host.exists(node_object_records.NO_CLUSTER):
+        node_object_records.NO_CLUSTER.remove(host)
     return False
 
 
@@ -183,9 +185,9 @@ def remove_node_labels_and_condition(host: Host) -> None:
     """Remove our labels and our condition from the Node, in one brief attempt. Never raises."""
     try:
         config = read_config(host).node
-        if not config.enabled or not host.exists(node_records.DELIVERED):
+        if not config.enabled or not host.exists(node_object_records.DELIVERED):
             return
-        with Api(host, config.kubeconfig or None, timeout=_LEAVING_SECONDS) as api:
+        with ApiClient(host, config.kubeconfig or None, timeout=_LEAVING_SECONDS) as api:
             name = resolve_node_name(api, config.name or None)
             if remove_condition_and_labels(api, name, partial(decide_labels_patch, summary=None)):
                 print_error(f"the node stays cordoned; «kubectl uncordon {name}» ends that")
@@ -193,9 +195,14 @@ def remove_node_labels_and_condition(host: Host) -> None:
         print_error(f"the Node may keep trialboot's labels and its condition BootProven: {error}")
 
 
-def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> NodeSummary | None:
+def _read_node_summary(
+    host: Host, config: Config, desired: DesiredNodeState
+) -> NodeSummary | None:
     """Return the summary to publish; None once a disarmed node has its boot loader back."""
-    trial, next_boot = trial_records.read_trial(host), boot_records.NEXT_BOOT.load(host)
+    trial, next_boot = (
+        trial_records.read_trial(host),
+        next_and_past_boot_records.NEXT_BOOT.load(host),
+    )
     if desired.reason == OBSERVING and not trial.pinned:
         return None
     return build_node_summary(
@@ -204,11 +211,11 @@ def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> Nod
         late=config.fleet.late_seconds,
         has_lock=bool(config.fleet.lock),
         in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
-        behind=status_records.load_pending_update(host),
+        behind=duration_and_counter_records.load_pending_update(host),
     )
 
 
-def _handle_node_update_result(host: Host, result: NodeUpdate) -> None:
+def _handle_node_update_result(host: Host, result: NodeWriteResult) -> None:
     """Pass a request for a retry on to the daemon, and end the watch for a drain."""
     if result.unlabelled:
         print_error(f"the Node's labels were not written: {result.unlabelled}")
@@ -219,18 +226,18 @@ def _handle_node_update_result(host: Host, result: NodeUpdate) -> None:
         service.save_if_possible(lambda: PODS.remove(host))
 
 
-def _read_desired_state(host: Host) -> DesiredState | None:
+def _read_desired_state(host: Host) -> DesiredNodeState | None:
     """Return the stored desired state. Set an unreadable one aside, and raise `StoreError`."""
-    desired = node_records.load_desired_state(host)
+    desired = node_object_records.load_desired_state(host)
     if isinstance(desired, Unknown):
-        aside = node_records.DESIRED.set_aside(host)
+        aside = node_object_records.DESIRED.set_aside(host)
         raise StoreError(f"{desired.why}; set aside as {aside}; the next verdict makes a new one")
     return desired
 
 
-def _may_have_missed_uncordon(before: object, desired: DesiredState, uptime: float) -> bool:
+def _may_have_missed_uncordon(before: object, desired: DesiredNodeState, uptime: float) -> bool:
     """Return whether somebody else may have uncordoned the node long before this check."""
-    if not isinstance(before, node_records.DeliveredNodeState):
+    if not isinstance(before, node_object_records.DeliveredNodeState):
         return False
     if before.desired.boot != desired.boot:  # only their cordon was left when that boot ended
         return not before.desired.cordoned
@@ -238,10 +245,15 @@ def _may_have_missed_uncordon(before: object, desired: DesiredState, uptime: flo
 
 
 def _record_downtime(
-    host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, delivered: object
+    host: Host,
+    desired: DesiredNodeState,
+    update: NodeWriteResult,
+    *,
+    now: Timestamp,
+    delivered: object,
 ) -> None:
     """Store since when this node is out of service, or how long it was."""
-    record = status_records.ABSENCE.load(host)
+    record = duration_and_counter_records.ABSENCE.load(host)
     before = record if isinstance(record, Downtime) else None
     if before is None and desired.reason != AHEAD:
         return
@@ -255,24 +267,24 @@ def _record_downtime(
         late=_may_have_missed_uncordon(delivered, desired, uptime),
     )
     if absence is None:
-        service.save_if_possible(lambda: status_records.ABSENCE.remove(host))
+        service.save_if_possible(lambda: duration_and_counter_records.ABSENCE.remove(host))
     elif absence != before:
-        service.save_if_possible(lambda: status_records.ABSENCE.save(host, absence))
+        service.save_if_possible(lambda: duration_and_counter_records.ABSENCE.save(host, absence))
 
 
-def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
+def _poll_drain_progress(host: Host, api: ApiClient, name: str) -> DrainProgress:
     """Return how far somebody has drained this node since trialboot cordoned it.
 
     Single evictions may have another cause, so they count as a drain only until `AFTER_BOOT`.
     """
     before = PODS.load(host)
-    absence = status_records.ABSENCE.load(host)
+    absence = duration_and_counter_records.ABSENCE.load(host)
     since = api.server_time()
     if isinstance(absence, Downtime) and absence.seconds is None:
         since = absence.since  # it was cordoned before the reboot
     try:
         seen = check_pods_for_signs_of_drain(
-            api, name, before if isinstance(before, PodsSeen) else None, since
+            api, name, before if isinstance(before, LastPodCheck) else None, since
         )
     except ClusterAwayError:
         raise
@@ -288,31 +300,35 @@ def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     )
 
 
-def _keys_of_events_not_to_resend(before: object, desired: DesiredState) -> frozenset[str]:
+def _keys_of_events_not_to_resend(before: object, desired: DesiredNodeState) -> frozenset[str]:
     """Return the Events not to retry: the desired state was delivered, so they were refused.
 
     They are sent again with the next desired state.
     """
-    is_same = isinstance(before, node_records.DeliveredNodeState) and before.desired == desired
+    is_same = (
+        isinstance(before, node_object_records.DeliveredNodeState) and before.desired == desired
+    )
     return frozenset(notice.key for notice in desired.notices) if is_same else frozenset()
 
 
 @contextmanager
-def _record_api_reachability(host: Host, api: Api) -> Iterator[None]:
+def _record_api_reachability(host: Host, api: ApiClient) -> Iterator[None]:
     """Store whether the API server answers in this boot: «no» first, as a request may hang."""
-    before = node_records.API_SERVER.load(host)
-    if isinstance(before, ApiServer) and before.answered:
+    before = node_object_records.API_SERVER.load(host)
+    if isinstance(before, ApiServerContact) and before.answered:
         yield
         return
     address = api.server_url
-    server = ApiServer(address=address, answered=False, is_own=_is_local_api_server(host, address))
-    service.save_if_possible(lambda: node_records.API_SERVER.save(host, server))
+    server = ApiServerContact(
+        address=address, answered=False, is_own=_is_local_api_server(host, address)
+    )
+    service.save_if_possible(lambda: node_object_records.API_SERVER.save(host, server))
     try:
         yield
     finally:
         if api.answered:
             answered = replace(server, answered=True)
-            service.save_if_possible(lambda: node_records.API_SERVER.save(host, answered))
+            service.save_if_possible(lambda: node_object_records.API_SERVER.save(host, answered))
 
 
 def _is_local_api_server(host: Host, address: str) -> bool:

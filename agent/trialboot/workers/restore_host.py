@@ -38,7 +38,7 @@ def prepare_boot_loader_for_downgrade(host: Host, decision: Decision) -> None:
     """
     menu = read_menu(host)
     loader = raise_if_unknown(find_loader_even_if_menu_unreadable(host, menu))
-    if unguarded := package_removal.decision_without_guard(decision):
+    if unguarded := package_removal.decision_without_probation_one_shot(decision):
         trial_records.save_decision(host, unguarded)
         pin.perform_action(host, loader, unguarded.todo[-1], {})
     if not package_removal.is_foreign_one_shot(menu, decision):

@@ -4,16 +4,16 @@ import signal
 import sys
 from dataclasses import replace
 
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.change import PackageChange, diff_packages
-from trialboot.features.rehearsal.next_boot import read_next_boot
+from trialboot.core.packages.package_changes import PackageChange, diff_packages
+from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
 from trialboot.host.hashes import Links
 from trialboot.host.host import Host
-from trialboot.records import boot_records, package_records, trial_records
+from trialboot.records import next_and_past_boot_records, package_records, trial_records
 from trialboot.records.snapshot_records import SNAPSHOT
 from trialboot.snapshot import snapshot
-from trialboot.snapshot.boot_ends import record_how_earlier_boots_ended
+from trialboot.snapshot.how_boots_ended import record_how_earlier_boots_ended
 from trialboot.workers import service
 from trialboot.writers import hash_cache
 
@@ -36,7 +36,7 @@ def work(host: Host) -> None:
         packages=_diff_and_store_package_list(host, taken.packages),
         condition=taken.condition,
     )
-    boot_records.NEXT_BOOT.save(host, next_boot)
+    next_and_past_boot_records.NEXT_BOOT.save(host, next_boot)
     service.save_if_possible(lambda: SNAPSHOT.save(host, taken))
 
 

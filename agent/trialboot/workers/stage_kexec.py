@@ -14,8 +14,8 @@ from typing import Final
 
 from trialboot.config import is_armed
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import KEXEC_WORD, MenuEntry
 from trialboot.core.trial.execution.kexec_staging import KexecFacts, select_kexec_entry
 from trialboot.core.trial.state import Decision
@@ -23,7 +23,7 @@ from trialboot.host import efi_variables, kexec_load
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.readers import efi, kernel, systemd_progress
+from trialboot.readers import kernel, systemd_startup_state, uefi_boot_next
 from trialboot.records import trial_records
 from trialboot.workers import service
 
@@ -57,7 +57,7 @@ def _read_kexec_facts(host: Host) -> KexecFacts:
     running = kernel.read_running_kernel_info(host)
     decision = trial_records.read_decision(host)
     return KexecFacts(
-        rebooting=systemd_progress.is_rebooting(host),
+        rebooting=systemd_startup_state.is_rebooting(host),
         armed=is_armed(host),
         against=KexecCarrier(host).why_unusable(),
         taken=isinstance(running, Unknown) or running.kexec_staged,
@@ -74,7 +74,7 @@ def _read_firmware_boot_override(host: Host) -> str | Unknown:
     except OSError as error:
         return Unknown(f"OsIndications: {error.strerror}")
     setup = int.from_bytes(indications[:8], "little") & _FIRMWARE_SETUP
-    return "the firmware's setup" if setup else efi.describe_efi_boot_next(host)
+    return "the firmware's setup" if setup else uefi_boot_next.describe_efi_boot_next(host)
 
 
 def _load_candidate_kernel(

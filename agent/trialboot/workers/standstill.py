@@ -11,18 +11,18 @@ import sys
 from typing import Final
 
 from trialboot.config import is_armed
-from trialboot.core.facts import Unknown
-from trialboot.core.kernel import Kernel
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.running_kernel import Kernel
 from trialboot.core.trial.execution.stuck_trial import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host.host import Host
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.readers import efi, kernel, systemd_progress
-from trialboot.readers.critical_work import find_work_unsafe_to_interrupt
+from trialboot.readers import kernel, systemd_startup_state, uefi_boot_next
+from trialboot.readers.uninterruptible_work import find_work_unsafe_to_interrupt
 from trialboot.records import trial_records
 from trialboot.snapshot import rollback_safety
 from trialboot.workers import service
-from trialboot.writers import power
+from trialboot.writers import reboot
 
 GRACE: Final = 60.0
 """Seconds before the reboot, in which it can be stopped at the console."""
@@ -48,7 +48,7 @@ def work(host: Host) -> None:
         service.print_to_journal_and_console(f"no reboot: {why}")
         return
     service.print_to_journal_and_console("rebooting into the known-good")
-    power.reboot_without_logind(host)
+    reboot.reboot_without_logind(host)
 
 
 def _why_reboot_not_allowed(host: Host) -> str:
@@ -64,10 +64,10 @@ def _why_reboot_not_allowed(host: Host) -> str:
         kernel=running,
         by_kexec=_is_foreign_kexec_boot(host, running),
         menu=rollback_safety.read_menu_if_loader_writable(host),
-        boot_next=efi.describe_efi_boot_next(host),
-        judged_here=systemd_progress.is_unit_active(host, _DAEMON) is True,
-        came_up=systemd_progress.has_finished_booting(host),
-        password_asked=systemd_progress.is_password_prompt_pending(host),
+        boot_next=uefi_boot_next.describe_efi_boot_next(host),
+        judged_here=systemd_startup_state.is_unit_active(host, _DAEMON) is True,
+        came_up=systemd_startup_state.has_finished_booting(host),
+        password_asked=systemd_startup_state.is_password_prompt_pending(host),
         at_work=_describe_running_critical_work(host),
         out_of_reach=out_of_reach,
     )
@@ -78,7 +78,7 @@ def _why_reboot_not_allowed(host: Host) -> str:
 
 def _describe_running_critical_work(host: Host) -> str | Unknown:
     """Return the work that a reset would interrupt; empty if there is none."""
-    updating = systemd_progress.is_offline_update_boot(host)
+    updating = systemd_startup_state.is_offline_update_boot(host)
     if isinstance(updating, Unknown):
         return updating
     return "an offline update" if updating else find_work_unsafe_to_interrupt(host)

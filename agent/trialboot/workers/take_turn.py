@@ -4,7 +4,7 @@ It runs after trialboot-ask.service, whose answer it reads, and before trialboot
 Without permission it withdraws a one-shot that was set before this node had a fleet. It also
 withdraws ours if other work needs the next boot. A foreign one-shot is never touched. Finally it
 stores which entry should boot, for the next boot to compare. Its rules are in
-`core/rollout/turn.py` and `core/rollout/shutdown.py`.
+`core/rollout/turn_at_shutdown.py` and `core/rollout/boot_loader_at_shutdown.py`.
 """
 
 import sys
@@ -12,33 +12,40 @@ from contextlib import suppress
 from dataclasses import replace
 
 from trialboot.config import is_armed
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError, TrialbootError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_one_shot_entry_id
-from trialboot.core.rollout import shutdown
+from trialboot.core.rollout import boot_loader_at_shutdown
 from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
-from trialboot.core.rollout.board import LastAnswer
-from trialboot.core.rollout.one_shot import make_waiting_record
-from trialboot.core.rollout.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
-from trialboot.core.trial.execution.pinning import decision_if_pinned, has_unpin_action
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.rollout.one_shot_permission import make_deferred_one_shot
+from trialboot.core.rollout.turn_at_shutdown import (
+    OneShotAction,
+    ShutdownFacts,
+    decide_candidate_at_shutdown,
+)
+from trialboot.core.trial.execution.known_good_pinning import (
+    decision_if_known_good_is_default,
+    has_unpin_action,
+)
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.host.host import Host
 from trialboot.loaders.detection import read_writable_loader_and_menu
 from trialboot.loaders.interface import Loader
-from trialboot.readers.efi import describe_efi_boot_next
-from trialboot.readers.systemd_progress import read_next_boot_maintenance_task
+from trialboot.readers.systemd_startup_state import read_next_boot_maintenance_task
+from trialboot.readers.uefi_boot_next import describe_efi_boot_next
 from trialboot.records import fleet_records, trial_records
-from trialboot.records.boot_mark_records import FORETOLD
+from trialboot.records.expected_boot_records import FORETOLD
 from trialboot.snapshot import rollback_safety
-from trialboot.snapshot.boot_marks import (
+from trialboot.snapshot.boot_marker_files import (
     read_predicted_boot_entry,
-    reset_boot_marks,
+    reset_boot_markers,
     save_predicted_boot_entry,
 )
 from trialboot.snapshot.boot_set_details import HashingContext, read_boot_set
-from trialboot.snapshot.waiting_update import is_candidate_waiting, needs_fleet_permission
+from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting, needs_fleet_permission
 from trialboot.workers import service
 from trialboot.writers import hash_cache
 
@@ -49,13 +56,13 @@ def work(host: Host) -> None:
     service.save_if_possible(
         lambda: fleet_records.PERMISSION.remove(host)
     )  # valid for this reboot only
-    decision = decision_if_pinned(trial_records.read_decision(host))
+    decision = decision_if_known_good_is_default(trial_records.read_decision(host))
     if decision is None:
         return
     found = read_writable_loader_and_menu(host)
     if isinstance(found, Unknown):
         asks, waits = needs_fleet_permission(host), is_candidate_waiting(host, decision.trial)
-        if shutdown.is_unreadable_loader_an_error(decision, asks=asks, waits=waits):
+        if boot_loader_at_shutdown.is_unreadable_loader_an_error(decision, asks=asks, waits=waits):
             raise LoaderError(f"what this reboot boots is not known: {found.why}")
         return
     loader, menu = found
@@ -63,7 +70,7 @@ def work(host: Host) -> None:
         menu = ensure_known_good_is_default(host, loader, menu, decision.trial)
     menu = _clear_guard_if_entry_changed(host, loader, menu, decision.trial)
     menu = _update_candidate_one_shot(
-        host, loader, menu, decision, answer if isinstance(answer, LastAnswer) else None
+        host, loader, menu, decision, answer if isinstance(answer, LastBoardAnswer) else None
     )
     service.save_if_possible(lambda: _record_expected_next_boot(host, menu, decision.trial))
 
@@ -73,7 +80,7 @@ def ensure_known_good_is_default(host: Host, loader: Loader, menu: Menu, trial: 
 
     If restoring it fails, the shutdown continues, and the console shows why.
     """
-    if not shutdown.must_restore_default(trial, menu, armed=is_armed(host)):
+    if not boot_loader_at_shutdown.must_restore_default(trial, menu, armed=is_armed(host)):
         return menu
     try:
         loader.make_default(KNOWN_GOOD)
@@ -90,8 +97,8 @@ def ensure_known_good_is_default(host: Host, loader: Loader, menu: Menu, trial: 
 
 def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """Delete the one-shot of a probation if packages have changed what its entry boots."""
-    entry = shutdown.find_guard_one_shot_entry(trial, menu)
-    if entry is None or shutdown.does_guard_still_load_known_good(
+    entry = boot_loader_at_shutdown.find_probation_one_shot_entry(trial, menu)
+    if entry is None or boot_loader_at_shutdown.does_probation_one_shot_load_known_good(
         trial, _read_boot_set(host, entry)
     ):
         return menu
@@ -103,7 +110,7 @@ def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial:
 
 
 def _update_candidate_one_shot(
-    host: Host, loader: Loader, menu: Menu, decision: Decision, answer: LastAnswer | None
+    host: Host, loader: Loader, menu: Menu, decision: Decision, answer: LastBoardAnswer | None
 ) -> Menu:
     """Set the one-shot if this reboot tries the candidate; return the resulting menu."""
     candidate = armed_candidate_if_pinned(decision)
@@ -117,7 +124,7 @@ def _update_candidate_one_shot(
             decision=decision,
             answer=answer,
             once=resolve_one_shot_entry_id(menu),
-            against_default=shutdown.why_default_may_boot_something_else(
+            against_default=boot_loader_at_shutdown.why_default_may_boot_something_else(
                 menu, decision.trial.known_good
             ),
             loads=_candidate_entry_fingerprint(host, menu, candidate, answer),
@@ -143,9 +150,9 @@ def _record_expected_next_boot(host: Host, menu: Menu, trial: Trial) -> None:
     """Store which entry should boot next, if that is known."""
     boot = host.boot_id()
     before = read_predicted_boot_entry(host, boot)
-    if shutdown.should_keep_boot_prediction(trial, boot, before):
+    if boot_loader_at_shutdown.should_keep_expected_boot_record(trial, boot, before):
         return
-    foretold = shutdown.predict_next_entry(menu, trial, boot, before)
+    foretold = boot_loader_at_shutdown.predict_next_entry(menu, trial, boot, before)
     if foretold is None:
         FORETOLD.remove(host)
         return
@@ -161,10 +168,10 @@ def _record_expected_next_boot(host: Host, menu: Menu, trial: Trial) -> None:
 
 
 def _candidate_entry_fingerprint(
-    host: Host, menu: Menu, candidate: BootTarget, answer: LastAnswer | None
+    host: Host, menu: Menu, candidate: BootSetWithEntry, answer: LastBoardAnswer | None
 ) -> Fingerprint | Unknown:
     """Return the fingerprint of what the candidate's entry loads; Unknown without permission."""
-    entry = shutdown.candidate_entry_if_permitted(menu, candidate, answer)
+    entry = boot_loader_at_shutdown.candidate_entry_if_permitted(menu, candidate, answer)
     found = entry if isinstance(entry, Unknown) else _read_boot_set(host, entry)
     return found if isinstance(found, Unknown) else found.fingerprint
 
@@ -174,7 +181,7 @@ def _read_boot_set(host: Host, entry: MenuEntry) -> BootSet | Unknown:
 
 
 def _apply_one_shot_action(
-    host: Host, loader: Loader, move: OneShotAction, candidate: BootTarget
+    host: Host, loader: Loader, move: OneShotAction, candidate: BootSetWithEntry
 ) -> None:
     release = candidate.boot_set.release
     try:
@@ -187,13 +194,13 @@ def _apply_one_shot_action(
         raise HostError(f"{release} {failed}: {error}") from error
 
 
-def _set_one_shot(host: Host, loader: Loader, candidate: BootTarget) -> None:
+def _set_one_shot(host: Host, loader: Loader, candidate: BootSetWithEntry) -> None:
     """Set the one-shot, then delete the waiting record. If either fails, the candidate waits.
 
     After a power cut in between, the candidate boots, and the leftover record is discarded.
     """
     try:
-        reset_boot_marks(host)
+        reset_boot_markers(host)
         loader.boot_once(candidate.entry)
         fleet_records.WAITING.remove(host)
     except (LoaderError, StoreError, OSError):
@@ -202,11 +209,11 @@ def _set_one_shot(host: Host, loader: Loader, candidate: BootTarget) -> None:
         raise
 
 
-def _withdraw_one_shot(host: Host, loader: Loader, candidate: BootTarget) -> None:
+def _withdraw_one_shot(host: Host, loader: Loader, candidate: BootSetWithEntry) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     # If this cannot be stored it still waits, because it never had permission.
     service.save_if_possible(
-        lambda: fleet_records.WAITING.save(host, make_waiting_record(candidate))
+        lambda: fleet_records.WAITING.save(host, make_deferred_one_shot(candidate))
     )
     loader.clear_one_shot()
 

@@ -5,13 +5,13 @@ from contextlib import suppress
 from functools import partial
 
 from trialboot.config import read_config, read_config_ignoring_errors
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ConfigError
-from trialboot.core.facts import Unknown
 from trialboot.core.failure_cause import sort_cause_first
-from trialboot.core.sample.facts import Observation
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verdict import is_check_idle
+from trialboot.core.verdict import had_nothing_to_check
 from trialboot.features.bundle.kept_verdicts import keep_verdict
 from trialboot.features.load_test.verdict import (
     add_notes_on_bpf_verifier_limit,
@@ -21,15 +21,15 @@ from trialboot.host.host import Host
 from trialboot.host.output import print_error, print_line
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.records import verdict_records
-from trialboot.records.observation_records import EBPF, NETWORK, SETTLED
-from trialboot.report.progress import (
+from trialboot.records.earlier_verification_records import EBPF, NETWORK, SETTLED
+from trialboot.report.verification_progress import (
     VerifyProgress,
     delete_verification_progress,
     write_verification_progress,
 )
 from trialboot.verification import baseline_store, verification
-from trialboot.verification.judge_readings import PendingVerdict, Recording
-from trialboot.verification.kernel_evidence import remember_errors_if_sound
+from trialboot.verification.judge_samples import SampleWithoutVerdict, VerdictInputs
+from trialboot.verification.kernel_log_errors import remember_errors_if_sound
 from trialboot.verification.sample import take_host_sample
 from trialboot.workers import service
 
@@ -47,9 +47,9 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
         config = read_config(host)
     except ConfigError as error:
         config, mistake = read_config_ignoring_errors(host), error
-    expectations = verification.read_expectations(host, config)
+    expectations = verification.read_boot_expectations(host, config)
     booted = host.monotonic() - min(host.uptime(), config.verify.minimum_settle_seconds)
-    recordings: list[Recording] = []
+    recordings: list[VerdictInputs] = []
     judgement, observation = verify_with_load_test(
         host, config, partial(report_progress, host), look, expectations, record=recordings.append
     )
@@ -82,7 +82,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
         print_error(f"this verdict is not kept for «trialboot report --bundle»: {error}")
 
 
-def report_progress(host: Host, pending: PendingVerdict) -> None:
+def report_progress(host: Host, pending: SampleWithoutVerdict) -> None:
     """Log the progress of the verification, and show it in the status."""
     print_line(str(pending))
     sample, deadline = pending
@@ -92,14 +92,14 @@ def report_progress(host: Host, pending: PendingVerdict) -> None:
             "".join(sort_cause_first(check.reasons)[:1]),
         )
         for check in sample.checks
-        if check.reasons or not (check.idle or is_check_idle(check))
+        if check.reasons or not (check.idle or had_nothing_to_check(check))
     }
     with suppress(OSError):  # on a full disk it is still in the journal
         write_verification_progress(host, VerifyProgress(sample.at, deadline, checks))
 
 
 def _learn_baseline_or_store_why_not(
-    host: Host, judgement: Judgement, observation: Observation
+    host: Host, judgement: Judgement, observation: NodeSample
 ) -> None:
     baseline = baseline_store.learn_and_store_baseline(host, judgement, observation)
     if isinstance(baseline, Unknown):

@@ -2,8 +2,12 @@
 
 import sys
 
-from trialboot.verification import cluster_request
+from trialboot.verification import api_server_request
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run_worker_main(cluster_request.WORKER, cluster_request.serve_polls))
+    sys.exit(
+        service.run_worker_main(
+            api_server_request.WORKER, api_server_request.poll_while_verification_asks
+        )
+    )

@@ -1,8 +1,8 @@
 """The code that keeps, repairs and deletes the boot sets that the boot loader starts."""
 
 _BOOT_STORE = (
-    "boot_sets", "fips", "layout", "linked_modules", "manifest", "module_trees",
-    "initrd_hard_links", "parts", "intact_parts", "free_space", "second_initrd",
+    "boot_sets", "fips", "file_layout", "linked_modules", "manifest", "module_trees",
+    "initrd_hard_links", "kept_parts", "intact_parts", "free_space", "second_initrd",
 )  # fmt: skip
 
 MODULES = tuple(f"writers.boot_store.{name}" for name in _BOOT_STORE)

@@ -3,33 +3,42 @@
 MODULES = (
     *(
         f"daemon.{name}"
-        for name in ("verdict_handler", "perform_actions", "reboots", "settings", "trial")
+        for name in (
+            "verdict_handler",
+            "perform_actions",
+            "rollback_reboot",
+            "current_config",
+            "trial_runner",
+        )
     ),
-    *(f"core.trial.execution.{name}" for name in ("action_order", "verdict_timing", "mode")),
+    *(f"core.trial.execution.{name}" for name in ("action_order", "verdict_timing", "armed_mode")),
 )
 TESTS = (
     *(
         f"tests/unit/daemon/test_{name}.py"
         for name in (
             "verdict_handler",
-            "reboots",
+            "rollback_reboot",
             "records",
-            "requests",
+            "operator_requests",
             "runner_pins",
             "runner_snapshots",
-            "settings",
+            "current_config",
         )
     ),
-    *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "verdict_timing", "mode")),
+    *(
+        f"tests/unit/core/trial/test_{name}.py"
+        for name in ("execution", "verdict_timing", "armed_mode")
+    ),
 )
 EQUIVALENT = {
-    "daemon.trial.TrialRunner._is_pin_needed: not self._is_performing -> True": (
+    "daemon.trial_runner.TrialRunner._is_pin_needed: not self._is_performing -> True": (
         "resuming does nothing while the pin worker runs"
     ),
-    "daemon.reboots.RollbackRebooter._is_cancelled_by_disarm: return False -> pass": (
+    "daemon.rollback_reboot.RollbackRebooter._is_cancelled_by_disarm: return False -> pass": (
         "None is false, too"
     ),
-    "daemon.trial.TrialRunner._build_boot_store_failure_event: without not error.place": (
+    "daemon.trial_runner.TrialRunner._build_boot_store_failure_event: without not error.place": (
         "the trial ignores the free space of an event without a place"
     ),
 }

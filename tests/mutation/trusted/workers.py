@@ -8,18 +8,18 @@ MODULES = (
     "workers.standstill",
     "workers.drill",
     "workers.restore_host",
-    "snapshot.waiting_update",
+    "snapshot.update_awaiting_turn",
     "snapshot.rollback_safety",
-    "core.rollout.one_shot",
-    "core.rollout.shutdown",
-    "core.trial.execution.pinning",
+    "core.rollout.one_shot_permission",
+    "core.rollout.boot_loader_at_shutdown",
+    "core.trial.execution.known_good_pinning",
     "core.trial.execution.package_removal",
     "core.trial.execution.rollback_check",
 )
 TESTS = (
-    "tests/unit/core/rollout/test_one_shot.py",
-    "tests/unit/core/rollout/test_shutdown.py",
-    "tests/unit/core/trial/test_pinning.py",
+    "tests/unit/core/rollout/test_one_shot_permission.py",
+    "tests/unit/core/rollout/test_boot_loader_at_shutdown.py",
+    "tests/unit/core/trial/test_known_good_pinning.py",
     "tests/unit/core/trial/test_package_removal.py",
     "tests/unit/core/trial/test_rollback_check.py",
     "tests/unit/snapshot/test_linked_modules.py",
@@ -84,7 +84,8 @@ EQUIVALENT = {
     "snapshot.rollback_safety._is_default_an_intact_known_good: return False -> pass": (
         "boot_parts reads the same manifest next, and its error leads to the same result"
     ),
-    "snapshot.waiting_update.is_candidate_waiting: trial.phase is not Phase.ARMED -> False": (
-        "it only saves reading three files: still_waits tests the phase too"
-    ),
+    (
+        "snapshot.update_awaiting_turn.is_candidate_waiting: "
+        "trial.phase is not Phase.ARMED -> False"
+    ): ("it only saves reading three files: still_waits tests the phase too"),
 }

@@ -3,8 +3,8 @@
 from typing import Any
 
 from tests.unit.report.states import next_boot, state, trial
-from trialboot.core.shared_terms import Phase
-from trialboot.core.update.change import Change
+from trialboot.core.status_enums import Phase
+from trialboot.core.update.next_boot_change import Change
 
 PACKAGE_RUN = "a package run is under way (apt)"
 

@@ -20,24 +20,24 @@ from tests.unit.core.trial.samples import GOOD, WAITING, condemned, target
 from tests.unit.report.states import state
 from tests.unit.verification.simulated_node import K3S, WELL, Moment, learned
 from trialboot.cli.accept import accept_command
-from trialboot.core.checks.network.pings import Group
+from trialboot.core.checks.network.pings import PingGroup
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
 from trialboot.core.trial.events import Retried
-from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.state_machine.transitions import step
 from trialboot.host.files import open_fd
 from trialboot.host.host import Host
-from trialboot.records import loss_records
-from trialboot.report.layout import Style, render_blocks
-from trialboot.report.loss_state import losses_to_json
+from trialboot.records import accepted_loss_records
+from trialboot.report.accepted_losses_json import losses_to_json
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
-from trialboot.verification.amendments import PATH
+from trialboot.verification.baseline_amendments import PATH
 
 STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)
 TWO_CARDS = Moment(K3S.plus(links=(nic("eth1", 2),), routes=(STORAGE,)))
 OOPS = Moment(replace(K3S, host=replace(SERVER, kernel=kernel(7))))
-FIREWALL = replace(TWO_CARDS, silent=(Group.EGRESS,))
+FIREWALL = replace(TWO_CARDS, silent=(PingGroup.EGRESS,))
 CARD, ACCEPT = "link: eth1", "trialboot accept 'link: eth1'"
 
 
@@ -73,7 +73,9 @@ class Operator(Screen):
     def state(self) -> dict[str, Any]:
         host, trial = self.node.host, self.node.trial
         losses = losses_to_json(
-            trial, loss_records.load_last_losses(host), loss_records.load_acceptances(host)
+            trial,
+            accepted_loss_records.load_last_losses(host),
+            accepted_loss_records.load_accepted_losses(host),
         )
         return state(trial, losses=losses)
 
@@ -82,7 +84,7 @@ class Operator(Screen):
         (command,) = {
             "".join(
                 line[line.index("trialboot accept") :]
-                for line in render_blocks(build(self.state).to_blocks(), Style(80))
+                for line in render_blocks(build(self.state).to_blocks(), TerminalStyle(80))
                 if "trialboot accept" in line
             )
             for build in (build_status_screen, build_why_screen)
@@ -139,13 +141,13 @@ def test_update_with_another_fault_stays_failed(root: Operator) -> None:
     assert not root.offered()
 
 
-@pytest.mark.parametrize("known_good", [OOPS, Moment(silent=(Group.API,))])
+@pytest.mark.parametrize("known_good", [OOPS, Moment(silent=(PingGroup.API,))])
 def test_node_with_another_fault_stays_stranded(root: Operator, known_good: Moment) -> None:
     root.fail_trial(known_good=known_good)
     assert (root.run("accept", CARD), root.state["phase"]) == (1, "stranded")
 
 
-@pytest.mark.parametrize(("silent", "phase"), [((), "recovered"), ((Group.API,), "stranded")])
+@pytest.mark.parametrize(("silent", "phase"), [((), "recovered"), ((PingGroup.API,), "stranded")])
 def test_address_set_by_hand_strands_no_node_that_works(root: Operator, silent, phase) -> None:
     bare = Moment(TWO_CARDS.node.less("routes", "10.7.*"), silent=silent)
     root.fail_trial(bare, bare)
@@ -168,8 +170,8 @@ def test_accepted_ping_leaves_the_baseline_with_its_acceptance(root: Operator) -
     assert root.offered() == "trialboot accept 'reach: pod egress over IPv4'"
     node.now = replace(TWO_CARDS, pings=TWO_CARDS.pings[:-1])  # it is not sent any more
     assert root.run("accept", "reach: pod egress*") == 0
-    (accepted,) = loss_records.load_acceptances(node.host)
-    loss_records.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
+    (accepted,) = accepted_loss_records.load_accepted_losses(node.host)
+    accepted_loss_records.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
     node.verify(node.now)
     assert (root.state["losses"], node.verify(FIREWALL).outcome) == (None, "sound")
 
@@ -218,11 +220,11 @@ def test_acceptances_add_up_and_are_logged(
 def test_old_acceptance_expires_unless_its_trial_waits(root: Operator, is_armed: bool) -> None:
     node = root.node
     root.run("accept", CARD)
-    (accepted,) = loss_records.load_acceptances(node.host)
-    loss_records.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
+    (accepted,) = accepted_loss_records.load_accepted_losses(node.host)
+    accepted_loss_records.ACCEPTED.save(node.host, (replace(accepted, at="2020-01-01T00:00:00Z"),))
     node.trial = WAITING if is_armed else node.trial
     node.verify(TWO_CARDS)
-    assert bool(loss_records.load_acceptances(node.host)) is is_armed
+    assert bool(accepted_loss_records.load_accepted_losses(node.host)) is is_armed
 
 
 def test_command_and_worker_lock_each_other_out_while_they_write(
@@ -231,7 +233,7 @@ def test_command_and_worker_lock_each_other_out_while_they_write(
     rename, locked = Path.replace, []
 
     def probe(draft: Path, target: Path) -> Path:
-        if target == root.host.path(loss_records.ACCEPTED):
+        if target == root.host.path(accepted_loss_records.ACCEPTED):
             with (
                 open_fd(root.host.path(STATE), os.O_DIRECTORY) as folder,
                 pytest.raises(BlockingIOError),
@@ -281,5 +283,5 @@ def test_loss_that_is_already_learned_does_not_count_again(root: Operator) -> No
 
 def test_node_that_an_older_release_stranded_tries_the_update_again(root: Operator) -> None:
     root.fail_trial()
-    loss_records.LOSSES.remove(root.node.host)
+    accepted_loss_records.LOSSES.remove(root.node.host)
     assert (root.run("accept", CARD), root.state["condemned"]) == (0, [])

@@ -24,16 +24,16 @@ from tests.unit.workers.debian_host import OLD as OLD_RELEASE
 from tests.unit.workers.debian_host import debian
 from trialboot import __version__
 from trialboot.cli import commands as cli
-from trialboot.cli import without_daemon
+from trialboot.cli import commands_without_daemon
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import Area, Outcome, Phase
+from trialboot.core.status_enums import ChangeArea, Outcome, Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.update.change import Change
+from trialboot.core.update.next_boot_change import Change
 from trialboot.host import records
 from trialboot.records.baseline_records import BASELINES
-from trialboot.records.shared_records import REACHED
-from trialboot.report.layout import Style, render_blocks
+from trialboot.records.cluster_view_records import REACHED
 from trialboot.report.next_screen import build_next_boot_screen
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
 from trialboot.verification.proof import load_reached_targets
@@ -79,7 +79,7 @@ def test_read_only_commands_print_output_without_dbus_calls(
     made = state(trial(Phase.ARMED, candidate=NEW))
     shell.knows(made)
     assert shell.run(command) == 0
-    assert shell.out.splitlines() == render_blocks(screen(made).to_blocks(), Style())
+    assert shell.out.splitlines() == render_blocks(screen(made).to_blocks(), TerminalStyle())
     assert (shell.err, shell.calls) == ("", [])
 
 
@@ -136,7 +136,7 @@ def test_json_output_is_single_object_with_format_version(
 def test_next_command_exits_1_on_changes_only_with_exit_code_option(
     shell: Shell, rows: tuple[str, ...], option: list[str], code: int
 ) -> None:
-    changes = tuple(Change(area=Area.INITRD, subject=s, before="a", after="b") for s in rows)
+    changes = tuple(Change(area=ChangeArea.INITRD, subject=s, before="a", after="b") for s in rows)
     phase = Phase.ARMED if changes else Phase.STEADY
     shell.knows(state(trial(phase), next_boot=next_boot(changes=changes)))
     assert shell.run("next", *option) == code
@@ -146,7 +146,7 @@ def test_next_command_exits_1_on_changes_only_with_exit_code_option(
 
 
 def test_each_verdict_has_its_own_exit_code() -> None:
-    assert dict(without_daemon.OUTCOME_CODES) == {
+    assert dict(commands_without_daemon.OUTCOME_CODES) == {
         Outcome.SOUND: 0,
         Outcome.WORSE: 1,
         Outcome.UNSURE: 2,

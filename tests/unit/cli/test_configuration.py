@@ -9,8 +9,8 @@ from tests.unit.privileges import chown
 from trialboot.cli.configuration import config_command
 from trialboot.config import DROP_INS, PATH, Config
 from trialboot.core.errors import ConfigError
-from trialboot.core.formats.settings import flatten_settings
-from trialboot.verification.amendments import PATH as CONTRACT
+from trialboot.core.formats.toml_settings import flatten_settings
+from trialboot.verification.baseline_amendments import PATH as CONTRACT
 
 DROP_IN = f"{DROP_INS}/50-site.toml"
 

@@ -9,11 +9,11 @@ import pytest
 from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import GOOD, PROVEN, next_boot, state, trial
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.errors import HostError
-from trialboot.core.facts import BootId, EntryId
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Drill, DrillFault, TimelineEntry
+from trialboot.core.trial.state_types import Drill, DrillFault, TimelineEntry
 
 AT = "2026-01-01T00:00:00Z"
 STEADY = trial(Phase.STEADY, judged=PROVEN)

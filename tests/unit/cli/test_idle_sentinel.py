@@ -12,13 +12,13 @@ from tests.fakes import kured
 from tests.fakes.folder import write
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import GOOD, PROVEN, next_boot, state, trial
-from trialboot.cli import reboot_request
+from trialboot.cli import package_reboot_request
 from trialboot.cli.idle_sentinel import print_no_if_idle
 from trialboot.core.daemon_paths import KURED_NOTE, RUN
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.host.idle_lock import IDLE_LOCK, hold_idle_lock, is_daemon_idle
 from trialboot.report.idle_node import is_node_idle
-from trialboot.writers.reboot_flag import FLAG
+from trialboot.writers.reboot_required_file import FLAG
 
 SENTINEL: Final = kured.sentinel()[1:]
 QUIET_FLEET: Final = {"reboot_waits": "", "return_waits": "", "soak_trouble": ""}
@@ -61,7 +61,7 @@ def test_other_commands_run_whole(idle: str, command: str) -> None:
     assert not print_no_if_idle(command.split(), idle)
 
 
-@pytest.mark.parametrize("file", [FLAG, reboot_request._DNF, KURED_NOTE])
+@pytest.mark.parametrize("file", [FLAG, package_reboot_request._DNF, KURED_NOTE])
 def test_possible_request_or_a_note_needs_the_whole_command(
     idle: str, capfd: pytest.CaptureFixture[str], file: str
 ) -> None:

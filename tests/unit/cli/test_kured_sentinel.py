@@ -7,12 +7,12 @@ import pytest
 from tests.fakes import kured
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import NEW, state, trial
-from trialboot.core.drain import DRAIN_PAUSE, LOOK_LATER
+from trialboot.core.drain_blockers import DRAIN_PAUSE, LOOK_LATER
 from trialboot.core.errors import HostError
-from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.rollout.board import LastAnswer, Permission
-from trialboot.core.shared_terms import Answer, Phase
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.timestamp import add_seconds
 from trialboot.records.package_records import JOURNAL
 from trialboot.workers import render
@@ -40,17 +40,17 @@ def test_sentinel_fails_if_daemon_is_unreachable(tmp_path: Path) -> None:
     [
         (None, "libc6", 0),
         (None, None, 0),
-        (Answer.FAILED, "linux-image-2\nlibc6", 0),
-        (Answer.FAILED, "linux-image-2\nlinux-base", 1),
-        (Answer.WAIT, "libc6", 1),
+        (BoardAnswer.FAILED, "linux-image-2\nlibc6", 0),
+        (BoardAnswer.FAILED, "linux-image-2\nlinux-base", 1),
+        (BoardAnswer.WAIT, "libc6", 1),
     ],
 )
 def test_option_reboots_for_libc_unless_a_trial_will_come(
-    shell: Shell, answer: Answer | None, packages: str | None, code: int
+    shell: Shell, answer: BoardAnswer | None, packages: str | None, code: int
 ) -> None:
     shell.daemon = state(trial(Phase.STEADY))
     if answer:
-        asked = LastAnswer(
+        asked = LastBoardAnswer(
             at=shell.host.timestamp(),
             permission=Permission(answer=answer, why="no"),
             must_reserve=True,
@@ -79,17 +79,20 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
 def test_sentinel_of_a_large_cluster_offers_a_reboot_only_after_its_own_polls(
     shell: Shell, step: str, age: int, code: int, *, polls: bool
 ) -> None:
-    at, go = add_seconds(shell.host.timestamp(), -age), Permission(answer=Answer.GO, why="go")
+    at, go = add_seconds(shell.host.timestamp(), -age), Permission(answer=BoardAnswer.GO, why="go")
     shell.daemon = state(
-        trial(Phase.ARMED, candidate=NEW), asked=LastAnswer(at=at, permission=go, spacing=3600)
+        trial(Phase.ARMED, candidate=NEW),
+        asked=LastBoardAnswer(at=at, permission=go, spacing=3600),
     )
     shell.daemon["next"]["boots_another"] = True
     assert (shell.run("kured", step), "LookAtBoard" in shell.asked) == (code, polls)
 
 
 def test_sentinel_says_no_if_the_poll_for_an_old_yes_does_not_end(shell: Shell) -> None:
-    at, go = add_seconds(shell.host.timestamp(), -61), Permission(answer=Answer.GO, why="go")
-    shell.daemon = state(trial(Phase.ARMED, candidate=NEW), asked=LastAnswer(at=at, permission=go))
+    at, go = add_seconds(shell.host.timestamp(), -61), Permission(answer=BoardAnswer.GO, why="go")
+    shell.daemon = state(
+        trial(Phase.ARMED, candidate=NEW), asked=LastBoardAnswer(at=at, permission=go)
+    )
     shell.daemon["next"]["boots_another"] = True
     assert shell.run("kured", "sentinel") == 1
 

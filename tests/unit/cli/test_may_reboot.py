@@ -11,9 +11,9 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.states import NEW, state, trial
 from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
-from trialboot.core.rollout.board import LastAnswer, Permission
-from trialboot.core.shared_terms import Answer, Phase
-from trialboot.core.trial.queries.waits import WaitKind, WaitReason
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, Phase
+from trialboot.core.trial.queries.wait_reasons import WaitKind, WaitReason
 from trialboot.host import records
 from trialboot.records.request_records import REBOOT_INTENT
 
@@ -81,7 +81,10 @@ def test_invalid_wait_duration_is_a_usage_error() -> None:
 
 # --- what the fleet says by now -----------------------------------------------------------------
 
-OLD, TURN = "2026-01-01T11:51:00Z", Permission(answer=Answer.GO, why="this node tries it first")
+OLD, TURN = (
+    "2026-01-01T11:51:00Z",
+    Permission(answer=BoardAnswer.GO, why="this node tries it first"),
+)
 
 
 class Board(Daemon):
@@ -98,8 +101,8 @@ class Board(Daemon):
             self.asked_at = "2026-01-01T12:00:00Z"
             return ""
         why = "" if self.asked_at == OLD else FIRST
-        permission = replace(TURN, answer=Answer.WAIT, why=why) if why else TURN
-        asked = LastAnswer(
+        permission = replace(TURN, answer=BoardAnswer.WAIT, why=why) if why else TURN
+        asked = LastBoardAnswer(
             at=self.asked_at, permission=permission, fingerprint=NEW.boot_set.fingerprint
         )
         armed = trial(Phase.ARMED, candidate=NEW)
@@ -120,8 +123,8 @@ class ControlPlane(Shell):
     def __init__(self, root: Path, *, reaches_board: bool) -> None:
         super().__init__(root)
         self.reaches_board = reaches_board
-        go = Permission(answer=Answer.GO, why="this node tries it first")
-        self.answer = LastAnswer(at=self.host.timestamp(), permission=go, must_reserve=True)
+        go = Permission(answer=BoardAnswer.GO, why="this node tries it first")
+        self.answer = LastBoardAnswer(at=self.host.timestamp(), permission=go, must_reserve=True)
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words and self.reaches_board and self.host.exists(REBOOT_INTENT):
@@ -145,8 +148,8 @@ def test_may_reboot_exits_1_if_reservation_fails(tmp_path: Path) -> None:
 
 
 def test_may_reboot_exits_3_while_node_waits_for_permission_to_roll_back(shell: Shell) -> None:
-    wait = Permission(answer=Answer.WAIT, why="worker-1 is to be rebooted first")
-    asked = LastAnswer(at=shell.host.timestamp(), permission=wait, return_turn=wait)
+    wait = Permission(answer=BoardAnswer.WAIT, why="worker-1 is to be rebooted first")
+    asked = LastBoardAnswer(at=shell.host.timestamp(), permission=wait, return_turn=wait)
     waiting = state(
         trial(Phase.STEADY),
         asked=asked,
@@ -180,12 +183,12 @@ class IdleServer(Shell):
 
     waits = ""
     has_change = False
-    answer: LastAnswer | None = None
+    answer: LastBoardAnswer | None = None
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words:
             now, takes = self.host.timestamp(), self.host.exists(REBOOT_INTENT) and not self.waits
-            self.answer = LastAnswer(
+            self.answer = LastBoardAnswer(
                 at=now,
                 permission=TURN,
                 control_plane=True,
@@ -251,7 +254,7 @@ class BesideBrokenNodes(Shell):
         if "LookAtBoard" in words:
             self.asked_at = self.host.timestamp()
         why = "" if self.asked_at == OLD else "the budget is in use by worker-1 (broken)"
-        asked = LastAnswer(at=self.asked_at, permission=TURN, reboot_waits=why)
+        asked = LastBoardAnswer(at=self.asked_at, permission=TURN, reboot_waits=why)
         view = {
             "asked": asked,
             "is_member": True,
@@ -279,8 +282,8 @@ def test_worker_without_update_polls_and_waits_for_broken_nodes(
 def test_healthy_worker_waits_for_the_api_server(
     shell: Shell, mode: str, broken: str, code: int
 ) -> None:
-    away = LastAnswer(
-        at=shell.host.timestamp(), permission=Permission(answer=Answer.AWAY, why="down")
+    away = LastBoardAnswer(
+        at=shell.host.timestamp(), permission=Permission(answer=BoardAnswer.AWAY, why="down")
     )
     shell.daemon = state(trial(Phase.STEADY, broken=broken), asked=away, is_member=True, mode=mode)
     assert shell.run("may-reboot") == code

@@ -14,7 +14,7 @@ import pytest
 
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli.terminal import print_lines, print_message_to_stderr
-from trialboot.report.wrapping import wrap_text
+from trialboot.report.text_wrapping import wrap_text
 
 LONG: Final = (
     "  - this node keeps what it had promised; if it does not, see «trialboot why --json»"
@@ -92,8 +92,8 @@ def test_suggested_commands_get_sudo_only_for_non_root_user() -> None:
 # --- colour --------------------------------------------------------------------------------------
 
 
-LINES = ["no:", "  condemned: indented", "stranded: no way back", "note: fine"]
-RED = "\x1b[31mno\x1b[m:\n  condemned: indented\nstranded: no way back\nnote: fine\n"
+LINES = ["no:", "  condemned: indented", "stranded: no fallback", "note: fine"]
+RED = "\x1b[31mno\x1b[m:\n  condemned: indented\nstranded: no fallback\nnote: fine\n"
 
 
 @pytest.mark.parametrize(

@@ -24,9 +24,13 @@ from tests.unit.report.states import (
 from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.values import Probation
-from trialboot.report.progress import FILE, VerifyProgress, write_verification_progress
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.state_types import Probation
+from trialboot.report.verification_progress import (
+    FILE,
+    VerifyProgress,
+    write_verification_progress,
+)
 
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), verifying=True)
 BLESSED = state(trial(Phase.STEADY, running=NEW, known_good=NEW.boot_set, judged=PROVEN))

@@ -5,13 +5,13 @@ from dataclasses import replace
 from typing import Any
 
 from tests.fakes.apiserver import ApiServer
-from trialboot.cluster.node import (
+from trialboot.cluster.update_node_object import (
     CONDITION,
 )
-from trialboot.core.trial.node_state import DesiredState, Notice
+from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 
 AT = "2026-11-22T12:00:00Z"
-TRIAL = DesiredState(
+TRIAL = DesiredNodeState(
     cordoned=True,
     reason="TrialRunning",
     message="The boot of today is on trial.",
@@ -20,7 +20,7 @@ TRIAL = DesiredState(
     at=AT,
 )
 PROVEN = replace(TRIAL, cordoned=False, reason="BootProven", condition="True", message="All well.")
-NOTICE = Notice(key="1f3a-condemned", kind="Warning", reason="Condemned", message="m", at=AT)
+NOTICE = NodeEvent(key="1f3a-condemned", kind="Warning", reason="Condemned", message="m", at=AT)
 OURS = json.dumps({"by": "trialboot", "boot": "6f1c", "at": AT, "reason": "TrialRunning"})
 
 

@@ -10,7 +10,7 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.pki import PKI
 from tests.system.kubeserver import KubeServer
 from tests.system.twins import Real, TwinCluster
-from trialboot.cluster.api import Api
+from trialboot.cluster.api import ApiClient
 from trialboot.host.host import Host
 
 
@@ -64,6 +64,6 @@ def host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
 
 
 @pytest.fixture
-def api(host: Host) -> Iterator[Api]:
-    with Api(host, timeout=5) as client:
+def api(host: Host) -> Iterator[ApiClient]:
+    with ApiClient(host, timeout=5) as client:
         yield client

@@ -16,14 +16,14 @@ from tests.fakes.kube_answers import Refused
 from tests.fakes.pki import PKI
 from trialboot.cluster.api import (
     MERGE,
-    Api,
+    ApiClient,
+    ApiResponse,
     ConflictError,
-    Response,
     create_tls_context,
     parse_body,
     raise_for_status,
 )
-from trialboot.cluster.credential import read_credential
+from trialboot.cluster.kubelet_credential import read_credential
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.host.host import Host
 
@@ -32,12 +32,12 @@ CA = "/var/lib/kubelet/pki/ca.crt"
 CORDON = {"spec": {"unschedulable": True}}
 
 
-def test_client_reads_its_own_node_object(api: Api) -> None:
+def test_client_reads_its_own_node_object(api: ApiClient) -> None:
     assert api.get(NODE)["metadata"]["name"] == "node-a"
 
 
 def test_patch_uses_trialboot_field_manager_and_given_content_type(
-    api: Api, server: ApiServer
+    api: ApiClient, server: ApiServer
 ) -> None:
     api.patch(NODE, CORDON, MERGE)
     entry = server.nodes["node-a"]["metadata"]["managedFields"][-1]
@@ -55,7 +55,7 @@ def test_kubeconfig_with_inline_certificates_authenticates(
     }
     cluster = {"server": server.url, "certificate-authority-data": kubelet.inline(keys.ca)}
     kubelet.write(host, cluster=cluster, user=inline)
-    with Api(host) as api:
+    with ApiClient(host) as api:
         assert api.get(NODE)["kind"] == "Node"
         assert api.read_client_common_name() == "system:node:node-a"
 
@@ -66,7 +66,7 @@ def test_token_file_is_reread_for_each_request(host: Host, server: ApiServer) ->
     token.write_text("first\n")
     cluster = {"server": server.url, "certificate-authority": CA}
     kubelet.write(host, cluster=cluster, user={"tokenFile": "token"})
-    with Api(host) as api:
+    with ApiClient(host) as api:
         api.get(NODE)
         del server.tokens["first"]
         token.write_text("second\n")
@@ -77,7 +77,7 @@ def test_token_file_is_reread_for_each_request(host: Host, server: ApiServer) ->
 def test_token_with_header_injection_is_rejected(host: Host, server: ApiServer) -> None:
     cluster = {"server": server.url, "certificate-authority": CA}
     kubelet.write(host, cluster=cluster, user={"token": "a\r\nX-Evil: 1"})
-    with pytest.raises(ClusterError, match="token holds characters"), Api(host) as api:
+    with pytest.raises(ClusterError, match="token holds characters"), ApiClient(host) as api:
         api.get(NODE)
 
 
@@ -85,14 +85,14 @@ def test_server_certificate_from_other_ca_is_rejected(
     host: Host, stranger: PKI, server: ApiServer
 ) -> None:
     host.path(CA).write_bytes(stranger.ca.read_bytes())
-    with Api(host) as api, pytest.raises(ClusterAwayError, match="is not the server of"):
+    with ApiClient(host) as api, pytest.raises(ClusterAwayError, match="is not the server of"):
         api.get(NODE)
     assert server.log == []
 
 
 def test_empty_ca_file_is_an_error(host: Host) -> None:
     host.path(CA).write_text("")
-    with Api(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
+    with ApiClient(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
         api.get(NODE)
 
 
@@ -100,11 +100,14 @@ def test_certificate_is_verified_against_tls_server_name(host: Host, server: Api
     address = server.url.replace("127.0.0.1", "localhost")
     cluster = {"server": address, "certificate-authority": CA}
     kubelet.write(host, cluster=cluster | {"tls-server-name": "kubernetes"})
-    with Api(host) as api:
+    with ApiClient(host) as api:
         assert api.get(NODE)["kind"] == "Node"
     for name in ({}, {"tls-server-name": "other"}):
         kubelet.write(host, cluster=cluster | name)
-        with Api(host) as api, pytest.raises(ClusterAwayError, match=r"is not valid for|mismatch"):
+        with (
+            ApiClient(host) as api,
+            pytest.raises(ClusterAwayError, match=r"is not valid for|mismatch"),
+        ):
             api.get(NODE)
 
 
@@ -115,7 +118,7 @@ def test_ca_without_key_identifier_is_accepted(tmp_path: Path) -> None:
     with ApiServer(old) as server:
         server.add_node("node-a")
         host = kubelet.install(tmp_path / "root", old, server.url)
-        with Api(host) as api:
+        with ApiClient(host) as api:
             assert api.get(NODE)["kind"] == "Node"
 
 
@@ -140,13 +143,13 @@ def test_server_time_uses_date_header_and_falls_back_to_host_clock(
     host: Host, server: ApiServer, date: str, moment: str
 ) -> None:
     server.date = date
-    with Api(replace(host, now=lambda: NOON)) as api:
+    with ApiClient(replace(host, now=lambda: NOON)) as api:
         assert api.server_time() == "2026-01-01T12:00:00Z"
         api.get("/api/v1/nodes/node-a")
         assert api.server_time() == moment
 
 
-def test_connection_is_reused_across_requests(api: Api) -> None:
+def test_connection_is_reused_across_requests(api: ApiClient) -> None:
     api.get(NODE)
     line = api._connection
     api.get(NODE)
@@ -155,7 +158,7 @@ def test_connection_is_reused_across_requests(api: Api) -> None:
 
 
 def test_rotated_certificate_is_loaded_before_server_returns_401(
-    api: Api, host: Host, keys: PKI, server: ApiServer
+    api: ApiClient, host: Host, keys: PKI, server: ApiServer
 ) -> None:
     kubelet.rotate(host, keys, name="brief")
     api.get(NODE)
@@ -169,7 +172,7 @@ def test_client_certificate_is_reloaded_if_it_expires_while_connected(
     host: Host, keys: PKI, server: ApiServer
 ) -> None:
     kubelet.rotate(host, keys, name="brief")
-    with Api(host) as api:
+    with ApiClient(host) as api:
         api.get(NODE)
         server.skew = timedelta(days=2)
         with pytest.raises(ClusterAwayError, match=r"401: Unauthorized.*was reloaded"):
@@ -179,7 +182,9 @@ def test_client_certificate_is_reloaded_if_it_expires_while_connected(
     assert [request.status for request in server.log] == [200, 401, 401, 200]
 
 
-def test_first_http_401_triggers_reconnect_and_one_retry(api: Api, server: ApiServer) -> None:
+def test_first_http_401_triggers_reconnect_and_one_retry(
+    api: ApiClient, server: ApiServer
+) -> None:
     api.get(NODE)
     line = api._connection
     server.fail_next(401)
@@ -191,7 +196,7 @@ def test_first_http_401_triggers_reconnect_and_one_retry(api: Api, server: ApiSe
 def test_http_429_is_retried_after_the_requested_delay(host: Host, server: ApiServer) -> None:
     patient = folder_host(host.root)
     server.fail_next(429, times=3)
-    with Api(patient, timeout=5) as api:
+    with ApiClient(patient, timeout=5) as api:
         assert api.get(NODE)["kind"] == "Node"
     assert patient.monotonic() == 3
     assert [request.status for request in server.log] == [429, 429, 429, 200]
@@ -205,7 +210,10 @@ def test_persistent_http_429_gives_up_within_20_seconds(
     page = Refused(429, text, {"Content-Type": "text/plain", "Retry-After": again})
     server.fail_next(429, times=99, answer=page)
     patient = folder_host(host.root)
-    with Api(patient, timeout=5) as api, pytest.raises(ClusterAwayError, match="429: Too many"):
+    with (
+        ApiClient(patient, timeout=5) as api,
+        pytest.raises(ClusterAwayError, match="429: Too many"),
+    ):
         api.get(NODE)
     assert patient.monotonic() <= 20
     assert len(server.log) == requests
@@ -216,7 +224,7 @@ def test_persistent_http_429_gives_up_within_20_seconds(
     [*((ClusterAwayError, s) for s in (500, 503, 504)), *((RefusedError, s) for s in (403, 422))],
 )
 def test_http_5xx_counts_as_server_unavailable_and_4xx_as_refusal(
-    api: Api, server: ApiServer, error: type[ClusterError], status: int
+    api: ApiClient, server: ApiServer, error: type[ClusterError], status: int
 ) -> None:
     server.fail_next(status)
     with pytest.raises(error, match=f"answered {status}"):
@@ -224,7 +232,7 @@ def test_http_5xx_counts_as_server_unavailable_and_4xx_as_refusal(
     assert len(server.log) == 1
 
 
-def test_stale_resource_version_raises_conflict_error(api: Api) -> None:
+def test_stale_resource_version_raises_conflict_error(api: ApiClient) -> None:
     stale = CORDON | {"metadata": {"resourceVersion": "1"}}
     with pytest.raises(ConflictError, match="the object has been modified"):
         api.patch(NODE, stale, MERGE)
@@ -232,12 +240,12 @@ def test_stale_resource_version_raises_conflict_error(api: Api) -> None:
 
 def test_request_for_unregistered_node_raises_retryable_error(host: Host, keys: PKI) -> None:
     kubelet.rotate(host, keys, name="ghost")
-    with Api(host) as api, pytest.raises(ClusterAwayError, match="not registered yet"):
+    with ApiClient(host) as api, pytest.raises(ClusterAwayError, match="not registered yet"):
         api.get("/api/v1/nodes/node-ghost")
 
 
 def test_refused_connection_raises_and_next_request_reconnects(
-    api: Api, server: ApiServer
+    api: ApiClient, server: ApiServer
 ) -> None:
     api.get(NODE)
     port = server.port
@@ -253,14 +261,14 @@ def test_refused_connection_raises_and_next_request_reconnects(
 def test_unresponsive_server_times_out(host: Host, server: ApiServer) -> None:
     server.delay = 20.0
     begin = time.monotonic()
-    with Api(host, timeout=0.2) as api, pytest.raises(ClusterAwayError, match="timed out"):
+    with ApiClient(host, timeout=0.2) as api, pytest.raises(ClusterAwayError, match="timed out"):
         api.get(NODE)
     assert time.monotonic() - begin < 10
 
 
 def test_mismatched_client_certificate_and_key_are_rejected(host: Host, keys: PKI) -> None:
     host.path("/var/lib/kubelet/pki/client.key").write_bytes(keys.server[1].read_bytes())
-    with Api(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
+    with ApiClient(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
         api.get(NODE)
 
 
@@ -282,4 +290,4 @@ def test_any_response_body_is_parsed_without_error(raw: bytes, body: dict[str, A
 
 def test_http_redirect_raises_cluster_error() -> None:
     with pytest.raises(ClusterError, match="answered 302"):
-        raise_for_status(Response(302, {}))
+        raise_for_status(ApiResponse(302, {}))

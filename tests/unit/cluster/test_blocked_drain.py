@@ -12,18 +12,18 @@ from tests.fakes.folder import Clock, write
 from tests.fakes.kube_answers import Refused, failure
 from tests.fakes.kube_evictions import DisruptionBudget
 from tests.unit.cluster.desired_states import PROVEN
-from trialboot.cluster.api import Api
-from trialboot.cluster.blocked_drain import MAX_BLOCKERS, MAX_DRY_RUNS, look_at_drain
-from trialboot.core.drain import DRAIN_PAUSE, Blocker, Drain
+from trialboot.cluster.api import ApiClient
+from trialboot.cluster.blocked_drain import MAX_BLOCKERS, MAX_DRY_RUNS, find_drain_and_its_blockers
+from trialboot.core.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.timestamp import add_seconds
-from trialboot.features.fleet.rules.cluster_nodes import parse_node
+from trialboot.features.fleet.rules.parse_node_objects import parse_node
 from trialboot.host.host import Host, utc_now
-from trialboot.records import node_records
+from trialboot.records import node_object_records
 from trialboot.workers import node
 
 SHORT = DisruptionBudget(app="web", needs=2, has=1)
-WEB = Blocker(
+WEB = DrainBlocker(
     namespace="default",
     pod="web-1",
     budget="keep-web",
@@ -48,7 +48,7 @@ def blocked(host: Host, server: ApiServer, request: pytest.FixtureRequest) -> It
     request.getfixturevalue("compared")
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{PROVEN.boot}\n")
     write(host.root, "/proc/uptime", "5000.00 0.00\n")
-    node_records.save_desired_state(host, PROVEN)
+    node_object_records.save_desired_state(host, PROVEN)
     server.cluster.pods.add("web-1", "node-a")
     server.cluster.pods.set_budget("keep-web", SHORT)
     pass_minutes(server, 10)
@@ -65,12 +65,14 @@ def pass_minutes(server: ApiServer, minutes: int) -> None:
 def look(host: Host, before: Drain | None = None, **wants: bool) -> Drain | None:
     clock = Clock()
     patient = replace(host, sleep=clock.sleep, monotonic=clock.monotonic)
-    with Api(patient) as api:
+    with ApiClient(patient) as api:
         wants = {"wants_rollback": False, "has_update": False, **wants}
-        return look_at_drain(host, api, api.get("/api/v1/nodes/node-a"), before, **wants)
+        return find_drain_and_its_blockers(
+            host, api, api.get("/api/v1/nodes/node-a"), before, **wants
+        )
 
 
-def blockers_of_kureds_drain(host: Host, server: ApiServer) -> tuple[Blocker, ...]:
+def blockers_of_kureds_drain(host: Host, server: ApiServer) -> tuple[DrainBlocker, ...]:
     server.cordon_as("kured")
     return look(host).blockers
 
@@ -79,7 +81,7 @@ def test_budget_is_named_on_the_node_and_in_one_event_until_it_allows_the_evicti
     server.cordon_as("kured")
     for _ in range(2):
         node.work(host)
-    assert node_records.load_delivered_state(host).drain.blockers == (WEB,)
+    assert node_object_records.load_delivered_state(host).drain.blockers == (WEB,)
     assert parse_node(server.nodes["node-a"]).summary.blockers == (WEB,)
     (event,) = server.events
     assert (event["type"], event["reason"]) == ("Warning", "DrainBlocked")
@@ -96,18 +98,18 @@ def test_blockers_outlast_an_outage_but_not_a_reboot(host, server):
     node.work(host)
     server.fail_next(503, path="eviction")
     node.work(host)
-    assert node_records.load_delivered_state(host).drain.blockers == (WEB,)
+    assert node_object_records.load_delivered_state(host).drain.blockers == (WEB,)
     write(host.root, "/proc/sys/kernel/random/boot_id", "next\n")
     write(host.root, "/proc/uptime", "100.00 0.00\n")
-    node_records.save_desired_state(host, replace(PROVEN, boot="next"))
+    node_object_records.save_desired_state(host, replace(PROVEN, boot="next"))
     node.work(host)
-    assert node_records.load_delivered_state(host).drain is None
+    assert node_object_records.load_delivered_state(host).drain is None
 
 
 def test_drain_counts_as_given_up_from_the_uncordon_until_its_blockers_are_gone(host, server):
     def is_given_up() -> bool:
         node.work(host)
-        return node_records.was_drain_given_up(host)
+        return node_object_records.was_drain_given_up(host)
 
     server.cordon_as("kured")
     assert not is_given_up()

@@ -11,11 +11,11 @@ import pytest
 from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import Clock, folder_host, write
-from trialboot.cluster.api import Api
+from trialboot.cluster.api import ApiClient
 from trialboot.cluster.credential_plugin import KEPT
 from trialboot.core.errors import ClusterAwayError, ClusterError
 from trialboot.host.host import Host
-from trialboot.host.programs import ProgramResult, run_program_with_limits
+from trialboot.host.run_programs import ProgramResult, run_program_with_limits
 
 NODE = "/api/v1/nodes/node-a"
 KUBELET = "system:node:node-a"
@@ -107,7 +107,7 @@ def runs(host: Host) -> int:
 
 def get(host: Host) -> None:
     """Ask as one worker does, which then ends."""
-    with Api(host, timeout=5) as api:
+    with ApiClient(host, timeout=5) as api:
         assert api.get(NODE)["kind"] == "Node"
 
 
@@ -130,7 +130,7 @@ def test_eks_token_is_cached_across_workers_until_it_expires(
 
 
 def test_token_expiring_between_requests_is_renewed(eks: Host, clock: Clock) -> None:
-    with Api(eks, timeout=5) as api:
+    with ApiClient(eks, timeout=5) as api:
         api.get(NODE)
         clock.sleep(780)
         api.get(NODE)
@@ -169,7 +169,7 @@ def test_plugin_runs_for_each_worker_if_cache_is_unwritable(eks: Host) -> None:
 def test_client_certificate_from_gke_plugin_authenticates(node: Host, server: ApiServer) -> None:
     install(node, GKE, GKE_SCRIPT)
     name_plugin(node, server, command=GKE, args=["--cache-dir", str(node.path(CACHE))])
-    with Api(node, timeout=5) as api:
+    with ApiClient(node, timeout=5) as api:
         api.get(NODE)
         assert api.read_client_common_name() == "system:node:node-a"
     assert server.log[-1].user == "system:node:node-a"
@@ -263,7 +263,7 @@ def test_failing_plugin_raises_retryable_error_with_last_stderr_line(
 
 def test_server_address_is_available_even_if_plugin_fails(eks: Host, server: ApiServer) -> None:
     install(eks, AWS, "#!/bin/sh\nexit 1\n")
-    with Api(eks) as api:
+    with ApiClient(eks) as api:
         assert api.server_url == server.url
         with pytest.raises(ClusterAwayError, match="ended with 1: it said nothing"):
             api.get(NODE)

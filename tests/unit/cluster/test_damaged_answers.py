@@ -10,7 +10,7 @@ import pytest
 from tests.fakes import kubelet
 from tests.fakes.lockserver import LockServer
 from tests.fakes.pki import PKI
-from trialboot.cluster.api import Api
+from trialboot.cluster.api import ApiClient
 from trialboot.core.errors import ClusterAwayError, ClusterError
 from trialboot.host.host import Host
 
@@ -59,6 +59,6 @@ def test_malformed_http_response_raises_cluster_error_promptly(
 ) -> None:
     stranger.instead = answer
     began = time.monotonic()
-    with Api(host, timeout=MAX_SECONDS) as api, pytest.raises(error, match=told):
+    with ApiClient(host, timeout=MAX_SECONDS) as api, pytest.raises(error, match=told):
         api.get("/api/v1/nodes/node-a")
     assert time.monotonic() - began < MAX_SECONDS

@@ -8,8 +8,12 @@ import pytest
 
 from tests.unit.cluster.desired_states import AT, OURS, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP, decide_cordon_patch
-from trialboot.cluster.node import CONDITION, build_event_name, decide_condition_patch
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.cluster.update_node_object import (
+    CONDITION,
+    build_event_name,
+    decide_condition_patch,
+)
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 
 OLD = OURS.replace(AT, "2026-11-20T12:00:00Z")
 OTHER_REASON = OURS.replace("TrialRunning", "TrialUnsure")
@@ -60,7 +64,7 @@ def _object(ownership: str | None, cordoned: object, *owners: str) -> dict[str, 
     ],
 )
 def test_patch_depends_on_desired_state_and_on_who_owns_the_cordon(
-    node: Any, desired: DesiredState, patch: Any
+    node: Any, desired: DesiredNodeState, patch: Any
 ) -> None:
     assert decide_cordon_patch(node, desired, "6f1c") == patch
 

@@ -12,14 +12,14 @@ from tests.fakes.kube_cluster import Pods
 from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import ApiServerContact as Met
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.facts import ApiServer as Met
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import node_records, request_records, status_records
-from trialboot.records.node_records import PODS
+from trialboot.records import duration_and_counter_records, node_object_records, request_records
+from trialboot.records.node_object_records import PODS
 from trialboot.workers import node
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -28,19 +28,19 @@ pytestmark = pytest.mark.usefixtures("compared")
 @pytest.fixture(autouse=True)
 def boot(host: Host, server: ApiServer) -> None:
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{TRIAL.boot}\n")
-    node_records.save_desired_state(host, TRIAL)
+    node_object_records.save_desired_state(host, TRIAL)
     _at(server, 0)
 
 
 def met(host: Host) -> object:
-    return records.load(host, node_records.API_SERVER, Met)
+    return records.load(host, node_object_records.API_SERVER, Met)
 
 
 def test_desired_state_from_another_boot_is_not_sent(host: Host, server: ApiServer) -> None:
-    node_records.save_desired_state(host, replace(TRIAL, boot="before"))
+    node_object_records.save_desired_state(host, replace(TRIAL, boot="before"))
     node.work(host)
     assert server.log == []
-    assert not node_records.is_desired_state_delivered(host)
+    assert not node_object_records.is_desired_state_delivered(host)
 
 
 def test_outage_does_not_erase_record_that_api_server_once_answered(
@@ -61,7 +61,7 @@ def test_http_403_marks_api_server_as_reachable(host: Host, server: ApiServer) -
 
 
 def test_worker_writes_nothing_if_cordon_is_unchanged(host: Host, server: ApiServer) -> None:
-    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_object_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     node.work(host)
     record = host.path(daemon_paths.STATE) / "delivered.json"
     written = record.stat().st_ino
@@ -84,24 +84,24 @@ def test_worker_logs_once_when_it_stops_restoring_cordon(
 def test_event_rejected_with_403_is_resent_only_with_next_desired_state(
     host: Host, server: ApiServer
 ) -> None:
-    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_object_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     server.fail_next(403, method="POST")
     with pytest.raises(RefusedError, match="event Condemned: the API server answered 403"):
         node.work(host)
-    assert node_records.is_desired_state_delivered(host)
+    assert node_object_records.is_desired_state_delivered(host)
     node.work(host)
     assert server.events == []
-    node_records.save_desired_state(host, replace(TRIAL, at="2026-11-22T12:10:00Z"))
+    node_object_records.save_desired_state(host, replace(TRIAL, at="2026-11-22T12:10:00Z"))
     node.work(host)
     assert len(server.events) == 1
 
 
 def test_event_is_resent_after_http_503(host: Host, server: ApiServer) -> None:
-    node_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
+    node_object_records.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     server.fail_next(503, method="POST")
     with pytest.raises(ClusterAwayError, match="event Condemned"):
         node.work(host)
-    assert not node_records.is_desired_state_delivered(host)
+    assert not node_object_records.is_desired_state_delivered(host)
     node.work(host)
     assert len(server.events) == 1
 
@@ -111,20 +111,20 @@ def test_new_event_is_sent_once_even_if_list_of_sent_events_is_full(
 ) -> None:
     """The key of an Event begins with the id of its boot, which is random."""
     earlier = tuple(
-        f"ffff{number:04}-bootproven" for number in range(node_records.NOTICES_REMEMBERED)
+        f"ffff{number:04}-bootproven" for number in range(node_object_records.NOTICES_REMEMBERED)
     )
-    node_records.save_delivered_state(
+    node_object_records.save_delivered_state(
         host,
-        node_records.DeliveredNodeState(
+        node_object_records.DeliveredNodeState(
             desired=TRIAL, cordoned=True, foreign=False, notices=earlier
         ),
     )
-    node_records.save_desired_state(
+    node_object_records.save_desired_state(
         host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),))
     )
     node.work(host)
     assert len(server.events) == 1
-    assert node_records.load_undelivered_notices(host) == ()
+    assert node_object_records.load_undelivered_notices(host) == ()
 
 
 @pytest.mark.parametrize("status", [0, 500, 503])
@@ -182,7 +182,7 @@ def cordoned(host: Host, server: ApiServer) -> Pods:
 def _prove(host: Host, server: ApiServer) -> tuple[bool, str]:
     """Deliver a sound verdict; return whether the node is cordoned, and what its Event says."""
     notice = replace(NOTICE, key="proven", message=PROVEN.message)
-    node_records.save_desired_state(host, replace(PROVEN, notices=(notice,)))
+    node_object_records.save_desired_state(host, replace(PROVEN, notices=(notice,)))
     node.work(host)
     spec = server.nodes["node-a"]["spec"]
     return spec.get("unschedulable", False), server.events[-1]["message"]
@@ -202,8 +202,8 @@ def test_node_drained_during_trial_stays_cordoned_with_uncordon_hint(
     assert is_cordoned
     assert "the node stays cordoned for whoever drained it" in told
     assert "«kubectl uncordon node-a» ends that" in told
-    delivered = node_records.load_delivered_state(host)
-    assert isinstance(delivered, node_records.DeliveredNodeState)
+    delivered = node_object_records.load_delivered_state(host)
+    assert isinstance(delivered, node_object_records.DeliveredNodeState)
     assert (delivered.foreign, delivered.whose[:8]) == (True, "cordoned")
     server.uncordon_as("kubectl-uncordon")
     node.work(host)
@@ -270,7 +270,9 @@ def test_node_stays_cordoned_if_drained_during_reboot(host: Host, server: ApiSer
     """The kubelet ends the pods once it is back, maybe before the first look."""
     host.path("/proc/uptime").write_text("10.00 0.00\n")
     records.save(
-        host, status_records.ABSENCE, Downtime(boot="before", since="2026-12-22T12:00:00Z")
+        host,
+        duration_and_counter_records.ABSENCE,
+        Downtime(boot="before", since="2026-12-22T12:00:00Z"),
     )
     pods = server.cluster.pods
     pods.now = lambda: "2026-12-22T12:01:00Z"
@@ -337,15 +339,15 @@ def test_node_downtime_is_measured_by_api_server_clock(host: Host, server: ApiSe
     """This host's own clock is never asked: it may be wrong after the start."""
     host.path("/proc/uptime").write_text("1030.00 0.00\n")
     records.save(host, request_records.ORDERED, 1000.0)
-    node_records.save_desired_state(host, replace(TRIAL, reason="TrialAhead"))
+    node_object_records.save_desired_state(host, replace(TRIAL, reason="TrialAhead"))
     _at(server, 0)
     node.work(host)
     host.path("/proc/sys/kernel/random/boot_id").write_text("next\n")
     for minute, desired in ((1, TRIAL), (2, PROVEN), (9, PROVEN)):
         _at(server, minute)
-        node_records.save_desired_state(host, replace(desired, boot="next"))
+        node_object_records.save_desired_state(host, replace(desired, boot="next"))
         node.work(host)
-    absence = records.load(host, status_records.ABSENCE, Downtime)
+    absence = records.load(host, duration_and_counter_records.ABSENCE, Downtime)
     assert isinstance(absence, Downtime)
     assert (absence.boot, absence.seconds) == ("next", 150.0)
 
@@ -358,11 +360,11 @@ def test_downtime_is_unknown_if_a_crash_follows_an_uncordon_by_hand(
     ahead = replace(TRIAL, reason="TrialAhead")
     for boot, desired in (("old", ahead), ("trial", PROVEN), ("crashed", PROVEN)):
         write(host.root, "/proc/sys/kernel/random/boot_id", boot)
-        node_records.save_desired_state(host, replace(desired, boot=boot))
+        node_object_records.save_desired_state(host, replace(desired, boot=boot))
         node.work(host)
         if boot == "trial":
             server.uncordon_as("kubectl-uncordon")
-    assert status_records.ABSENCE.load(host) is None
+    assert duration_and_counter_records.ABSENCE.load(host) is None
 
 
 @pytest.mark.parametrize(
@@ -370,24 +372,25 @@ def test_downtime_is_unknown_if_a_crash_follows_an_uncordon_by_hand(
     [
         ("/var/lib/kubelet/pods/a", ""),
         ("/etc/trialboot/trialboot.toml", 'node.name = "node-a"'),
-        (node_records.DELIVERED, ""),
+        (node_object_records.DELIVERED, ""),
     ],
 )
 def test_missing_credential_is_trouble_only_on_a_node(tmp_path, path: str, text: str) -> None:
     plain = folder_host(tmp_path / "plain")
     write(plain.root, "/proc/sys/kernel/random/boot_id", TRIAL.boot)
-    node_records.save_desired_state(plain, TRIAL)
+    node_object_records.save_desired_state(plain, TRIAL)
     node.work(plain)
-    assert plain.exists(node_records.NO_CLUSTER)
-    if path == node_records.DELIVERED:
-        node_records.DELIVERED.save(
-            plain, node_records.DeliveredNodeState(desired=TRIAL, cordoned=True, foreign=False)
+    assert plain.exists(node_object_records.NO_CLUSTER)
+    if path == node_object_records.DELIVERED:
+        node_object_records.DELIVERED.save(
+            plain,
+            node_object_records.DeliveredNodeState(desired=TRIAL, cordoned=True, foreign=False),
         )
     else:
         write(plain.root, path, text)
     with pytest.raises(ClusterError, match=r"node\.enabled = false"):
         node.work(plain)
-    assert not plain.exists(node_records.NO_CLUSTER)
+    assert not plain.exists(node_object_records.NO_CLUSTER)
 
 
 @pytest.mark.parametrize(("cordoned", "is_set"), [(0, True), (1, True), (2, False)])
@@ -399,16 +402,16 @@ def test_broken_node_cordons_itself_only_while_half_of_the_nodes_stay_in_service
         server.add_node(name)
         if number < cordoned:
             server.cordon_as("kubectl-cordon", name)
-    node_records.save_desired_state(host, replace(TRIAL, needs_room=True))
+    node_object_records.save_desired_state(host, replace(TRIAL, needs_room=True))
     node.work(host)
     assert server.nodes["node-a"]["spec"].get("unschedulable", False) is is_set
-    assert node_records.load_delivered_state(host).lacks_room is not is_set
+    assert node_object_records.load_delivered_state(host).lacks_room is not is_set
 
 
 def test_broken_node_that_cannot_see_the_others_cordons_itself(
     host: Host, server: ApiServer
 ) -> None:
     server.fail_next(403, path="includeObject", times=9)
-    node_records.save_desired_state(host, replace(TRIAL, needs_room=True))
+    node_object_records.save_desired_state(host, replace(TRIAL, needs_room=True))
     node.work(host)
     assert server.nodes["node-a"]["spec"]["unschedulable"]

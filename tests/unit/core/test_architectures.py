@@ -7,11 +7,14 @@ import pytest
 from trialboot.core.architecture import ARCHITECTURES, X86_64, Architecture, lookup_architecture
 from trialboot.core.menus.efi import LoadOption, Partition
 from trialboot.core.menus.esp_images import LoaderImage, find_booted_grub_image, is_grub_or_shim
-from trialboot.features.rehearsal.rules.guest import Guest, build_qemu_command
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    VirtualMachineBoot,
+    build_qemu_command,
+)
 
 ARM64 = ARCHITECTURES["aarch64"]
 OPTIONAL = {"disk_controller", "words"}
-GUEST = Guest(kernel="k", initrd="i", disk="d", driver="ahci")
+GUEST = VirtualMachineBoot(kernel="k", initrd="i", disk="d", driver="ahci")
 
 
 @pytest.mark.parametrize("row", ARCHITECTURES.values(), ids=list(ARCHITECTURES))

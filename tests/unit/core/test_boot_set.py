@@ -5,17 +5,17 @@ from dataclasses import fields, replace
 import pytest
 
 from tests.unit.core.checks.samples import boot_set
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
-from trialboot.core.command_line import (
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
+from trialboot.core.kernel_command_line import (
     find_removed_arguments,
     get_argument_value,
     normalize_command_line,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, hash_file_tree
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.shared_terms import short_fingerprint
+from trialboot.core.status_enums import short_fingerprint
 
 
 @pytest.mark.parametrize("part", [field.name for field in fields(BootSet)])
@@ -34,7 +34,7 @@ def test_record_omits_devicetree_key_when_unset() -> None:
 
 
 def test_each_file_of_kept_boot_set_is_paired_with_its_bls_key() -> None:
-    kept = KeptBoot(boot_set=boot_set(), kernel="/k", initrds=("/a", "/b"), devicetree="/d")
+    kept = KeptBootFiles(boot_set=boot_set(), kernel="/k", initrds=("/a", "/b"), devicetree="/d")
     assert kept.bls_key_path_pairs == (
         ("linux", "/k"), ("initrd", "/a"), ("initrd", "/b"), ("devicetree", "/d"),
     )  # fmt: skip
@@ -63,13 +63,15 @@ def test_fingerprint_is_stable_across_trialboot_versions() -> None:
     ],
 )
 def test_file_tree_hash_changes_with_path_or_content(files: tuple[tuple[str, str], ...]) -> None:
-    tree = Tree(files=(("a", "1"), ("b", "2")))
-    assert hash_file_tree(Tree(files=files)) != hash_file_tree(tree)
+    tree = HashedFileTree(files=(("a", "1"), ("b", "2")))
+    assert hash_file_tree(HashedFileTree(files=files)) != hash_file_tree(tree)
 
 
 def test_file_tree_hash_ignores_file_timestamps() -> None:
     files = (("a", "1"),)
-    assert hash_file_tree(Tree(files=files, newest_change=7)) == hash_file_tree(Tree(files=files))
+    assert hash_file_tree(HashedFileTree(files=files, newest_change=7)) == hash_file_tree(
+        HashedFileTree(files=files)
+    )
 
 
 @pytest.mark.parametrize(
@@ -104,8 +106,8 @@ def test_absent_kernel_argument_is_unknown_not_empty() -> None:
 
 def test_non_utf8_names_and_cmdlines_can_be_hashed() -> None:
     odd = b"caf\xe9".decode("utf-8", "surrogateescape")
-    assert hash_file_tree(Tree(files=((odd, "1"),))) != hash_file_tree(
-        Tree(files=(("cafe", "1"),))
+    assert hash_file_tree(HashedFileTree(files=((odd, "1"),))) != hash_file_tree(
+        HashedFileTree(files=(("cafe", "1"),))
     )
     plain = boot_set()
     assert replace(plain, command_line=odd).fingerprint != plain.fingerprint
@@ -118,7 +120,7 @@ def test_combined_initrd_hash_depends_on_each_hash_and_their_order() -> None:
 
 def test_trialboot_arguments_added_to_kept_entry_do_not_change_boot_set() -> None:
     whole, words = boot_set(), ("trialboot.boot=f", "trialboot.modules=/m")
-    kept = KeptBoot(boot_set=whole, kernel="/k", words=words)
+    kept = KeptBootFiles(boot_set=whole, kernel="/k", words=words)
     assert kept.command_line == f"{whole.command_line} trialboot.boot=f trialboot.modules=/m"
     assert normalize_command_line(kept.command_line) == whole.command_line
 

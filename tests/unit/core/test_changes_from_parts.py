@@ -2,7 +2,11 @@
 
 import pytest
 
-from trialboot.core.suspects import Differences, convert_parts_to_changes, name_differences
+from trialboot.core.suspects import (
+    BootSetDifferences,
+    describe_update_parts_as_changes,
+    list_names_of_differences,
+)
 
 
 @pytest.mark.parametrize(
@@ -22,5 +26,7 @@ from trialboot.core.suspects import Differences, convert_parts_to_changes, name_
     ],
 )
 def test_each_part_is_named_without_its_digest(part, name):
-    changes = tuple(convert_parts_to_changes([part]))
-    assert name_differences(Differences(release="6.1", changes=changes, until="")) == [name]
+    changes = tuple(describe_update_parts_as_changes([part]))
+    assert list_names_of_differences(
+        BootSetDifferences(release="6.1", changes=changes, until="")
+    ) == [name]

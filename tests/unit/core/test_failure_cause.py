@@ -4,13 +4,13 @@ import pytest
 
 from trialboot.core.failure_cause import (
     describe_resource_shortfall,
-    is_about_node_pool,
+    is_finding_specific_to_node_pool,
     is_refused_probe,
+    strip_count_of_other_findings,
     summarize_cause,
-    without_count_of_others,
 )
 from trialboot.core.record_codec import parse_record
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.state_types import Failure
 from trialboot.core.verdict import Verdict
 
 
@@ -33,8 +33,8 @@ def test_kernel_refusal_is_the_cause_or_else_the_first_finding(
 
 
 def test_resource_shortfall_is_read_back_as_about_a_pool():
-    assert is_about_node_pool(describe_resource_shortfall("nvidia.com/gpu", 0, 8))
-    assert not is_about_node_pool("link eth0 is gone")
+    assert is_finding_specific_to_node_pool(describe_resource_shortfall("nvidia.com/gpu", 0, 8))
+    assert not is_finding_specific_to_node_pool("link eth0 is gone")
 
 
 PROBE = "load test: 7.2 refuses «a probe» (EINVAL), 6.12 accepted it"
@@ -62,4 +62,7 @@ def test_older_records_get_the_verifiers_refusal_from_their_findings(findings, e
 
 def test_refused_probe_is_evidence_and_never_the_cause():
     assert is_refused_probe(PROBE)
-    assert without_count_of_others(summarize_cause(["link a is gone", PROBE])) == "link a is gone"
+    assert (
+        strip_count_of_other_findings(summarize_cause(["link a is gone", PROBE]))
+        == "link a is gone"
+    )

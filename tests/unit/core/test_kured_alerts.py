@@ -2,7 +2,11 @@
 
 import pytest
 
-from trialboot.core.kured_alerts import NOTE_LASTS, is_kured_note_current, is_paused_by_any_alert
+from trialboot.core.kured_alerts import (
+    NOTE_LASTS,
+    is_last_kured_call_recent,
+    is_paused_by_any_alert,
+)
 from trialboot.core.timestamp import Timestamp, add_seconds
 
 
@@ -26,5 +30,5 @@ def test_kured_is_paused_if_it_asks_prometheus_and_only_lists_exceptions(
 
 def test_note_expires() -> None:
     at = Timestamp("2026-01-01T00:00:00Z")
-    assert is_kured_note_current(at, add_seconds(at, NOTE_LASTS - 1))
-    assert not is_kured_note_current(at, add_seconds(at, NOTE_LASTS))
+    assert is_last_kured_call_recent(at, add_seconds(at, NOTE_LASTS - 1))
+    assert not is_last_kured_call_recent(at, add_seconds(at, NOTE_LASTS))

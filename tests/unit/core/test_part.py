@@ -2,7 +2,13 @@
 
 import pytest
 
-from trialboot.core.update.part import Part, PartKind, name_kernel_part, parse_part, select_parts
+from trialboot.core.update.part import (
+    Part,
+    PartKind,
+    kernel_part_without_build,
+    parse_part,
+    select_parts,
+)
 
 PARTS = {
     "kernel 6.12.9-amd64 #1 SMP Debian": Part(PartKind.KERNEL, "6.12.9-amd64", "#1 SMP Debian"),
@@ -42,4 +48,4 @@ def test_parts_are_selected_by_their_whole_kind():
 
 
 def test_a_kernel_is_named_without_its_build():
-    assert name_kernel_part("6.12.9-amd64") == "kernel 6.12.9-amd64"
+    assert kernel_part_without_build("6.12.9-amd64") == "kernel 6.12.9-amd64"

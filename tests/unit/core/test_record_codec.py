@@ -10,16 +10,16 @@ from hypothesis import strategies as st
 
 from tests.unit.core.checks.samples import NETWORK, baseline, boot_set
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.checks.settling import VerdictTimeLimits
-from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
+from trialboot.core.checks.verdict_from_samples import VerdictTimeLimits
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.sample.facts import Network, Unit
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.sample.network_facts import Network, Unit
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Reboot, Unpin
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Check, CheckAnswer
 
 
@@ -123,7 +123,7 @@ def test_parse_error_includes_index_of_invalid_list_item() -> None:
     assert refused(Series, {"pairs": [["a", "b"], ["c", 1]]}).startswith("record.pairs[1][1]: ")
 
 
-CHOICE = through_json(BootTarget(entry=EntryId("a"), boot_set=boot_set()))
+CHOICE = through_json(BootSetWithEntry(entry=EntryId("a"), boot_set=boot_set()))
 BROKEN: dict[str, tuple[object, str]] = {
     "an unknown key": (
         {"trial": {}, "zeal": 1, "haste": 2},

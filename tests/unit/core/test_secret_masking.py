@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.core.planted import PLANTED, SECRET
-from trialboot.core.safe_text import shorten
+from trialboot.core.safe_text import shorten_text
 from trialboot.core.secret_masking import mask_json, mask_log_line, mask_secrets
 
 
@@ -25,7 +25,7 @@ def test_secret_is_masked_and_the_words_around_it_stay(text: str) -> None:
 @pytest.mark.parametrize("text", PLANTED)
 def test_no_cut_shows_a_part_of_a_secret(text: str) -> None:
     for most in range(4, len(text)):
-        assert SECRET[:4] not in shorten(text, most, end=most // 2)
+        assert SECRET[:4] not in shorten_text(text, most, end=most // 2)
 
 
 def test_url_that_an_older_release_cut_short_is_masked() -> None:
@@ -164,5 +164,5 @@ def test_value_that_is_no_secret_is_not_read_to_its_end(part: str) -> None:
 
 def test_text_is_cut_between_words() -> None:
     text = 'cannot create task: cannot apply: controller "memory" not available'
-    assert shorten(text, 60) == 'cannot create task: cannot apply: controller "memory" not …'
-    assert shorten(text, 54, end=36) == 'cannot create … controller "memory" not available'
+    assert shorten_text(text, 60) == 'cannot create task: cannot apply: controller "memory" not …'
+    assert shorten_text(text, 54, end=36) == 'cannot create … controller "memory" not available'

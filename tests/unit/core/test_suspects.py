@@ -14,20 +14,20 @@ from tests.unit.core.changed import (
     differing,
 )
 from tests.unit.core.trial.samples import GOOD
-from trialboot.core.shared_terms import Risk
+from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.suspects import (
-    Differences,
-    advise_on_arguments,
+    BootSetDifferences,
+    advise_on_suspect_kernel_arguments,
     compare_boot_sets,
     compare_releases,
     differs_only_in_kernel,
     find_suspects,
+    list_names_of_differences,
     mentions_change,
-    name_differences,
 )
-from trialboot.core.update.change import Change, Kind, make_change
+from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
 
-UNUSED = make_change(Kind.FIRMWARE_UNUSED, "wifi.bin", "absent", "new", Risk.NOTICE)
+UNUSED = make_change(ChangeKind.FIRMWARE_UNUSED, "wifi.bin", "absent", "new", ChangeRisk.NOTICE)
 
 
 @pytest.mark.parametrize(
@@ -43,7 +43,7 @@ UNUSED = make_change(Kind.FIRMWARE_UNUSED, "wifi.bin", "absent", "new", Risk.NOT
     ],
 )
 def test_differences_are_named(changes: list[Change], names: list[str]) -> None:
-    assert name_differences(differing(*changes)) == names
+    assert list_names_of_differences(differing(*changes)) == names
 
 
 def test_only_another_release_counts_as_only_the_kernel() -> None:
@@ -54,7 +54,7 @@ def test_only_another_release_counts_as_only_the_kernel() -> None:
 def test_boot_sets_alone_show_which_parts_differ() -> None:
     good = replace(GOOD.boot_set, release="6.1")
     tried = replace(good, modules="other", firmware="other")
-    assert name_differences(differing(*compare_boot_sets(good, tried))) == [
+    assert list_names_of_differences(differing(*compare_boot_sets(good, tried))) == [
         "firmware files",
         "module files",
     ]
@@ -87,28 +87,35 @@ def test_named_file_clears_the_kernel_but_named_module_does_not() -> None:
 
 def test_advice_undoes_the_arguments() -> None:
     change = arguments("ro a=1")
-    assert advise_on_arguments(differing(change)).startswith("remove «a=1» and restore «quiet» ")
-    assert advise_on_arguments(differing(change, NEW_KERNEL)).startswith(
+    assert advise_on_suspect_kernel_arguments(differing(change)).startswith(
+        "remove «a=1» and restore «quiet» "
+    )
+    assert advise_on_suspect_kernel_arguments(differing(change, NEW_KERNEL)).startswith(
         "to test whether the arguments are"
     )
-    assert not advise_on_arguments(differing(change, FIRMWARE, error=BAD_FILE))
+    assert not advise_on_suspect_kernel_arguments(differing(change, FIRMWARE, error=BAD_FILE))
 
 
 def with_panic(*others, reasons=(), line="ro panic=10"):
-    changes = (make_change(Kind.COMMAND_LINE, "command line", "ro", line), *others)
-    return Differences(release="2", changes=changes, until="", reasons=reasons)
+    changes = (make_change(ChangeKind.COMMAND_LINE, "command line", "ro", line), *others)
+    return BootSetDifferences(release="2", changes=changes, until="", reasons=reasons)
 
 
 def test_panic_argument_is_left_out_beside_another_change():
-    kernel = make_change(Kind.KERNEL_SWITCHED, "release", "1", "2")
-    assert name_differences(with_panic(kernel)) == ["kernel 1 → 2"]
-    assert advise_on_arguments(with_panic(kernel)) == ""
-    assert advise_on_arguments(with_panic(line="ro a panic=10")).startswith("remove «a» where")
+    kernel = make_change(ChangeKind.KERNEL_SWITCHED, "release", "1", "2")
+    assert list_names_of_differences(with_panic(kernel)) == ["kernel 1 → 2"]
+    assert advise_on_suspect_kernel_arguments(with_panic(kernel)) == ""
+    assert advise_on_suspect_kernel_arguments(with_panic(line="ro a panic=10")).startswith(
+        "remove «a» where"
+    )
 
 
 def test_panic_argument_alone_is_undone_only_after_a_boot_without_a_verdict():
-    assert "«trialboot doctor --unset panic»" in advise_on_arguments(with_panic())
+    assert "«trialboot doctor --unset panic»" in advise_on_suspect_kernel_arguments(with_panic())
     checked = with_panic(reasons=("link a is gone",))
-    assert advise_on_arguments(checked).startswith("panic= cannot cause this")
-    assert name_differences(checked) == ["argument panic=10 (new)"]
-    assert advise_on_arguments(Differences(release="2", changes=(), until="")) == ""
+    assert advise_on_suspect_kernel_arguments(checked).startswith("panic= cannot cause this")
+    assert list_names_of_differences(checked) == ["argument panic=10 (new)"]
+    assert (
+        advise_on_suspect_kernel_arguments(BootSetDifferences(release="2", changes=(), until=""))
+        == ""
+    )

@@ -2,12 +2,12 @@
 
 import pytest
 
-from trialboot.core.timeline_tags import TimelineTag, read_tag_of_older_text
+from trialboot.core.timeline_tags import TimelineTag, infer_tag_of_older_timeline_entry
 
 
 @pytest.mark.parametrize("tag", [tag for tag in TimelineTag if tag])
 def test_tag_is_read_back(tag):
-    assert read_tag_of_older_text(tag.with_details("failed: armed: anything")) is tag
+    assert infer_tag_of_older_timeline_entry(tag.with_details("failed: armed: anything")) is tag
 
 
 @pytest.mark.parametrize(
@@ -20,4 +20,4 @@ def test_tag_is_read_back(tag):
     ],
 )
 def test_texts_of_older_releases_are_understood(text, tag):
-    assert read_tag_of_older_text(text) is tag
+    assert infer_tag_of_older_timeline_entry(text) is tag

@@ -14,9 +14,9 @@ from tests.unit.core.changed import (
     arguments,
     differing,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.likely_causes import list_changed_packages
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.update_origin import find_boot_set_origin
 

@@ -10,12 +10,12 @@ from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.record_codec import stored_class_name
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.loop import DueTime
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Scheduler
-from trialboot.daemon.state import StatePublisher
+from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.host import records
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
-from trialboot.report.state import StateSources
+from trialboot.report.state_json import StateFileInputs
 
 
 class Desk:
@@ -40,7 +40,7 @@ class Desk:
 
     def begins(self) -> DaemonContext:
         """Start the daemon, as after an upgrade."""
-        view = StateSources(at=to_timestamp(NOON), mode="armed", trial=Trial(), next_boot=None)
+        view = StateFileInputs(at=to_timestamp(NOON), mode="armed", trial=Trial(), next_boot=None)
         self.publisher = StatePublisher(self.host, DueTime(self.host), lambda: view)
         bus: Any = self
         self.scheduler = Scheduler(self.host, bus, self.publisher)

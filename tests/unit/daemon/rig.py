@@ -10,26 +10,26 @@ from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import AT, HERE, todo_of
 from trialboot.config import PATH
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.facts import Unknown
 from trialboot.core.record_codec import stored_class_name
 from trialboot.core.trial.actions import Action
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
-from trialboot.daemon.loop import DueTime
-from trialboot.daemon.requests import RequestHandler
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.daemon.current_config import CurrentConfig
+from trialboot.daemon.event_loop import DueTime
+from trialboot.daemon.operator_requests import RequestHandler
 from trialboot.daemon.scheduler import DaemonContext, Scheduler, Worker
-from trialboot.daemon.settings import CurrentConfig
-from trialboot.daemon.snapshots import SnapshotScheduler
-from trialboot.daemon.state import StatePublisher
-from trialboot.daemon.trial import TrialRunner
+from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
+from trialboot.daemon.state_publisher import StatePublisher
+from trialboot.daemon.trial_runner import TrialRunner
 from trialboot.daemon.verdict_handler import VerdictHandler
 from trialboot.records import package_records, trial_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
-from trialboot.report.state import StateSources
 from trialboot.report.state_file import read_state
+from trialboot.report.state_json import StateFileInputs
 
 BACKUP = ("shutdown", "backup", "it runs", "block", 0, 42)
 """A lock against shutdowns, as logind lists it."""
@@ -173,8 +173,8 @@ class Rig:
         self.requests = RequestHandler(tools, self.runner, self.snapshots)
         self.judging = VerdictHandler(tools, self.snapshots, self.runner, self.settings)
 
-    def _view(self) -> StateSources:
-        return StateSources(
+    def _view(self) -> StateFileInputs:
+        return StateFileInputs(
             at=self.host.timestamp(),
             mode=str(self.runner.mode),
             trial=self.trial,
@@ -280,7 +280,7 @@ class Rig:
 
 
 def next_boot_of(
-    running: BootTarget | Unknown, wanted: BootTarget | Unknown, **more: Any
+    running: BootSetWithEntry | Unknown, wanted: BootSetWithEntry | Unknown, **more: Any
 ) -> NextBoot:
     """Return what a snapshot of the rig's boot finds."""
     return replace(NEXT_BOOT, taken_at=AT, boot=HERE, running=running, wanted=wanted, **more)

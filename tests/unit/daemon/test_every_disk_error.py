@@ -20,10 +20,10 @@ import pytest
 from tests.bus.conftest import ARMED, BOOT, GOOD, NEW, VERIFY, judgement, next_boot
 from tests.fakes.folder import Clock, folder_host, write
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import Reboot, SecureRollback
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.records import trial_records
 from trialboot.report.state_file import read_state
 
@@ -93,10 +93,10 @@ class Scene:
     """What is on disk when the daemon starts, what its workers find, and what somebody asks."""
 
     decision: Decision
-    runs: BootTarget
+    runs: BootSetWithEntry
     outcome: Outcome = Outcome.WORSE
     ask: tuple[str, ...] = ("Verify",)
-    wanted: BootTarget = NEW
+    wanted: BootSetWithEntry = NEW
     step: int = 3
     """Each so many-th place is tried."""
 

@@ -7,11 +7,11 @@ import pytest
 
 from tests.unit.daemon.desk import Desk
 from tests.unit.features.fleet.rules.nodes import BLESSED, NOT_SURE, WAITING
-from trialboot.core.drain import Blocker, Drain
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.drain_blockers import Drain, DrainBlocker
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.facts import BootId
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
-from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.node_object import (
     DAILY,
@@ -20,14 +20,14 @@ from trialboot.daemon.node_object import (
     NodeReconciler,
 )
 from trialboot.daemon.scheduler import AGAIN
-from trialboot.records import node_records
+from trialboot.records import node_object_records
 
 HOUR = 3600
 AT = "2026-01-01T00:00:00Z"
-CORDON = DesiredState(
+CORDON = DesiredNodeState(
     cordoned=True, reason="Stranded", message="m", condition="False", boot="b", at=AT
 )
-FREE = DesiredState(
+FREE = DesiredNodeState(
     cordoned=False, reason="BootProven", message="m", condition="True", boot="b", at=AT
 )
 
@@ -46,15 +46,15 @@ class NodeDesk(Desk):
         self.write("/proc/uptime", f"{uptime:.2f} 0.00\n")
 
     def work(self) -> None:
-        desired = node_records.load_desired_state(self.host)
-        delivered = node_records.DeliveredNodeState(
+        desired = node_object_records.load_desired_state(self.host)
+        delivered = node_object_records.DeliveredNodeState(
             desired=desired,
             cordoned=desired.cordoned or self.cordoned,
             foreign=self.cordoned,
             ready=self.ready,
             drain=self.drain,
         )
-        node_records.save_delivered_state(self.host, delivered)
+        node_object_records.save_delivered_state(self.host, delivered)
 
 
 @pytest.fixture
@@ -124,7 +124,7 @@ def test_phase_change_during_worker_run_triggers_another_label_update(desk: Node
 
 @pytest.mark.parametrize(
     ("drain", "cordoned", "looks"),
-    [(Drain(), False, 12), (Drain(), True, 30), (Drain(blockers=(Blocker(),)), False, 30)],
+    [(Drain(), False, 12), (Drain(), True, 30), (Drain(blockers=(DrainBlocker(),)), False, 30)],
 )
 def test_drain_is_watched_long_after_the_boot(
     desk: NodeDesk, drain: Drain, looks: int, *, cordoned: bool
@@ -156,17 +156,19 @@ def test_not_ready_node_is_polled_until_ready(desk: NodeDesk) -> None:
 
 
 def test_desired_state_from_another_boot_is_not_delivered(desk: NodeDesk) -> None:
-    node_records.save_desired_state(desk.host, replace(FREE, boot="a"))
+    node_object_records.save_desired_state(desk.host, replace(FREE, boot="a"))
     desk.turn()
     assert desk.later(2 * DAILY) == 0
 
 
 def test_new_boot_replaces_desired_state_of_previous_boot(desk: NodeDesk) -> None:
-    node_records.save_desired_state(desk.host, replace(CORDON, reason="TrialAhead", boot="a"))
+    node_object_records.save_desired_state(
+        desk.host, replace(CORDON, reason="TrialAhead", boot="a")
+    )
     steady = Trial(boot=BootId("b"))
     desk.node.init_desired_state(steady, AT)
     assert desk.later(1) == 1
-    desired = node_records.load_delivered_state(desk.host).desired
+    desired = node_object_records.load_delivered_state(desk.host).desired
     assert (desired.boot, desired.cordoned, desired.condition) == ("b", False, "Unknown")
     desk.node.init_desired_state(steady, AT)
     assert desk.later(HOUR) == 0, "it is told once"
@@ -184,7 +186,7 @@ def test_cordon_is_applied_within_seconds_after_api_outage(desk: NodeDesk) -> No
     desk.later(600)
     desk.error = None
     assert desk.later(FIRST_PAUSE) == 1
-    assert node_records.is_desired_state_delivered(desk.host)
+    assert node_object_records.is_desired_state_delivered(desk.host)
 
 
 def test_failed_node_poll_is_retried_and_reported(desk: NodeDesk) -> None:
@@ -239,7 +241,7 @@ def test_transient_403_delays_cordon_only_by_seconds(desk: NodeDesk) -> None:
     desk.later(10)
     desk.error = None
     assert desk.later(10) == 1
-    assert node_records.is_desired_state_delivered(desk.host)
+    assert node_object_records.is_desired_state_delivered(desk.host)
 
 
 def test_desired_state_changed_during_worker_run_is_sent_without_error(
@@ -247,11 +249,11 @@ def test_desired_state_changed_during_worker_run_is_sent_without_error(
 ) -> None:
     desk.node.set_desired_state(CORDON)
     desk.later(1)
-    node_records.save_desired_state(desk.host, FREE)
+    node_object_records.save_desired_state(desk.host, FREE)
     desk.node.worker.on_end("done")
     assert caplog.messages == []
     assert desk.later(10) == 1
-    assert node_records.is_desired_state_delivered(desk.host)
+    assert node_object_records.is_desired_state_delivered(desk.host)
 
 
 def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDesk) -> None:
@@ -264,7 +266,7 @@ def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDes
 
 
 def test_host_without_a_cluster_waits_for_no_api_server(desk: NodeDesk) -> None:
-    desk.work = lambda: node_records.NO_CLUSTER.save(desk.host, AT)
+    desk.work = lambda: node_object_records.NO_CLUSTER.save(desk.host, AT)
     desk.node.set_desired_state(FREE)
     assert desk.later(HOUR) == 1
     assert (desk.node.is_delivery_pending, desk.node.seen_at) == (False, "")

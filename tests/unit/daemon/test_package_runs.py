@@ -9,14 +9,14 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.fakes.locks import held
 from tests.unit.report.states import next_boot
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.transaction import RunState
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.transaction import PackageRunState
 from trialboot.daemon.package_runs import MAX_BYTES, PackageRuns
 from trialboot.host import records
 from trialboot.host.record_repair import read_notes_about_lost_records
-from trialboot.readers.hook_notes import FOLDER
+from trialboot.readers.package_hook_notes import FOLDER
 from trialboot.records import package_records
 from trialboot.records.package_records import JOURNAL
 
@@ -111,7 +111,7 @@ def test_package_run_is_marked_interrupted_when_apt_process_dies(place: Place) -
     assert is_running(runs)
     shutil.rmtree(place.root / f"proc/{APT}")
     assert not is_running(runs)
-    assert runs.journal[-1].state is RunState.INTERRUPTED
+    assert runs.journal[-1].state is PackageRunState.INTERRUPTED
 
 
 def test_package_run_without_known_process_ends_after_ten_idle_minutes(place: Place) -> None:
@@ -124,7 +124,7 @@ def test_package_run_without_known_process_ends_after_ten_idle_minutes(place: Pl
     assert not is_running(runs)
     ended = runs.reconcile_with_snapshot(next_boot(), TIME)
     assert ended is not None
-    assert ended.state is RunState.INTERRUPTED
+    assert ended.state is PackageRunState.INTERRUPTED
 
 
 DPKG = "var/lib/dpkg/lock"
@@ -162,7 +162,7 @@ def test_snapshot_closes_finished_package_run_and_stores_new_package_list(place:
     place.write(package_records.PACKAGES_SEEN, "newer")
     ended = runs.reconcile_with_snapshot(next_boot(), TIME)
     assert ended is not None
-    assert (ended.state, ended.settled) == (RunState.CLOSED, True)
+    assert (ended.state, ended.settled) == (PackageRunState.CLOSED, True)
     assert place.host.read_text(package_records.PACKAGES) == "newer"
     assert not place.host.exists(package_records.PACKAGES_SEEN)
     assert runs.reconcile_with_snapshot(next_boot(), TIME) is None

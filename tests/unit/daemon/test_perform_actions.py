@@ -11,10 +11,10 @@ import pytest
 
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace, flat_trial
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.errors import HostError, NotGivenBackError, StoreError, TrialbootError
-from trialboot.core.facts import BootId, EntryId
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -29,6 +29,7 @@ from trialboot.core.trial.actions import (
     Unpin,
     UpdateNode,
 )
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import (
     Booted,
     BootPartitionFull,
@@ -41,21 +42,20 @@ from trialboot.core.trial.events import (
     SnapshotTaken,
 )
 from trialboot.core.trial.execution.loader_handback import without_completed_actions
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget, Failure
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry, Failure
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 from trialboot.daemon.perform_actions import decide_and_perform, perform_remaining_actions
 
 AT: Final = "2026-01-01T00:00:00Z"
 NOW, LATER = BootId("boot-now"), BootId("boot-later")
 GOOD, NEW, OTHER = (
-    BootTarget(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name))
+    BootSetWithEntry(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name))
     for name in ("good", "new", "other")
 )
-ARMED, OBSERVE = Policy(armed=True), Policy()
+ARMED, OBSERVE = TrialSettings(armed=True), TrialSettings()
 
 
 class PowerCutError(BaseException):
@@ -73,7 +73,7 @@ class World:
     default: str = ""
     once: str = ""
     boot_store: set[str] = field(default_factory=set)
-    desired: DesiredState | None = None
+    desired: DesiredNodeState | None = None
     reboots: list[BootId] = field(default_factory=list)
     effects: int = 0
     power: int = -1
@@ -117,7 +117,7 @@ class World:
             case _:
                 raise AssertionError(f"{action} is not the pin worker's")
 
-    def set_desired_state(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredNodeState) -> None:
         self._effect("set_desired_state")
         self.desired = desired
 
@@ -149,7 +149,7 @@ class World:
 class Case:
     trial: Trial
     event: Event
-    policy: Policy
+    policy: TrialSettings
 
     @property
     def todo(self) -> tuple[Action, ...]:
@@ -173,7 +173,7 @@ class Case:
         return decide_and_perform(self.trial, self.event, self.policy, world)
 
 
-def parts(case: Case) -> tuple[Trial, Event, Policy]:
+def parts(case: Case) -> tuple[Trial, Event, TrialSettings]:
     return case.trial, case.event, case.policy
 
 

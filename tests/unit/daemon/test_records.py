@@ -17,14 +17,14 @@ from tests.unit.core.trial.samples import (
     judged,
 )
 from tests.unit.daemon.rig import Rig, next_boot_of
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot, ObservedBoots
-from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
+from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
+from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.core.trial.state import Trial
-from trialboot.daemon.pending_update import PendingUpdateClock
-from trialboot.records import node_records, status_records
+from trialboot.daemon.pending_update import PendingUpdateTracker
+from trialboot.records import duration_and_counter_records, node_object_records
 
 UPDATED = next_boot_of(GOOD, NEW)
-BEHIND = PendingUpdate(since=AT, release="6.1-new", reason=Wait.FLEET, why="wait")
+BEHIND = PendingUpdate(since=AT, release="6.1-new", reason=PendingUpdateReason.FLEET, why="wait")
 
 
 def test_snapshot_follows_the_pause(start) -> None:
@@ -44,24 +44,27 @@ def test_final_failure_has_no_pause(start) -> None:
 
 def test_behind_clock_survives_restarts_and_ignores_rewording(start) -> None:
     host = start(WAITING).host
-    assert PendingUpdateClock(host).update(WAITING, UPDATED, "wait")
-    clock = PendingUpdateClock(host)
+    assert PendingUpdateTracker(host).update(WAITING, UPDATED, "wait")
+    clock = PendingUpdateTracker(host)
     assert not clock.update(WAITING, replace(UPDATED, taken_at="2026-02-01T00:00:00Z"), "soon")
-    assert (status_records.load_pending_update(host), clock.behind) == (
+    assert (duration_and_counter_records.load_pending_update(host), clock.behind) == (
         BEHIND,
         replace(BEHIND, why="soon"),
     )
     assert clock.update(BLESSED, next_boot_of(NEW, NEW), "")
-    assert not host.exists(status_records.BEHIND)
+    assert not host.exists(duration_and_counter_records.BEHIND)
 
 
 def test_behind_clock_runs_in_memory_until_it_can_be_stored(start) -> None:
     host = start(WAITING).host
-    host.path(status_records.BEHIND).mkdir()
-    clock = PendingUpdateClock(host)
+    host.path(duration_and_counter_records.BEHIND).mkdir()
+    clock = PendingUpdateTracker(host)
     assert (clock.update(WAITING, UPDATED, "wait"), clock.behind) == (False, BEHIND)
-    host.path(status_records.BEHIND).rmdir()
-    assert (clock.update(WAITING, UPDATED, "wait"), status_records.load_pending_update(host)) == (
+    host.path(duration_and_counter_records.BEHIND).rmdir()
+    assert (
+        clock.update(WAITING, UPDATED, "wait"),
+        duration_and_counter_records.load_pending_update(host),
+    ) == (
         True,
         BEHIND,
     )
@@ -84,15 +87,15 @@ def test_observed_failure_is_stored_and_nothing_is_done(start) -> None:
         at=AT,
         target=NEW,
         good=GOOD.boot_set,
-        result=ArmedOutcome.ROLL_BACK,
+        result=OutcomeIfArmed.ROLL_BACK,
         why="verdict worse: because worse",
         reasons=WORSE.reasons,
     )
     stored = ObservedBoots(
         good=GOOD.boot_set, entry="Linux 6.1-good", unproven=HERE, boots=(boot,)
     )
-    assert status_records.load_observed(rig.host) == stored
-    assert (rig.pinned, rig.bus.reboots, node_records.load_desired_state(rig.host)) == (
+    assert duration_and_counter_records.load_observed_boots(rig.host) == stored
+    assert (rig.pinned, rig.bus.reboots, node_object_records.load_desired_state(rig.host)) == (
         [],
         [],
         None,
@@ -105,12 +108,15 @@ def test_observed_boot_gets_another_verification_after_a_dead_worker(start) -> N
     rig.settle()
     rig.bus.end("verify", "failed")
     rig.settle()
-    assert (rig.trial.judged, rig.runner.observed.boots[-1].result) == (None, ArmedOutcome.PENDING)
+    assert (rig.trial.judged, rig.runner.observed.boots[-1].result) == (
+        None,
+        OutcomeIfArmed.PENDING,
+    )
 
 
 def test_unchanged_observation_is_not_stored_again(start) -> None:
     rig = observing(start)
-    status_records.OBSERVED.remove(rig.host)
+    duration_and_counter_records.OBSERVED.remove(rig.host)
     rig.identify(rig.runner.next_boot)
     rig.process(rig.runner.next_boot)
-    assert not rig.host.exists(status_records.OBSERVED)
+    assert not rig.host.exists(duration_and_counter_records.OBSERVED)

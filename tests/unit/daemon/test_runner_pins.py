@@ -30,12 +30,12 @@ from trialboot.core.errors import (
     LoaderError,
     NotGivenBackError,
 )
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Damaged, DrillWanted, Held
-from trialboot.core.trial.values import DrillFault
-from trialboot.daemon.trial import DELAYED, GIVE_BACK_AGAIN, TRY_AGAIN
-from trialboot.records import drill_order
+from trialboot.core.trial.state_types import DrillFault
+from trialboot.daemon.trial_runner import DELAYED, GIVE_BACK_AGAIN, TRY_AGAIN
+from trialboot.records import pending_drill
 
 ARMING = (PinKnownGood(GOOD.boot_set), Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry))
 GIVE_BACK = (ForgetOnce(), Unpin())
@@ -106,7 +106,7 @@ def test_kexec_script_is_masked_only_when_setting_one_shot(start, todo, masked) 
 def test_requested_drill_is_stored_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     rig.process(DrillWanted(at=AT, boot=HERE, failure=DrillFault.PANIC))
-    assert drill_order.read_drill_order(rig.host, rig.trial) is not None
+    assert pending_drill.read_drill_order(rig.host, rig.trial) is not None
 
 
 # --- a decision that is not finished

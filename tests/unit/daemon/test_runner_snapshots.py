@@ -24,21 +24,21 @@ from tests.unit.core.trial.samples import (
 from tests.unit.daemon.rig import next_boot_of
 from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import BootOnce, ForgetOnce
-from trialboot.core.trial.boot_end import BootEnd, BootEnds, Ending
 from trialboot.core.trial.events import BootPartitionFull, Recalled
-from trialboot.core.trial.machine.drill import DrillOrder
-from trialboot.core.trial.machine.hold_expiry import LOOK_AGAIN
-from trialboot.core.trial.machine.node_updates import make_node_update_action
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Drill, DrillFault, Hold, Probation
+from trialboot.core.trial.state_machine.drill import DrillOrder
+from trialboot.core.trial.state_machine.hold_expiry import LOOK_AGAIN
+from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
+from trialboot.core.trial.state_types import Drill, DrillFault, Hold, Probation
 from trialboot.core.update.update import Update
-from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
+from trialboot.daemon.trial_runner import MAX_UNKNOWN_SECONDS
 from trialboot.records import (
-    boot_records,
-    drill_order,
-    node_records,
+    next_and_past_boot_records,
+    node_object_records,
+    pending_drill,
     request_records,
     trial_records,
 )
@@ -82,11 +82,11 @@ def test_unfinished_decision_is_completed_before_the_booted_event(start) -> None
 @pytest.mark.parametrize(("running", "boot"), [(GOOD, HERE), (BLIND, LATER)])
 def test_desired_state_is_renewed_once_the_running_boot_set_is_known(start, running, boot) -> None:
     rig = start(of_last_boot(STEADY))
-    node_records.save_desired_state(
+    node_object_records.save_desired_state(
         rig.host, make_node_update_action(rig.trial, AT, "BootProven", "sound").desired
     )
     rig.identify(next_boot_of(running, GOOD))
-    assert node_records.load_desired_state(rig.host).boot == boot
+    assert node_object_records.load_desired_state(rig.host).boot == boot
 
 
 def test_placeholder_record_is_replaced_once_real_record_becomes_readable(start) -> None:
@@ -106,8 +106,8 @@ def test_record_corrupted_after_startup_leaves_trial_unchanged(start) -> None:
 
 def test_crash_of_previous_boot_counts_against_probation(start) -> None:
     rig = start(of_last_boot(ON_PROBATION))
-    end = BootEnd(boot=LATER, found_in=HERE, at=AT, release="6.1-new", how=Ending.PANIC)
-    boot_records.ENDS.save(rig.host, BootEnds(boot=HERE, ends=(end,)))
+    end = BootEnd(boot=LATER, found_in=HERE, at=AT, release="6.1-new", how=BootEndKind.PANIC)
+    next_and_past_boot_records.ENDS.save(rig.host, BootEnds(boot=HERE, ends=(end,)))
     rig.identify(next_boot_of(NEW, NEW))
     assert rig.trial.probation.crashes == 1
     assert rig.runner.policy.probation_seconds == 7 * 86400
@@ -116,7 +116,7 @@ def test_crash_of_previous_boot_counts_against_probation(start) -> None:
 def test_drill_records_the_boot_in_which_it_cut_off_the_network(start) -> None:
     wanted = Drill(failure=DrillFault.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(flat_replace(STEADY, drill=wanted)))
-    drill_order.ORDER.save(rig.host, DrillOrder(at=AT, boot=LATER, failed_at=AT, failed=HERE))
+    pending_drill.ORDER.save(rig.host, DrillOrder(at=AT, boot=LATER, failed_at=AT, failed=HERE))
     rig.identify(UNCHANGED)
     assert rig.trial.drill.cut_off == HERE
 

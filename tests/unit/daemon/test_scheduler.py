@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.trial.samples import NEW, STEADY, seen
 from tests.unit.daemon.desk import Desk
-from trialboot.daemon.loop import DueTime
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import AGAIN, EXCLUSIVE_LIMIT, Worker
 
 

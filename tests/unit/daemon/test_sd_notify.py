@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from trialboot.daemon import journal
+from trialboot.daemon import journal_logging
 
 
 def test_message_is_sent_as_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -14,7 +14,7 @@ def test_message_is_sent_as_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
         supervisor.bind(f"\0{name}")
         monkeypatch.setenv("NOTIFY_SOCKET", f"@{name}")
-        journal.notify_systemd("STATUS=«held»\nREADY=1")
+        journal_logging.notify_systemd("STATUS=«held»\nREADY=1")
         (line,) = supervisor.recv(4096, socket.MSG_DONTWAIT).decode().splitlines()
     assert line.startswith("STATUS=«held»")
 
@@ -23,5 +23,5 @@ def test_send_failure_is_silently_ignored(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setenv("NOTIFY_SOCKET", f"@trialboot-test-{os.getpid()}-nobody")
-    journal.notify_systemd("WATCHDOG=1")
+    journal_logging.notify_systemd("WATCHDOG=1")
     assert not caplog.records

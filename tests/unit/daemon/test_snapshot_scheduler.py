@@ -4,8 +4,8 @@ import shutil
 
 from tests.fakes.folder import write
 from tests.unit.core.trial.samples import GOOD, NEW, STEADY, seen
-from trialboot.daemon.loop import Loop
-from trialboot.daemon.snapshots import QUIET_AFTER_PACKAGES
+from trialboot.daemon.event_loop import Loop
+from trialboot.daemon.snapshot_scheduler import QUIET_AFTER_PACKAGES
 
 
 def with_running_snapshot(start):

@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
-from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
+from trialboot.daemon.expiry_timers import ClockTrustTracker, UnknownBootSetTimer
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import boot_records
+from trialboot.records import next_and_past_boot_records
 
 NOON: Final = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)
 DAY: Final = 86400.0
@@ -50,7 +50,7 @@ class Machine:
 
 
 def since(machine: Machine) -> object:
-    return records.load(machine.host, boot_records.UNKNOWN_SINCE, str)
+    return records.load(machine.host, next_and_past_boot_records.UNKNOWN_SINCE, str)
 
 
 def test_time_with_unknown_boot_set_is_counted_across_restarts_and_reboots(tmp_path: Path) -> None:
@@ -93,7 +93,7 @@ def test_stored_start_time_in_the_future_is_reset(
     tmp_path: Path,
 ) -> None:
     machine = Machine(tmp_path)
-    records.save(machine.host, boot_records.UNKNOWN_SINCE, "2036-01-01T00:00:00Z")
+    records.save(machine.host, next_and_past_boot_records.UNKNOWN_SINCE, "2036-01-01T00:00:00Z")
     assert UnknownBootSetTimer(machine.host).elapsed_seconds() == 0
     assert since(machine) == "2026-03-01T12:00:00Z"
 
@@ -102,7 +102,7 @@ def test_clock_is_trusted_after_six_hours_if_systemd_timedated_is_unavailable(
     tmp_path: Path,
 ) -> None:
     machine = Machine(tmp_path)
-    records.save(machine.host, boot_records.UNKNOWN_SINCE, "2026-02-28T12:00:00Z")
+    records.save(machine.host, next_and_past_boot_records.UNKNOWN_SINCE, "2026-02-28T12:00:00Z")
     machine.synchronised = None
     unknown = UnknownBootSetTimer(machine.host)
     assert unknown.elapsed_seconds() == 0
@@ -112,7 +112,7 @@ def test_clock_is_trusted_after_six_hours_if_systemd_timedated_is_unavailable(
 
 def test_ntp_status_is_queried_again_only_after_clock_jump(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
-    clock = ClockWatch(machine.host)
+    clock = ClockTrustTracker(machine.host)
     steps: tuple[Callable[[], object], ...] = (
         lambda: None,
         lambda: machine.passes(3600),

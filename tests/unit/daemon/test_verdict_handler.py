@@ -21,11 +21,11 @@ from tests.unit.daemon.rig import Rig, next_boot_of
 from trialboot.config import VerifyConfig
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.errors import ConfigError
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
 from trialboot.core.verdict import Verdict
 from trialboot.daemon.scheduler import CANCELED
-from trialboot.records import status_records, verdict_records
+from trialboot.records import duration_and_counter_records, verdict_records
 
 TIMES = VerifyConfig()
 
@@ -135,7 +135,7 @@ def test_boot_duration_is_measured_until_first_verdict(start) -> None:
     rig.later()
     rig.set_uptime(700)
     verify(rig, UNSURE)
-    assert status_records.BOOT_DURATION.load(rig.host) == 105
+    assert duration_and_counter_records.BOOT_DURATION.load(rig.host) == 105
 
 
 def test_verdict_is_recorded_even_if_boot_duration_is_unknown(start, caplog) -> None:

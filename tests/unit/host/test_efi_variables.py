@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import LoadOption, encode_load_option
 from trialboot.host import efi_variables
 from trialboot.host.host import Host

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.unit.host.file_trees import make_tree
+from trialboot.host.file_trees import hard_link_tree, list_tree_files
 from trialboot.host.hashes import Links, file_sha256, hash_tree
-from trialboot.host.trees import hard_link_tree, list_tree_files
 
 
 def sha(text: str) -> str:

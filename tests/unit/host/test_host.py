@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.host.host import Host, NotHandedInError, utc_now
+from trialboot.host.host import Host, MissingHostAccessError, utc_now
 
 
 def test_absolute_paths_resolve_under_host_root(tmp_path: Path) -> None:
@@ -75,7 +75,7 @@ def test_exists_is_false_for_overlong_name_and_symlink_loop(tmp_path: Path) -> N
 def test_host_with_fake_root_raises_if_dependency_was_not_injected(
     tmp_path: Path, ask: Callable[[Host], object]
 ) -> None:
-    with pytest.raises(NotHandedInError):
+    with pytest.raises(MissingHostAccessError):
         ask(Host(root=tmp_path))
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from trialboot.daemon.snapshots import WATCHED
+from trialboot.daemon.snapshot_scheduler import WATCHED
 from trialboot.host import efi_variables
 from trialboot.host.file_system_journals import write_environment_block
 from trialboot.host.files import write_durably

@@ -9,13 +9,18 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.loaders.host_folder import refused_below
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Unknown
-from trialboot.features.load_test.object_store import MANIFEST
+from trialboot.features.load_test.bpf_object_store import MANIFEST
 from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.host import record_repair, records
 from trialboot.host.host import Host
-from trialboot.records import fleet_records, node_records, shared_records, status_records
+from trialboot.records import (
+    cluster_view_records,
+    duration_and_counter_records,
+    fleet_records,
+    node_object_records,
+)
 from trialboot.records.baseline_records import BASELINES
 
 REACHED: Final = "/var/lib/trialboot/reached.json"
@@ -48,11 +53,11 @@ def test_critical_records_have_backup_copy() -> None:
         *(
             f"{daemon_paths.STATE}/decision.json",
             BASELINES,
-            shared_records.REACHED,
+            cluster_view_records.REACHED,
             MANIFEST,
             RECORD,
         ),
-        *(node_records.DESIRED, node_records.DELIVERED, fleet_records.MEMBERSHIP),
+        *(node_object_records.DESIRED, node_object_records.DELIVERED, fleet_records.MEMBERSHIP),
     } == records.COPIED
 
 
@@ -68,7 +73,7 @@ def test_failed_save_leaves_backup_copy_unchanged(host: Host) -> None:
 
 
 def test_non_critical_record_has_no_backup_copy(host: Host) -> None:
-    records.save(host, status_records.COUNTERS, ())
+    records.save(host, duration_and_counter_records.COUNTERS, ())
     assert not host.path("/var/lib/trialboot/copies").exists()
 
 
@@ -86,7 +91,7 @@ def test_missing_or_corrupt_record_is_restored_from_copy(host: Host, damage: str
     assert records.load_record_ignoring_backup(file_of(host), WORDS, "") == ("a", "b")
     (told,) = record_repair.read_notes_about_lost_records(host)
     assert told == f"{text}. Nothing else is lost: look for errors of this disk"
-    aside = [path.read_text() for path in records.list_set_aside_files(host, REACHED)]
+    aside = [path.read_text() for path in records.list_files_moved_aside(host, REACHED)]
     assert aside == ([] if damage is None else [damage]), "what could not be read is kept"
 
 
@@ -123,7 +128,7 @@ def test_missing_record_with_corrupt_copy_loads_as_unknown(host: Host) -> None:
     copy_of(host).write_text("[")
     found = records.load(host, REACHED, WORDS)
     assert isinstance(found, Unknown)
-    aside = records.set_aside(host, REACHED)
+    aside = records.move_unreadable_file_aside(host, REACHED)
     assert host.path(aside).read_text() == "["
     assert records.load(host, REACHED, WORDS) is None
 
@@ -138,7 +143,7 @@ def test_record_without_backup_is_restored_from_newest_valid_file_moved_aside(ho
         f"{REACHED} was gone; reached.json.unreadable-20260301T000000Z took its place"
     )
     assert records.load(host, REACHED, WORDS) == ("new",)
-    assert len(records.list_set_aside_files(host, REACHED)) == 3
+    assert len(records.list_files_moved_aside(host, REACHED)) == 3
 
 
 def test_existing_record_is_preferred_to_a_file_that_was_moved_aside(host: Host) -> None:

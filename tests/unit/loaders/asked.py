@@ -1,7 +1,7 @@
 """Calls a loader as a snapshot does: with the menu as it is on disk now."""
 
 from tests.unit.answers import known
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import resolve_next_boot_entry
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 

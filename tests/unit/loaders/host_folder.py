@@ -21,7 +21,7 @@ from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 HERE = Path(__file__).parent
@@ -184,7 +184,7 @@ def kept(node):
     """Keep the old kernel."""
     boot_set = node.boot_set()
     boot_sets.keep_boot_set(node.host, boot_set, node.sources())
-    return parts.boot_files(node.host, boot_set.fingerprint)
+    return kept_parts.boot_files(node.host, boot_set.fingerprint)
 
 
 def install(node):

@@ -17,7 +17,7 @@ from tests.unit.loaders.host_folder import OLD as OLD_BY_GRUB
 from tests.unit.loaders.host_folder import SIMPLE, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import KNOWN_GOOD, MenuEntry
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
@@ -25,7 +25,7 @@ from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 
@@ -44,15 +44,15 @@ class Machine:
     entry: Path
     """The file that has our entry."""
 
-    def kept(self) -> KeptBoot:
+    def kept(self) -> KeptBootFiles:
         """Keep the older kernel."""
         boot_sets.keep_boot_set(self.host, self.boot_set, self.sources)
         return self.files
 
     @property
-    def files(self) -> KeptBoot:
+    def files(self) -> KeptBootFiles:
         """What is kept of it."""
-        return parts.boot_files(self.host, self.boot_set.fingerprint)
+        return kept_parts.boot_files(self.host, self.boot_set.fingerprint)
 
     def install(self) -> Loader:
         """Keep the older kernel, and make it our entry in the menu."""

@@ -3,7 +3,7 @@
 from tests.unit.loaders.host_folder import (
     make_node,
 )
-from trialboot.core.formats.small_fat import SIZE
+from trialboot.core.formats.small_fat_image import SIZE
 
 SERIALS = {"sda1": "0B7A-4F6E", "sdb1": "5C1D-2E3F"}
 SUPERBLOCK = b"\xfc\x4e\x2b\xa9" + bytes(range(252))

@@ -6,8 +6,8 @@ import pytest
 
 from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, installed
 from tests.unit.loaders.host_folder import UUID, make_node
-from trialboot.core.menus.boot_path import MenuDiversion
 from trialboot.core.menus.menu import Menu
+from trialboot.core.menus.other_boot_menus import OtherGrubMenu
 from trialboot.loaders.menu_files import find_overriding_grub_menu, read_menu
 
 OTHER = "99999999-1111-2222-3333-444455556666"
@@ -72,7 +72,7 @@ def test_host_menu_is_used_if_core_image_points_to_it_or_is_unrecognized(tmp_pat
 @pytest.mark.parametrize("beside", ["sdb", "cciss!c0d0"])
 def test_grub_installed_by_another_system_is_detected(tmp_path, core, found_by, beside):
     menu = f"the menu of another system ({found_by}), to which /dev/sda leads"
-    told = MenuDiversion(
+    told = OtherGrubMenu(
         f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install /dev/sda"
     )
     node = host(tmp_path, **{"sda": installed(core), beside: EMPTY})

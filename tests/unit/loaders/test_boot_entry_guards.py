@@ -17,7 +17,7 @@ from tests.unit.loaders.systemd_boot_host import variable
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.menus.systemd_boot import ENTRY_PREFERRED, LOADER_VENDOR, OURS
-from trialboot.loaders.inherited_arguments import (
+from trialboot.loaders.copied_kernel_arguments import (
     collect_inherited_argument_warnings,
     strip_inherited_arguments,
 )

@@ -17,7 +17,7 @@ from trialboot.core.menus.efi import (
     encode_load_option,
 )
 from trialboot.core.menus.menu import NOT_STARTED
-from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.loaders.one_shots.uefi_boot_next import BootNext
 
 ON_ANOTHER_DISK = LoadOption(description=OURS.description, partition=SECOND, file=OURS.file)
 

@@ -14,7 +14,7 @@ from trialboot.core.menus.menu import (
     resolve_wanted_entry,
 )
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 
 
 @pytest.fixture(params=[*machines.MAKERS, *carriers.MAKERS])
@@ -28,7 +28,7 @@ def machine(request, tmp_path):
 def keep(machine, line="ro candidate"):
     boot_set = replace(machine.boot_set, command_line=line)
     boot_sets.keep_boot_set(machine.host, boot_set, machine.sources)
-    return parts.boot_files(machine.host, boot_set.fingerprint, CANDIDATE)
+    return kept_parts.boot_files(machine.host, boot_set.fingerprint, CANDIDATE)
 
 
 def test_entry_boots_only_once_and_is_never_the_hosts_own_default(machine):

@@ -9,13 +9,16 @@ from tests.unit.loaders.efi_host import MOUNTS, arm, boot_next_node, uefi_node
 from tests.unit.loaders.host_folder import SIMPLE, kept, reached, refused_below
 from tests.unit.loaders.machines import tree
 from trialboot.core.menus.grub import format_environment
-from trialboot.core.menus.menu import BOOT_NEXT, KNOWN_GOOD, OWN_BLOCK, RAID_MEMBER, Carrier
+from trialboot.core.menus.menu import BOOT_NEXT, KNOWN_GOOD, OWN_BLOCK, RAID_MEMBER, OneShotCarrier
 from trialboot.loaders.one_shots.carriers import choose_carrier, why_one_shot_may_be_lost
 from trialboot.loaders.one_shots.failed_carriers import LOST_BY
-from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
+from trialboot.loaders.one_shots.trial_env_file import SET_IN_THIS_BOOT
 from trialboot.writers.boot_store import boot_sets
 
-ON_ESP, BY_FIRMWARE = Carrier(OWN_BLOCK, "/boot/efi"), Carrier(BOOT_NEXT, "/boot/efi")
+ON_ESP, BY_FIRMWARE = (
+    OneShotCarrier(OWN_BLOCK, "/boot/efi"),
+    OneShotCarrier(BOOT_NEXT, "/boot/efi"),
+)
 ESP_BLOCK = "boot/efi/trialboot/trial.env"
 
 
@@ -56,7 +59,7 @@ def test_carrier_preference_is_plain_partition_then_raid_member_then_esp(tmp_pat
     put_on_raid(node)
     assert known(choose_carrier(node.host)).carrier.kind == RAID_MEMBER
     add_partition(node)
-    assert known(choose_carrier(node.host)).carrier == Carrier(OWN_BLOCK, "/boot/one-shot")
+    assert known(choose_carrier(node.host)).carrier == OneShotCarrier(OWN_BLOCK, "/boot/one-shot")
 
 
 @pytest.mark.parametrize("is_forgotten", [False, True])

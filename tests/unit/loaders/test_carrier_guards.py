@@ -13,14 +13,14 @@ from tests.unit.loaders.disk import Disk, make_unreadable
 from tests.unit.loaders.host_folder import OLD, failing_once, make_node, pinned
 from tests.unit.loaders.kexec_host import BLOCK, allowed
 from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, raid_node
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import Unknown
-from trialboot.core.kernel import Kernel
-from trialboot.core.menus.menu import BOOT_NEXT, OWN_BLOCK, RAID_MEMBER, Carrier, Menu
+from trialboot.core.menus.menu import BOOT_NEXT, OWN_BLOCK, RAID_MEMBER, Menu, OneShotCarrier
+from trialboot.core.running_kernel import Kernel
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.one_shots import carriers, second_block
-from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.loaders.one_shots import carriers, second_env_block
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
+from trialboot.loaders.one_shots.env_block_on_partition import PartitionCarrier
 from trialboot.loaders.one_shots.environment_block import (
     BEFORE,
     EnvironmentBlock,
@@ -28,11 +28,11 @@ from trialboot.loaders.one_shots.environment_block import (
 )
 from trialboot.loaders.one_shots.failed_carriers import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.kexec import KexecCarrier, why_kexec_tools_conflict
-from trialboot.loaders.one_shots.own_block import PartitionCarrier
 from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
-from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
+from trialboot.loaders.one_shots.trial_env_file import SET_IN_THIS_BOOT
+from trialboot.loaders.one_shots.uefi_boot_next import BootNext
 
-ON_RAID = Carrier(RAID_MEMBER, raid_member_host.SERIALS["sda1"])
+ON_RAID = OneShotCarrier(RAID_MEMBER, raid_member_host.SERIALS["sda1"])
 
 
 def menu_of(carrier):
@@ -46,7 +46,7 @@ def test_alternative_carriers_are_detected_from_menu_and_leftover_files(tmp_path
     for folder in folders:
         node.write(f"{folder}/trialboot/trial.env", "")
     assert carriers.find_installed_alternative_carriers(
-        node.host, menu_of(Carrier(BOOT_NEXT, "/boot/efi"))
+        node.host, menu_of(OneShotCarrier(BOOT_NEXT, "/boot/efi"))
     ) == [
         PartitionCarrier(node.host, PLAIN),
         PartitionCarrier(node.host, "/efi"),
@@ -64,7 +64,7 @@ def test_one_shot_in_grubenv_is_never_reported_as_lost(tmp_path):
 
 
 def test_carrier_moves_to_end_of_failed_list_when_it_fails_again(tmp_path):
-    host, first, second = folder_host(tmp_path), ON_RAID, Carrier(OWN_BLOCK, PLAIN)
+    host, first, second = folder_host(tmp_path), ON_RAID, OneShotCarrier(OWN_BLOCK, PLAIN)
     (tmp_path / "boot/trialboot").mkdir(parents=True)
     for carrier in (first, second, first):
         record_failed_carrier(host, carrier)
@@ -85,7 +85,7 @@ def test_unknown_grubenv_path_is_an_obstacle(tmp_path):
 
 
 def test_unreadable_grubenv_gives_no_obstacles_for_second_env_block():
-    assert second_block.find_second_env_block_obstacles(Unknown("I/O error")) == ()
+    assert second_env_block.find_second_env_block_obstacles(Unknown("I/O error")) == ()
 
 
 @pytest.mark.parametrize("harm", [make_unreadable, lambda path: path.write_text("half")])
@@ -118,7 +118,7 @@ def with_second_block(root, **values):
 
 
 def forget_second(host):
-    second_block.clear_one_shot_in_second_env_block(
+    second_env_block.clear_one_shot_in_second_env_block(
         host, "/boot/grub2/grub.cfg", {"env_block": "1+2"}
     )
 

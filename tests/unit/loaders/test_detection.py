@@ -10,7 +10,7 @@ from tests.unit.boot_hosts import EFIVARS, BootHost
 from tests.unit.loaders.disk import make_unreadable
 from tests.unit.loaders.host_folder import PLAIN
 from tests.unit.loaders.machines import MAKERS
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import Menu
 from trialboot.core.menus.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.detection import (

@@ -11,16 +11,16 @@ from tests.unit.loaders.host_folder import OLD, every_cut, install, kept, make_n
 from tests.unit.loaders.machines import MAKERS, fedora, systemd_boot
 from tests.unit.loaders.own_block_host import PLAIN, on_raid, raid_node
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.loaders.entries import write_entry_with_undo_on_error
+from trialboot.loaders.entry_checks import write_entry_with_undo_on_error
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.known_good_file import (
     remove_known_good_file,
     write_known_good_sh_for_package_hook,
 )
-from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.loaders.one_shots.env_block_on_partition import PartitionCarrier
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.loaders.one_shots.own_block import PartitionCarrier
+from trialboot.loaders.one_shots.uefi_boot_next import BootNext
 from trialboot.loaders.systemd_boot_files import read_variable
 
 OURS = {"saved_entry": "trialboot-known-good"}

@@ -13,11 +13,11 @@ from trialboot.core.menus.efi import (
     encode_boot_order,
     encode_load_option,
 )
-from trialboot.core.menus.menu import BOOT_NEXT, KNOWN_GOOD, Carrier
-from trialboot.core.shared_terms import Level
-from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.core.menus.menu import BOOT_NEXT, KNOWN_GOOD, OneShotCarrier
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.loaders.one_shots.carriers import choose_carrier
 from trialboot.loaders.one_shots.raid_member import RaidMemberCarrier
+from trialboot.loaders.one_shots.uefi_boot_next import BootNext
 
 ON_SECOND = LoadOption(
     description=OURS.description, partition=SECOND, file="/EFI/trialboot/shimx64.efi"
@@ -35,7 +35,7 @@ def fail(node, name):
 
 def test_candidate_is_booted_once_through_one_raid_member(tmp_path):
     node, firmware, grub = armed(tmp_path)
-    assert grub.state().carrier == Carrier(BOOT_NEXT, "/boot/efi")
+    assert grub.state().carrier == OneShotCarrier(BOOT_NEXT, "/boot/efi")
     assert firmware.next_entry() == OURS
     assert block(node) == {"trialboot_once": SIMPLE, "trialboot_source": "EFI/debian"}
     assert reached(node) == SIMPLE
@@ -98,7 +98,7 @@ def test_no_candidate_is_tried_if_no_raid_member_is_in_sync(tmp_path):
         fail(node, name)
     assert reached(node) == KNOWN_GOOD
     found = protection_of(grub)
-    assert found.level is Level.NONE
+    assert found.level is ProtectionLevel.NONE
     assert "/boot/efi is on md1: no partition of it is in sync" in " ".join(found.reasons)
     grub.clear_one_shot()
     assert firmware.get("BootNext") is None

@@ -9,10 +9,10 @@ from tests.unit.loaders.asked import against
 from tests.unit.loaders.host_folder import every_cut
 from tests.unit.loaders.machines import MAKERS, debian, fedora, systemd_boot, tree
 from trialboot.core.errors import BootStoreError, LoaderError
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.loaders.detection import loader_for_menu
-from trialboot.loaders.entries import check_for_truncated_kernel
+from trialboot.loaders.entry_checks import check_for_truncated_kernel
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
@@ -106,7 +106,7 @@ def test_boot_store_refuses_to_delete_boot_set_used_by_known_good_entry(tmp_path
 @every
 def test_install_is_refused_if_boot_set_is_missing_from_boot_store(tmp_path, make):
     machine = make(tmp_path)
-    gone = KeptBoot(boot_set=machine.boot_set, kernel="/boot/trialboot/gone/vmlinuz")
+    gone = KeptBootFiles(boot_set=machine.boot_set, kernel="/boot/trialboot/gone/vmlinuz")
     before = tree(tmp_path)
     with pytest.raises(LoaderError, match="not kept"):
         machine.loader.install(gone)

@@ -13,7 +13,7 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.menus.grub import parse_environment
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.loaders.grub import Grub
-from trialboot.writers.boot_store import boot_sets, layout, parts
+from trialboot.writers.boot_store import boot_sets, file_layout, kept_parts
 
 
 def tree(root):
@@ -38,7 +38,8 @@ def test_the_known_good_becomes_the_first_entry_and_the_default(tmp_path):
     assert entry.kernel == f"/trialboot/{fingerprint}/vmlinuz"
     assert entry.initrds[1] == f"/trialboot/{fingerprint}/firmware.cpio"
     words = (
-        f"trialboot.boot={fingerprint} trialboot.firmware={layout.kept_firmware_path(fingerprint)}"
+        f"trialboot.boot={fingerprint} "
+        f"trialboot.firmware={file_layout.kept_firmware_path(fingerprint)}"
     )
     assert entry.arguments == f"root=UUID=x ro quiet panic=10 {words}"
     assert not list((tmp_path / "boot/grub").glob("*.trialboot*"))
@@ -196,9 +197,9 @@ def test_failed_install_keeps_previous_known_good_entry(tmp_path):
     boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
     node.mkconfig.refuse = "grub-mkconfig"
     with pytest.raises(LoaderError):
-        grub.install(parts.boot_files(node.host, new.fingerprint))
+        grub.install(kept_parts.boot_files(node.host, new.fingerprint))
     assert grub.state().known_good == old
     node.mkconfig.refuse = ""
-    grub.install(parts.boot_files(node.host, new.fingerprint))
+    grub.install(kept_parts.boot_files(node.host, new.fingerprint))
     assert grub.state().known_good == new.fingerprint
     assert len(boots(node).initrds) == 2

@@ -11,7 +11,7 @@ from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.blscfg import parse_entry_fields
 from trialboot.core.menus.menu import KNOWN_GOOD, resolve_wanted_entry
-from trialboot.core.shared_terms import Level
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.loaders.grub_bls import GrubBls
 
 ENTRY = "boot/loader/entries/trialboot-known-good.conf"
@@ -135,7 +135,7 @@ def test_install_is_undone_if_known_good_is_shadowed_by_entry_with_same_id(tmp_p
 
 def test_protection_report_warns_that_loader_is_untested_on_fedora_and_rhel(tmp_path):
     found = protection_of(GrubBls(controlled_fedora(tmp_path).host))
-    assert found.level is Level.USERSPACE_ONLY
+    assert found.level is ProtectionLevel.USERSPACE_ONLY
     assert "not on Fedora, RHEL or Amazon Linux" in found.notes[0]
 
 
@@ -162,7 +162,7 @@ def test_one_shot_is_refused_if_grub_cannot_write_grubenv(tmp_path, spoil, why):
     loader = GrubBls(host.host)
     assert against(loader, NEW) == ()
     spoil(host)
-    assert protection_of(loader).level is Level.NONE
+    assert protection_of(loader).level is ProtectionLevel.NONE
     assert why in against(loader, NEW)[0]
     with pytest.raises(LoaderError, match=why):
         loader.boot_once(NEW)

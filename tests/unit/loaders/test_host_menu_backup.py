@@ -9,7 +9,7 @@ from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.host_folder import OLD, PLAIN, SIMPLE, kept, make_node
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.menu import KNOWN_GOOD, resolve_wanted_entry
-from trialboot.core.shared_terms import Level
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_cfg import find_menu_regeneration_obstacles
 from trialboot.loaders.host_menu_backup import read_dropped_args_and_initrds
@@ -276,7 +276,7 @@ def test_hand_written_or_symlinked_grub_cfg_is_not_replaced(tmp_path, spoil, why
     assert (tmp_path / CFG).read_bytes() == before
     assert not (tmp_path / "boot/trialboot/known-good.sh").exists()
     found = protection_of(grub)
-    assert found.level is Level.NONE
+    assert found.level is ProtectionLevel.NONE
     assert why in found.against_once[0]
     assert why in against(grub, SIMPLE)[0]
     grub.remove()

@@ -15,12 +15,12 @@ from tests.fakes.folder import folder_host
 from tests.unit.loaders.asked import against
 from tests.unit.loaders.efi_host import Firmware, arm, boot_next_node
 from tests.unit.loaders.host_folder import OLD, SIMPLE
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import Menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
-from trialboot.readers.efi import describe_efi_boot_next
+from trialboot.readers.uefi_boot_next import describe_efi_boot_next
 
 VARIABLES = "sys/firmware/efi/efivars"
 ESP = "boot/efi/EFI"

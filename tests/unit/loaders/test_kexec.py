@@ -8,12 +8,12 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, every_cut, reached
 from tests.unit.loaders.kexec_host import ALL_ON_RAID, BLOCK, raid_alone
 from tests.unit.loaders.own_block_host import MOUNTS
 from trialboot.config import PATH as CONFIG
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import BootId
-from trialboot.core.kernel import Kernel
 from trialboot.core.menus.grub import format_environment, parse_environment
-from trialboot.core.menus.menu import KEXEC, KNOWN_GOOD, Carrier
-from trialboot.core.shared_terms import Level
+from trialboot.core.menus.menu import KEXEC, KNOWN_GOOD, OneShotCarrier
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 
 TRIAL = "0123456789abcdef"
@@ -33,7 +33,7 @@ def test_kexec_one_shot_is_stored_in_trial_env_not_grubenv(tmp_path):
     before = (tmp_path / "boot/grub/grubenv").read_bytes()
     for _ in range(2):
         boot_once(grub)
-    assert grub.state().carrier == Carrier(KEXEC, "/boot/grub")
+    assert grub.state().carrier == OneShotCarrier(KEXEC, "/boot/grub")
     assert (tmp_path / "boot/grub/grubenv").read_bytes() == before
     assert b"next_entry" not in before
     assert parse_environment((tmp_path / BLOCK).read_bytes()) == {"trialboot_once": SIMPLE}
@@ -100,7 +100,7 @@ def test_foreign_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
 def test_protection_report_names_kexec_as_carrier(tmp_path):
     _, grub = raid_alone(tmp_path)
     found = protection_of(grub)
-    assert (found.level, found.against_once) == (Level.PANIC_ONLY, ())
+    assert (found.level, found.against_once) == (ProtectionLevel.PANIC_ONLY, ())
     assert found.carrier == "kexec at the next clean reboot, which resets no device"
     assert f"a candidate is booted once through {found.carrier}" in found.notes
     assert against(grub, SIMPLE) == ()

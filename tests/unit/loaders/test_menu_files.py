@@ -23,7 +23,7 @@ from tests.unit.boot_hosts import (
     without_copy,
 )
 from tests.unit.loaders.host_folder import PLAIN
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import ResolvedEntry, resolve_next_boot_entry, resolve_wanted_entry
 from trialboot.core.menus.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.detection import can_trialboot_write_loader, loader_for_menu

@@ -15,11 +15,11 @@ from tests.unit.loaders.asked import protection_of
 from tests.unit.loaders.host_folder import make_node
 from tests.unit.loaders.machines import fedora
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import Level
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.host.file_system_journals import checkpoint_file_system_journal
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD, read_watchdog_timeout
+from trialboot.loaders.panic_and_watchdog_settings import WATCHDOG_IN_INITRD, read_watchdog_timeout
 
 FUTURE: Final = time.time() + 86400
 MOUNTS = "22 1 8:2 / / rw - {} /dev/sda2 rw\n23 22 0:5 / /proc rw - proc proc rw\n"
@@ -44,7 +44,7 @@ def node_host(root, *, file_system="ext4", usec=30_000_000):
 
 def test_plain_partition_with_panic_and_watchdog_gives_full_protection(tmp_path):
     found = protection_of(Grub(node_host(tmp_path)))
-    assert (found.level, found.reasons) == (Level.FULL, ())
+    assert (found.level, found.reasons) == (ProtectionLevel.FULL, ())
 
 
 def test_missing_hmac_of_running_kernel_is_an_obstacle_only_until_one_is_kept(tmp_path):
@@ -60,10 +60,10 @@ def test_protection_is_panic_only_without_watchdog_in_initrd(tmp_path):
     for initrd in (tmp_path / "boot").glob("initrd*"):
         os.utime(initrd, (1, 1))
     found = protection_of(Grub(host))
-    assert found.level is Level.PANIC_ONLY
+    assert found.level is ProtectionLevel.PANIC_ONLY
     assert found.reasons == ("the initrd starts no watchdog: an early hang needs a manual reset",)
     (tmp_path / WATCHDOG_IN_INITRD.lstrip("/")).unlink()
-    assert protection_of(Grub(host)).level is Level.PANIC_ONLY
+    assert protection_of(Grub(host)).level is ProtectionLevel.PANIC_ONLY
 
 
 WATCHDOG = "/sys/class/watchdog/watchdog0/identity"
@@ -72,18 +72,23 @@ WATCHDOG = "/sys/class/watchdog/watchdog0/identity"
 @pytest.mark.parametrize(
     ("path", "content", "level", "why"),
     [
-        (WATCHDOG, "Software Watchdog\n", Level.PANIC_ONLY, ""),
-        ("/proc/cmdline", "ro quiet", Level.USERSPACE_ONLY, "running"),
-        ("/proc/cmdline", "ro panic=0", Level.USERSPACE_ONLY, "running"),
-        ("/proc/cmdline", "ro panic=x", Level.USERSPACE_ONLY, "running"),
-        ("/proc/self/mountinfo", MOUNTS.format("btrfs"), Level.NONE, "btrfs"),
-        ("/proc/self/mountinfo", MOUNTS.format("zfs"), Level.NONE, "zfs"),
-        ("/proc/self/mountinfo", MOUNTS.format("f2fs"), Level.NONE, "f2fs"),
-        ("/sys/devices/sda/sda2/dm/uuid", "LVM-abc\n", Level.NONE, "through lvm"),
-        ("/sys/devices/sda/sda2/dm/uuid", "CRYPT-LUKS2-abc\n", Level.NONE, "through crypt"),
-        ("/sys/devices/sda/sda2/dm/name", "x\n", Level.NONE, "through device mapper"),
-        ("/sys/devices/sda/sda2/md/level", "raid1\n", Level.NONE, "through md"),
-        ("/sys/devices/sda/md/level", "raid1\n", Level.NONE, "through md"),
+        (WATCHDOG, "Software Watchdog\n", ProtectionLevel.PANIC_ONLY, ""),
+        ("/proc/cmdline", "ro quiet", ProtectionLevel.USERSPACE_ONLY, "running"),
+        ("/proc/cmdline", "ro panic=0", ProtectionLevel.USERSPACE_ONLY, "running"),
+        ("/proc/cmdline", "ro panic=x", ProtectionLevel.USERSPACE_ONLY, "running"),
+        ("/proc/self/mountinfo", MOUNTS.format("btrfs"), ProtectionLevel.NONE, "btrfs"),
+        ("/proc/self/mountinfo", MOUNTS.format("zfs"), ProtectionLevel.NONE, "zfs"),
+        ("/proc/self/mountinfo", MOUNTS.format("f2fs"), ProtectionLevel.NONE, "f2fs"),
+        ("/sys/devices/sda/sda2/dm/uuid", "LVM-abc\n", ProtectionLevel.NONE, "through lvm"),
+        (
+            "/sys/devices/sda/sda2/dm/uuid",
+            "CRYPT-LUKS2-abc\n",
+            ProtectionLevel.NONE,
+            "through crypt",
+        ),
+        ("/sys/devices/sda/sda2/dm/name", "x\n", ProtectionLevel.NONE, "through device mapper"),
+        ("/sys/devices/sda/sda2/md/level", "raid1\n", ProtectionLevel.NONE, "through md"),
+        ("/sys/devices/sda/md/level", "raid1\n", ProtectionLevel.NONE, "through md"),
     ],
 )
 def test_each_missing_safeguard_lowers_protection_with_reason(tmp_path, path, content, level, why):
@@ -97,7 +102,7 @@ def test_each_missing_safeguard_lowers_protection_with_reason(tmp_path, path, co
 @pytest.mark.parametrize("usec", [0, -1])
 def test_unarmed_watchdog_gives_panic_only_protection(tmp_path, usec):
     found = protection_of(Grub(node_host(tmp_path, usec=usec)))
-    assert found.level is Level.PANIC_ONLY
+    assert found.level is ProtectionLevel.PANIC_ONLY
     assert "RuntimeWatchdogSec" in found.reasons[0]
 
 
@@ -108,7 +113,7 @@ def test_protection_is_none_if_host_data_is_unreadable(tmp_path):
     (tmp_path / "sys/class/watchdog/watchdog0/identity").unlink()
     (tmp_path / "sys/class/watchdog/watchdog0/identity").mkdir()
     found = protection_of(Grub(host))
-    assert found.level is Level.NONE
+    assert found.level is ProtectionLevel.NONE
     assert len(found.reasons) == 4
     (tmp_path / "proc/self/mountinfo").write_text("29 1 0:25 / /\n\nx - y", encoding="utf-8")
     assert "no mount" in protection_of(Grub(host)).reasons[0]
@@ -121,12 +126,12 @@ def test_watchdog_with_non_utf8_identity_is_accepted(tmp_path):
     identity = tmp_path / "sys/class/watchdog/watchdog0/identity"
     identity.unlink()
     identity.write_bytes(b"caf\xe9\n")
-    assert protection_of(Grub(host)).level is Level.FULL
+    assert protection_of(Grub(host)).level is ProtectionLevel.FULL
 
 
 def test_xfs_adds_note_without_lowering_protection(tmp_path):
     found = protection_of(Grub(node_host(tmp_path, file_system="xfs")))
-    assert found.level is Level.FULL
+    assert found.level is ProtectionLevel.FULL
     assert "xfs" in found.notes[0]
     assert protection_of(Grub(node_host(tmp_path / "b", file_system="vfat"))).notes == ()
 
@@ -160,7 +165,7 @@ def test_only_main_initrd_decides_whether_watchdog_starts_early(tmp_path):
     text = re.sub(r"(initrd\t\S+)", r"\1 /tuned-initrd.img", menu.read_text())
     menu.write_text(text)
     (tmp_path / "boot/tuned-initrd.img").write_text("new")
-    assert protection_of(Grub(host)).level is Level.FULL
+    assert protection_of(Grub(host)).level is ProtectionLevel.FULL
     for initrd in (tmp_path / "boot").glob("initrd*"):
         os.utime(initrd, (1, 1))
     assert "the initrd starts no watchdog" in str(protection_of(Grub(host)).reasons)

@@ -17,15 +17,20 @@ from tests.unit.loaders.host_folder import (
 )
 from tests.unit.loaders.raid_member_host import DISK, SERIALS, SUPERBLOCK, raid_node
 from trialboot.core.errors import LoaderError
-from trialboot.core.formats.small_fat import (
+from trialboot.core.formats.small_fat_image import (
     SIZE,
-    SmallFat,
+    SmallFatContent,
     build_small_fat_image,
     parse_small_fat_image,
 )
 from trialboot.core.menus.grub import format_environment, parse_environment
-from trialboot.core.menus.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, resolve_next_boot_entry
-from trialboot.core.shared_terms import Level
+from trialboot.core.menus.menu import (
+    KNOWN_GOOD,
+    RAID_MEMBER,
+    OneShotCarrier,
+    resolve_next_boot_entry,
+)
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.host.raid import ArrayMember, list_underlying_raid_members, write_boot_sectors
 from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 
@@ -48,14 +53,14 @@ def member(node, number=0):
 
 def test_candidate_is_booted_once_through_raid_member_boot_sectors(tmp_path):
     node, grub = on_raid(tmp_path)
-    assert protection_of(grub).level is not Level.NONE
+    assert protection_of(grub).level is not ProtectionLevel.NONE
     assert protection_of(grub).carrier == "the boot sectors of /dev/sda1, a member of md0"
     for _ in range(2):
         grub.boot_once(SIMPLE)
-    assert grub.state().carrier == Carrier(RAID_MEMBER, SERIALS["sda1"])
+    assert grub.state().carrier == OneShotCarrier(RAID_MEMBER, SERIALS["sda1"])
     assert held(tmp_path) == {"trialboot_once": SIMPLE}
     assert reached(node) == SIMPLE
-    taken = SmallFat(SERIALS["sda1"], format_environment({"trialboot_once": ""}))
+    taken = SmallFatContent(SERIALS["sda1"], format_environment({"trialboot_once": ""}))
     (tmp_path / "dev/sda1").write_bytes(build_small_fat_image(taken) + SUPERBLOCK)
     assert reached(node) == KNOWN_GOOD
 
@@ -81,7 +86,7 @@ def test_other_member_becomes_carrier_after_disk_failure(tmp_path):
     assert against(grub, SIMPLE) == ()
     grub.boot_once(SIMPLE)
     assert held(tmp_path, "sdb1") == {"trialboot_once": SIMPLE}
-    assert grub.state().carrier == Carrier(RAID_MEMBER, SERIALS["sdb1"])
+    assert grub.state().carrier == OneShotCarrier(RAID_MEMBER, SERIALS["sdb1"])
     assert reached(node) == SIMPLE
 
 

@@ -8,12 +8,12 @@ from tests.unit.core.menus.raspberry_pi import PI4, UBUNTU
 from tests.unit.snapshot.snapshots import look, set_of
 from tests.unit.workers.debian_host import NEW, OLD, debian
 from trialboot.core.architecture import ARCHITECTURES
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.booted_entry import find_booted_entry
 from trialboot.core.menus.extlinux import EXTLINUX
 from trialboot.core.menus.menu import resolve_next_boot_entry
-from trialboot.daemon.snapshots import WATCHED
-from trialboot.features.doctor.examination import read_host_facts
+from trialboot.daemon.snapshot_scheduler import WATCHED
+from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.single_board_menus import CONFIG_TXT, EXTLINUX_CONF, RASPBERRY_PI

@@ -19,7 +19,7 @@ from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.machines import of_systemd_boot
 from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install, variable
 from trialboot.core.errors import LoaderError
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import (
     BOOT_WORD,
     KNOWN_GOOD,
@@ -27,13 +27,13 @@ from trialboot.core.menus.menu import (
     resolve_wanted_entry,
 )
 from trialboot.core.menus.systemd_boot import LOADER_VENDOR, OURS
-from trialboot.core.shared_terms import Level
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.trial.actions import Unpin
 from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
 from trialboot.writers.boot_store import boot_sets as boot_store
-from trialboot.writers.boot_store import layout
+from trialboot.writers.boot_store import file_layout
 
 OLD_ENTRY = f"{MACHINE}-{OLD}.conf"
 NOTE = "boot/trialboot/known-good.sh"
@@ -53,7 +53,9 @@ def test_known_good_entry_is_installed_on_boot_partition_as_default(tmp_path, fo
     entry = boots(host)
     assert (entry.id, entry.kernel) == (KNOWN_GOOD, f"{kept}/vmlinuz")
     assert entry.initrds == (f"{kept}/initrd.img", f"{kept}/firmware.cpio")
-    words = f"trialboot.boot={print_of} trialboot.firmware={layout.kept_firmware_path(print_of)}"
+    words = (
+        f"trialboot.boot={print_of} trialboot.firmware={file_layout.kept_firmware_path(print_of)}"
+    )
     assert entry.arguments == f"root=UUID=a ro panic=10 {words}"
     assert variable(host, "LoaderEntryDefault") == OURS
     assert loader.state().known_good == print_of
@@ -213,7 +215,7 @@ def test_install_is_undone_if_another_entry_shadows_known_good(tmp_path):
     twin = host.write(f"/boot/efi/loader/entries/{KNOWN_GOOD}+3.conf", "linux /trialboot/x\n")
     words = (f"{BOOT_WORD}={other.fingerprint}",)
     with pytest.raises(LoaderError, match="left unchanged"):
-        loader.install(KeptBoot(boot_set=other, kernel=kernel, words=words))
+        loader.install(KeptBootFiles(boot_set=other, kernel=kernel, words=words))
     twin.unlink()
     assert loader.state().known_good == kept.fingerprint
 
@@ -321,11 +323,11 @@ def test_protection_is_none_if_one_shot_cannot_be_used(tmp_path, spoil, why):
     host = controlled_systemd_boot(tmp_path)
     loader = SystemdBoot(host.host)
     assert against(loader, NEW_ENTRY) == ()
-    assert protection_of(loader).level is not Level.NONE
+    assert protection_of(loader).level is not ProtectionLevel.NONE
     spoil(host)
     assert why in " ".join(against(loader, NEW_ENTRY))
     found = protection_of(loader)
-    assert found.level is Level.NONE
+    assert found.level is ProtectionLevel.NONE
     assert why in found.reasons[0]
 
 
@@ -347,7 +349,7 @@ def test_panic_and_watchdog_settings_determine_protection_level(tmp_path):
     host.write("/sys/class/watchdog/watchdog0/identity", "iTCO_wdt\n")
     found = protection_of(SystemdBoot(folder_host(tmp_path, call=lambda *_: 30_000_000)))
     early = "the initrd starts no watchdog: an early hang needs a manual reset"
-    assert (found.level, found.reasons) == (Level.PANIC_ONLY, (early,))
+    assert (found.level, found.reasons) == (ProtectionLevel.PANIC_ONLY, (early,))
     assert "a manual choice of the known-good" in found.notes[0]
 
 

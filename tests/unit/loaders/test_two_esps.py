@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.loaders.efi_host import ESP, NETWORK, UDEV, Firmware, add_twin, arm
 from tests.unit.loaders.host_folder import SIMPLE, make_node, reached
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
@@ -18,11 +18,11 @@ from trialboot.core.menus.efi import (
 )
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.features.doctor.rules.boot import check_efi_boot_order
-from trialboot.loaders.firmware_order import read_firmware_boot_alternatives
-from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.features.doctor.rules.boot_loader import check_efi_boot_order
 from trialboot.loaders.one_shots.carriers import choose_carrier, why_one_shot_may_be_lost
 from trialboot.loaders.one_shots.raid_member import RaidMemberCarrier
+from trialboot.loaders.one_shots.uefi_boot_next import BootNext
+from trialboot.loaders.uefi_boot_order import read_firmware_boot_alternatives
 
 ESPS = {"sda1": "8:1", "sdb1": "8:17"}
 FILES = {

@@ -12,8 +12,7 @@ from tests.unit.loaders.efi_host import ESP, UDEV, Firmware, uefi_node
 from tests.unit.loaders.grub_image import grub_image
 from tests.unit.loaders.host_folder import OLD, PLAIN, UUID
 from tests.unit.screens.reader import as_nobody
-from trialboot.core.facts import Unknown
-from trialboot.core.menus.boot_path import MenuDiversion
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import (
     LoadOption,
     encode_boot_number,
@@ -21,6 +20,7 @@ from trialboot.core.menus.efi import (
     encode_load_option,
 )
 from trialboot.core.menus.menu import Menu
+from trialboot.core.menus.other_boot_menus import OtherGrubMenu
 from trialboot.loaders.menu_files import find_overriding_grub_menu, read_menu
 
 CFG = "/boot/efi/EFI/debian/grub.cfg"
@@ -34,7 +34,7 @@ MOUNTS = """\
 24 23 8:1 / /boot/efi rw - vfat /dev/sda1 rw
 """
 SIGNED = grub_image("/EFI/debian", "normal (memdisk)/grub.cfg\n")
-WHOLE_ON_ESP = MenuDiversion(
+WHOLE_ON_ESP = OtherGrubMenu(
     f"GRUB reads {CFG}, which boots /vmlinuz-6.1.0-56-amd64, and not /boot/grub/grub.cfg",
     "grub-install",
 )
@@ -48,7 +48,7 @@ def leads_to(uuid, path="/grub"):
 
 def other_system(uuid, led_by=CFG):
     menu = f"the menu of another system (UUID {uuid}), to which {led_by} leads"
-    return MenuDiversion(f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install")
+    return OtherGrubMenu(f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install")
 
 
 def host(root, on_esp="", image=SIGNED):
@@ -147,7 +147,7 @@ def test_grub_image_with_prefix_on_another_partition_is_reported(tmp_path):
     """A second system on this disk has installed its own GRUB over this one."""
     found = find_overriding_grub_menu(host(tmp_path, image=grub_image("(,gpt4)/boot/grub")).host)
     image = "/boot/efi/EFI/debian/grubx64.efi"
-    assert found == MenuDiversion(
+    assert found == OtherGrubMenu(
         f"GRUB reads the menu of another system (partition 4), to which {image} leads, "
         "and not /boot/grub/grub.cfg",
         "grub-install",

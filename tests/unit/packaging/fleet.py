@@ -16,15 +16,28 @@ from tests.unit.features.fleet.rules.samples import make_entry
 from tests.unit.report.metrics_state import NEXT_BOOT, state
 from tests.unit.report.states import AT
 from trialboot.core import verdict as verdicts
-from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
-from trialboot.core.packages.transaction import RunState, Transaction
-from trialboot.core.protection import Protection
-from trialboot.core.rollout.board import BoardUpdate, LastAnswer, Permission
-from trialboot.core.shared_terms import Answer, ComparisonResult, Level, Outcome, Phase, ReportKind
+from trialboot.core.basic_host_facts import BootId, BpfVerifierCost, EntryId, Unknown
+from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.protection_level import Protection
+from trialboot.core.rollout.board import BoardUpdate, LastBoardAnswer, Permission
+from trialboot.core.status_enums import (
+    BoardAnswer,
+    BoardReportKind,
+    KnownGoodComparison,
+    Outcome,
+    Phase,
+    ProtectionLevel,
+)
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot, ObservedBoots
-from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
-from trialboot.core.trial.values import BootTarget, Comparison, Failure, Probation, Refused
+from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
+from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
+from trialboot.core.trial.state_types import (
+    BootSetWithEntry,
+    Failure,
+    KnownGoodComparisonState,
+    Probation,
+    RefusedUpdate,
+)
 from trialboot.core.verdict import Check, Verdict
 from trialboot.report.metrics import render_metrics_page
 
@@ -38,8 +51,10 @@ def program_of(name: str) -> str | None:
     return shutil.which(name, path=f"{here}{os.pathsep}{os.environ.get('PATH', '')}")
 
 
-def target(release: str) -> BootTarget:
-    return BootTarget(entry=EntryId(release), boot_set=replace(boot_set(release), release=release))
+def target(release: str) -> BootSetWithEntry:
+    return BootSetWithEntry(
+        entry=EntryId(release), boot_set=replace(boot_set(release), release=release)
+    )
 
 
 def verdict(outcome: Outcome) -> Verdict:
@@ -47,7 +62,7 @@ def verdict(outcome: Outcome) -> Verdict:
         outcome=outcome,
         reasons=("r",),
         checks=(Check(name="roles", answer=verdicts.CheckAnswer.PASS),),
-        headroom=(ProgramSize(program="cil_from_container", verified_instructions=9000),),
+        headroom=(BpfVerifierCost(program="cil_from_container", verified_instructions=9000),),
     )
 
 
@@ -82,23 +97,28 @@ def node(
 ENDED: Final = frozenset({Phase.RECOVERED, Phase.STRANDED})
 
 
-def compared(phase: Phase, result: ComparisonResult) -> dict[str, Any]:
+def compared(phase: Phase, result: KnownGoodComparison) -> dict[str, Any]:
     """Return the state of a node whose failed trial has this result of its comparison."""
     return node(
-        phase, trial={"condemned": (replace(FAILED, comparison=Comparison(result=result)),)}
+        phase,
+        trial={
+            "condemned": (replace(FAILED, comparison=KnownGoodComparisonState(result=result)),)
+        },
     )
 
 
-def in_doubt(phase: Phase, result: ComparisonResult | None = None) -> dict[str, Any]:
+def in_doubt(phase: Phase, result: KnownGoodComparison | None = None) -> dict[str, Any]:
     """Return the state of a node whose failed trial will be repeated."""
     failed = replace(
-        FAILED, in_doubt=True, comparison=Comparison(result=result) if result else None
+        FAILED,
+        in_doubt=True,
+        comparison=KnownGoodComparisonState(result=result) if result else None,
     )
     wanted = {"wanted": target(NEW)}
     return node(phase, trial={"condemned": (failed,)}, next_boot=wanted, second_trial_at=AT)
 
 
-def behind(reason: Wait) -> dict[str, Any]:
+def behind(reason: PendingUpdateReason) -> dict[str, Any]:
     """Return the state of a node that is 13 days behind when promtool's clock is 2:00."""
     since = Timestamp("1969-12-19T02:00:00Z")
     return node(behind=PendingUpdate(since=since, release=NEW, reason=reason, why="w"))
@@ -110,22 +130,22 @@ def returning(judged: Verdict, *, recalled: bool) -> dict[str, Any]:
     return node(judged=judged, running=NEW, trial={"condemned": (failed,), "wants_reboot": "w"})
 
 
-def protected(level: Level) -> dict[str, Any]:
+def protected(level: ProtectionLevel) -> dict[str, Any]:
     return node(next_boot={"protection": Protection(level=level)})
 
 
-def package_run(state_of_run: RunState) -> dict[str, Any]:
+def package_run(state_of_run: PackageRunState) -> dict[str, Any]:
     run = Transaction(key="1", manager="apt", boot="b", opened_at=1.0, state=state_of_run)
     return node(transactions=(run,))
 
 
-def waits_for_fleet(answer: Answer, *, trying_since: str = "") -> dict[str, Any]:
+def waits_for_fleet(answer: BoardAnswer, *, trying_since: str = "") -> dict[str, Any]:
     """Give an armed node that has this answer; another one may have been trying it at noon."""
     candidate = BoardUpdate(parts=(f"kernel {NEW}",), like="")
     tries = make_entry(
-        node="worker-1", said=ReportKind.TRYING, at=trying_since, candidate=candidate
+        node="worker-1", said=BoardReportKind.TRYING, at=trying_since, candidate=candidate
     )
-    asked = LastAnswer(
+    asked = LastBoardAnswer(
         at=NOON,
         permission=Permission(answer=answer, why="w"),
         fingerprint=FAILED.fingerprint,
@@ -136,7 +156,9 @@ def waits_for_fleet(answer: Answer, *, trying_since: str = "") -> dict[str, Any]
 
 
 NOON: Final = "2026-01-01T12:00:00Z"
-REFUSED: Final = Refused(fingerprint=FAILED.fingerprint, release=NEW, objections=("o",), at=AT)
+REFUSED: Final = RefusedUpdate(
+    fingerprint=FAILED.fingerprint, release=NEW, objections=("o",), at=AT
+)
 HEALTHY: Final = node()
 UNTRIED: Final = node(
     judged=replace(
@@ -159,7 +181,7 @@ OBSERVED: Final = ObservedBoot(
     at=AT,
     target=target(NEW),
     good=target(OLD).boot_set,
-    result=ArmedOutcome.ROLL_BACK,
+    result=OutcomeIfArmed.ROLL_BACK,
 )
 STATES: Final[Mapping[str, dict[str, Any]]] = {
     "recovered": node(Phase.RECOVERED),
@@ -170,7 +192,7 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
             "probation": Probation(blessed=target(NEW), since=FAILED.at, crashes=1, abrupt_ends=1)
         },
     ),
-    "unproven": compared(Phase.RECOVERED, ComparisonResult.OVER),
+    "unproven": compared(Phase.RECOVERED, KnownGoodComparison.OVER),
     "stranded": node(Phase.STRANDED, WORSE),
     "trial": ON_TRIAL,
     "condemned": node(Phase.CONDEMNED, WORSE, running=NEW),
@@ -183,25 +205,25 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "unkept": node(trial={"pinned": False}),
     "unknown": node(next_boot={"wanted": Unknown("no menu")}),
     "refused": node(trial={"refused": REFUSED}),
-    "failed-run": package_run(RunState.FAILED),
+    "failed-run": package_run(PackageRunState.FAILED),
     "trouble": node(trouble=("snapshot: no memory",)),
-    "unprotected": protected(Level.NONE),
-    "stopped": waits_for_fleet(Answer.FAILED),
-    "silent": waits_for_fleet(Answer.WAIT, trying_since="2026-01-01T10:59:00Z"),
+    "unprotected": protected(ProtectionLevel.NONE),
+    "stopped": waits_for_fleet(BoardAnswer.FAILED),
+    "silent": waits_for_fleet(BoardAnswer.WAIT, trying_since="2026-01-01T10:59:00Z"),
     "no-budget": node(
-        asked=LastAnswer(
+        asked=LastBoardAnswer(
             at=NOON,
-            permission=Permission(answer=Answer.GO, why="w"),
+            permission=Permission(answer=BoardAnswer.GO, why="w"),
             lacks_budget=True,
             spacing=600,
         )
     ),
     "held": node(
-        asked=LastAnswer(
-            at=NOON, permission=Permission(answer=Answer.GO, why=""), reboot_waits="w"
+        asked=LastBoardAnswer(
+            at=NOON, permission=Permission(answer=BoardAnswer.GO, why=""), reboot_waits="w"
         )
     ),
-    "behind": behind(Wait.HOLD),
+    "behind": behind(PendingUpdateReason.HOLD),
     "in-doubt": in_doubt(Phase.RECOVERED),
     "observing": node(mode="observe", observed=ObservedBoots(boots=(OBSERVED,))),
     "untried": UNTRIED,

@@ -10,7 +10,7 @@ import yaml
 
 from trialboot.features.fleet.board_client import NAME, NAMESPACE
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, entry_key
-from trialboot.features.fleet.rules.settings import SHIPPED
+from trialboot.features.fleet.rules.board_settings import SHIPPED
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
 

@@ -6,11 +6,11 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.packaging.scripts import ROOT, SILENT, run
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.menus.systemd_boot import encode_string_variable
-from trialboot.core.trial.queries.boot_marks import BootMark
-from trialboot.snapshot.boot_marks import MARKS, read_marks
+from trialboot.core.trial.queries.boot_marker_evidence import BootMarker
+from trialboot.snapshot.boot_marker_files import MARKS, read_boot_markers
 
 SCRIPT = ROOT / "packaging/boot/leave-mark"
 SELECTED = "sys/firmware/efi/efivars/LoaderEntrySelected-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
@@ -31,14 +31,14 @@ def root(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def leave(root: Path) -> tuple[BootMark, ...]:
+def leave(root: Path) -> tuple[BootMarker, ...]:
     """Run the script on a host below a folder, and return the marks as a later boot reads them."""
     text = SCRIPT.read_text()
     for place in PLACES:
         for before in (" ", "=", "<"):
             text = text.replace(f"{before}{place}", f"{before}{root}{place}")
     assert run("/bin/sh", given=text) == SILENT
-    return read_marks(folder_host(root), BootId("a later one"))
+    return read_boot_markers(folder_host(root), BootId("a later one"))
 
 
 def test_mark_records_kernel_release_and_command_line(root: Path) -> None:

@@ -11,15 +11,15 @@ import pytest
 
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, Hook, run, write_program
 from tests.unit.recorded import compare
-from trialboot.core.facts import BootId
-from trialboot.core.packages.change import BOOT_PACKAGES, has_boot_package
-from trialboot.core.packages.transaction import RunState
-from trialboot.core.packages.transactions import (
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.packages.package_changes import BOOT_PACKAGES, has_boot_package
+from trialboot.core.packages.package_run_journal import (
     apply_notes_to_package_journal,
     list_pids_to_check_for_exit,
 )
+from trialboot.core.packages.transaction import PackageRunState
 from trialboot.host.host import Host
-from trialboot.readers.hook_notes import FOLDER, find_live_pids, read_package_hook_notes
+from trialboot.readers.package_hook_notes import FOLDER, find_live_pids, read_package_hook_notes
 
 EVENTS = ("begin", "end", "dpkg-begin", "dpkg-end")
 CONFIGURATION = 'VERSION 3\nAcquire::http::Proxy=http://user:secret@proxy\nDir="/"\n\n'
@@ -258,7 +258,7 @@ def test_repeated_hook_calls_of_one_apt_run_form_one_transaction(
         (), notes, boot=boot, uptime=0.0, alive=alive, locked=False
     )
     assert (only.manager, only.leader.name, only.cycles) == ("apt", "apt-get", 3)
-    assert (only.state, only.planned) == (RunState.CLOSED, ("libfoo1",))
+    assert (only.state, only.planned) == (PackageRunState.CLOSED, ("libfoo1",))
 
 
 # --- what it starts, and what it leaves for the notice ------------------------------------------

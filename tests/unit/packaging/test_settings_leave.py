@@ -8,8 +8,8 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
 from trialboot.host.host import Host
-from trialboot.writers import dropins
-from trialboot.writers.dropins import DROP_INS, DoctorSetting
+from trialboot.writers import doctor_setting_files
+from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting
 
 
 def leave(root: Path) -> None:
@@ -25,9 +25,11 @@ def test_postrm_removes_drop_ins_written_by_doctor(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     leave(tmp_path)
     for setting in DoctorSetting:
-        dropins.write_drop_in(host, setting)
+        doctor_setting_files.write_drop_in(host, setting)
     leave(tmp_path)
-    assert [setting for setting in DoctorSetting if dropins.drop_in_exists(host, setting)] == []
+    assert [
+        setting for setting in DoctorSetting if doctor_setting_files.drop_in_exists(host, setting)
+    ] == []
 
 
 @pytest.mark.parametrize("text", ["", "[Manager]\n", "\n# Written by trialboot\n"])
@@ -41,6 +43,6 @@ def test_postrm_keeps_drop_ins_not_written_by_trialboot(tmp_path: Path, text: st
 @pytest.mark.parametrize("name", ["debian/trialboot.postrm", "packaging/rpm/trialboot.spec"])
 def test_deb_and_rpm_removal_scripts_list_every_doctor_drop_in(name: str) -> None:
     text = (ROOT / name).read_text()
-    assert f'"{dropins.MARK}"*' in text
+    assert f'"{doctor_setting_files.MARK}"*' in text
     for drop_in in DROP_INS.values():
         assert drop_in.path.lstrip("/") in text

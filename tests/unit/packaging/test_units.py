@@ -14,12 +14,12 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial import samples as trials
 from tests.unit.report.states import AT, next_boot
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.records.fleet_records import MEMBERSHIP
-from trialboot.report import state as report
+from trialboot.report import state_json as report
 from trialboot.report.state_file import write_state_and_login_message
 from trialboot.workers.late_start import LONGEST_START
 
@@ -219,7 +219,7 @@ def test_before_reboot_worker_is_skipped_only_for_no_change_or_a_rollback(
 ) -> None:
     if view:
         state = report.build_state_json(
-            report.StateSources(at=AT, mode="observe", **{"trial": Trial(), **view})
+            report.StateFileInputs(at=AT, mode="observe", **{"trial": Trial(), **view})
         )
         write_state_and_login_message(folder_host(tmp_path), state)
     assert _starts_python(tmp_path, "before-reboot") is starts

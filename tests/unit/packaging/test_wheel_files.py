@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
-from trialboot.features.install import local_files
-from trialboot.features.install.rules.layout import CHECK_FOLDERS, PLACES
+from trialboot.features.install import install_system_files
+from trialboot.features.install.rules.file_destinations import CHECK_FOLDERS, PLACES
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -80,8 +80,8 @@ def by_wheel(tmp_path: Path) -> set[tuple[str, str]]:
     host = folder_host(tmp_path, run=lambda *_, **__: "5.3.0")
     return {
         (str(path.relative_to(ROOT)), target[1:])
-        for place in local_files._iter_install_locations_for_host(host)
-        for path, target in local_files._iter_source_and_target_paths(host, ROOT, place)
+        for place in install_system_files._iter_install_locations_for_host(host)
+        for path, target in install_system_files._iter_source_and_target_paths(host, ROOT, place)
     }
 
 
@@ -119,8 +119,10 @@ def test_pyproject_bundles_exactly_the_system_files_that_wheel_installs(
 
 
 def test_installed_manual_has_no_dead_link(tmp_path: Path) -> None:
-    environment = local_files.PythonEnvironment(files=ROOT, python="p", base="p", build="b")
-    files = local_files.collect_files_to_install(folder_host(tmp_path), environment)
+    environment = install_system_files.PythonEnvironment(
+        files=ROOT, python="p", base="p", build="b"
+    )
+    files = install_system_files.collect_files_to_install(folder_host(tmp_path), environment)
     pages = "".join(content.decode() for path, content in files.items() if path.endswith(".md"))
     targets = set(re.findall(r"\]\(([^:#)]+)[#)]", pages))
     assert {"seen.md", "trialboot.1.md", "SECURITY.md"} < targets

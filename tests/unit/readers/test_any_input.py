@@ -23,22 +23,30 @@ from tests.unit.readers.hardware.devlink_answers import FOUND, WAITING, ended
 from tests.unit.readers.hardware.devlink_answers import kernel as kernel_of
 from tests.unit.readers.package_records import RECORD, TEXT, WHOLE
 from trialboot.core.errors import HostError
-from trialboot.core.formats import elf, newc, pe
+from trialboot.core.formats import cpio_archive, elf, pe
 from trialboot.core.formats import kernel_image as kernelimage
 from trialboot.core.formats.rpm_header import parse_header
 from trialboot.core.update.kernel_config import parse_relevant_kernel_options
-from trialboot.features.doctor import safeguards
+from trialboot.features.doctor import read_host_settings
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
 from trialboot.features.load_test.rules.iproute2_object import parse_iproute2_object
 from trialboot.host import rtnetlink
-from trialboot.readers import ebpf, hook_notes, kernel, modules, packages, reboot_hints, settings
+from trialboot.readers import (
+    boot_time_settings,
+    ebpf,
+    kernel,
+    modules,
+    package_hook_notes,
+    packages,
+    reboot_required_files,
+)
 from trialboot.readers.cni.configuration import parse_cni_configuration
 from trialboot.readers.cni.containers import (
     parse_cgroup_membership,
     parse_container_name_and_image,
 )
 from trialboot.readers.cni.logs import parse_bpf_refusals
-from trialboot.readers.hardware import devices, interfaces
+from trialboot.readers.hardware import firmware_versions, interfaces
 from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
 from trialboot.readers.links_and_routes import routes
 from trialboot.readers.pod_networks import parse_api_service_from_environ
@@ -82,13 +90,16 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     "a header of rpm": (parse_header, header(*KERNEL)),
     "dpkg's database": (packages.parse_dpkg_status, TEXT.encode()),
     "apt's history": (packages.parse_last_apt_history_record, RECORD.encode()),
-    "a note of a hook": (text(hook_notes.parse_package_hook_note), WHOLE.encode()),
+    "a note of a hook": (text(package_hook_notes.parse_package_hook_note), WHOLE.encode()),
     "a kernel of x86": (kernelimage.parse_x86_version_banner, kernel_image("6.1")[:0x700]),
     "another kernel": (kernelimage.find_version_banner, plain_image("6.1")[:0x2000]),
     "a packed kernel": (kernelimage.find_compressed_kernel, b"MZ\0\0zimg".ljust(64, b"\0")),
     "the version of a kernel": (text(kernel.parse_kernel_build_string), b"6.1.0 (a@b) #1 SMP"),
     "a program for UEFI": (uefi_file, uefi_program(__text=b"code", __sbatlevel=b"level")),
-    "a member of an archive": (partial(newc.parse_member_header, at=512), newc.END),
+    "a member of an archive": (
+        partial(cpio_archive.parse_member_header, at=512),
+        cpio_archive.END,
+    ),
     **{f"packed by {name}": (cut, packed[:200]) for name, packed in PACKED.items()},
     "a container": (
         parse_container_name_and_image,
@@ -96,14 +107,20 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     ),
     "an environment": (parse_api_service_from_environ, b"KUBERNETES_SERVICE_HOST=10.0.0.1\0"),
     "GRUB's menu": (
-        text(safeguards.find_grub_scripts_before_ours),
+        text(read_host_settings.find_grub_scripts_before_ours),
         b"### BEGIN /etc/grub.d/00 ###\n",
     ),
-    "what asks for a reboot": (text(reboot_hints.parse_reboot_required_packages), b"linux-base\n"),
+    "what asks for a reboot": (
+        text(reboot_required_files.parse_reboot_required_packages),
+        b"linux-base\n",
+    ),
     "options of a kernel": (text(parse_relevant_kernel_options), b"CONFIG_BPF=y\n"),
-    "revisions of microcode": (text(devices.parse_microcode_revisions), b"microcode\t: 0x1\n"),
+    "revisions of microcode": (
+        text(firmware_versions.parse_microcode_revisions),
+        b"microcode\t: 0x1\n",
+    ),
     "versions of a GPU": (
-        text(devices.parse_nvidia_gpu_information),
+        text(firmware_versions.parse_nvidia_gpu_information),
         b"Model: \t NVIDIA\nVideo BIOS: \t 92.00\n",
     ),
     "a driver's words": (interfaces.parse_driver_info, b"\3\0\0\0ice".ljust(196, b"\0")),
@@ -111,9 +128,9 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
         text(lambda table: interfaces.parse_default_route_links(table, table)),
         ROUTES,
     ),
-    "sysctl.d": (text(settings.parse_sysctl_conf), b"-net/ipv4/ip_forward = 1\n"),
+    "sysctl.d": (text(boot_time_settings.parse_sysctl_conf), b"-net/ipv4/ip_forward = 1\n"),
     "modprobe.d": (
-        text(settings.parse_modprobe_conf),
+        text(boot_time_settings.parse_modprobe_conf),
         b"install a /bin/false\noptions b c=1 \\\n d\n",
     ),
     "a CNI configuration": (partial(parse_cni_configuration, "a.conflist"), CALICO),

@@ -5,11 +5,11 @@ from pathlib import Path
 
 from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, first_sector, installed
 from tests.fakes.folder import write
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.grub_image import hash_grub_core_code_in_bios_image
-from trialboot.core.update.boot_programs import BootPrograms
+from trialboot.core.update.boot_loader_programs import BootPrograms
 from trialboot.host.host import Host
-from trialboot.readers.boot_programs import read_bios_grub_programs
+from trialboot.readers.boot_loader_programs import read_bios_grub_programs
 
 IMAGE = core_image("2.06-13")
 

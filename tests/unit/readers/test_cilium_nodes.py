@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from trialboot.core.checks.network.peers import Peer
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.addresses_to_ping import PeerNode
 from trialboot.readers.cilium_nodes import PATH, parse_cilium_nodes_json, read_cilium_nodes
 
 
@@ -29,8 +29,8 @@ def test_peer_addresses_include_router_and_health_ips_but_not_node_ip(tmp_path: 
     ]
     write(tmp_path, PATH, json.dumps(nodes))
     assert read_cilium_nodes(folder_host(tmp_path)) == (
-        Peer(name="n2", addresses=("10.244.1.80", "10.244.1.7")),
-        Peer(name="joining", addresses=()),
+        PeerNode(name="n2", addresses=("10.244.1.80", "10.244.1.7")),
+        PeerNode(name="joining", addresses=()),
     )
 
 

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from trialboot.core.facts import Unknown
-from trialboot.core.update.facts import Dkms
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.update.modules_and_devices import Dkms
 from trialboot.host.host import Host
 from trialboot.readers.dkms import read_dkms_modules
 

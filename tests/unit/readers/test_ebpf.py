@@ -17,9 +17,9 @@ from tests.fakes.netlink_messages import (
     number,
     tc,
 )
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Attachment
+from trialboot.core.sample.network_facts import AttachedBpfProgram
 from trialboot.host import bpf
 from trialboot.host.host import Host
 from trialboot.readers import ebpf
@@ -59,24 +59,26 @@ def test_cgroup2_mount_without_visible_root_raises_error() -> None:
 
 
 @pytest.fixture
-def read(tmp_path: Path) -> Callable[[FakeKernel], tuple[Attachment, ...] | Unknown]:
+def read(tmp_path: Path) -> Callable[[FakeKernel], tuple[AttachedBpfProgram, ...] | Unknown]:
     (tmp_path / "proc/self/ns").mkdir(parents=True)
     (tmp_path / "proc/self/ns/net").touch()
     (tmp_path / "proc/self/mountinfo").write_text(MOUNTINFO)
     (tmp_path / "sys/fs/cgroup/unified").mkdir(parents=True)
 
-    def reading(kernel: FakeKernel) -> tuple[Attachment, ...] | Unknown:
+    def reading(kernel: FakeKernel) -> tuple[AttachedBpfProgram, ...] | Unknown:
         host = Host(root=tmp_path, sleep=lambda _seconds: None)
         return ebpf.read_bpf_attachments(host, syscall=kernel.syscall, exchange=kernel.netlink)
 
     return reading
 
 
-Read = Callable[[FakeKernel], tuple[Attachment, ...] | Unknown]
+Read = Callable[[FakeKernel], tuple[AttachedBpfProgram, ...] | Unknown]
 
 
-def on(place: str, hook: str, direction: str, program: str, via: str) -> Attachment:
-    return Attachment(place=place, hook=hook, direction=direction, program=program, via=via)
+def on(place: str, hook: str, direction: str, program: str, via: str) -> AttachedBpfProgram:
+    return AttachedBpfProgram(
+        place=place, hook=hook, direction=direction, program=program, via=via
+    )
 
 
 def test_cgroup_tc_tcx_netkit_xdp_and_netns_attachments_are_read(read: Read) -> None:

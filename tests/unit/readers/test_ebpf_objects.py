@@ -10,8 +10,8 @@ import pytest
 
 from tests.fakes.bpf_kernel import FakeKernel
 from tests.fakes.folder import write
-from trialboot.core.facts import ProgramSize, Unknown
-from trialboot.core.sample.facts import BpfObjects
+from trialboot.core.basic_host_facts import BpfVerifierCost, Unknown
+from trialboot.core.sample.network_facts import BpfObjects
 from trialboot.host import bpf
 from trialboot.host.host import Host
 from trialboot.readers.ebpf_objects import MAX_PINS, normalize_pin_path, read_bpf_objects
@@ -46,8 +46,8 @@ def test_programs_maps_links_and_pins_are_summarized_by_name(read: Read, tmp_pat
     assert read(kernel) == BpfObjects(
         programs=2,
         largest=(
-            ProgramSize(program="cil_from_netdev", verified_instructions=99_814),
-            ProgramSize(program="tail_ipv4", verified_instructions=7),
+            BpfVerifierCost(program="cil_from_netdev", verified_instructions=99_814),
+            BpfVerifierCost(program="tail_ipv4", verified_instructions=7),
         ),
         maps=(("cilium_calls", 1), ("cilium_policy", 2)),
         links=(("cgroup", 1), ("tcx", 2), ("type 99", 1)),
@@ -74,7 +74,7 @@ def test_ten_largest_programs_with_distinct_names_are_returned(read: Read) -> No
 
 def test_instruction_count_is_zero_if_kernel_is_too_old_to_report_it(read: Read) -> None:
     assert read(FakeKernel({1: "one"})).largest == (
-        ProgramSize(program="one", verified_instructions=0),
+        BpfVerifierCost(program="one", verified_instructions=0),
     )
 
 

@@ -8,12 +8,12 @@ import pytest
 
 from tests.fakes.boot_programs import sbat, sbat_level, uefi_program
 from tests.unit.loaders.efi_host import DEBIAN, Firmware, uefi_node
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import encode_load_option
 from trialboot.core.menus.grub_image import hash_grub_core_code_in_efi_image
-from trialboot.core.update.boot_programs import BootPrograms
+from trialboot.core.update.boot_loader_programs import BootPrograms
 from trialboot.host.host import Host
-from trialboot.readers.boot_programs import has_pe_signature, read_esp_programs
+from trialboot.readers.boot_loader_programs import has_pe_signature, read_esp_programs
 
 SHIM_VENDOR = "605dab50-e046-4300-abb6-3dd810dd8b23"
 LEVEL = "sbat,1,2025021800\nshim,4\ngrub,5\n"

@@ -9,8 +9,8 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.core.checks.nodes import agent, cni
 from tests.unit.readers.cni.nodes import BEGAN, Node
-from trialboot.core.sample.facts import Agent
-from trialboot.readers.units import parse_last_error, with_exiting_kubelet
+from trialboot.core.sample.network_facts import CniAgent
+from trialboot.readers.systemd_units import add_kubelet_restart_error, parse_last_error
 
 FAILED = 'E0101 12:00:00.1   7 run.go:72] "command failed" err="swap is on"'
 NOISE = 'E0101 12:00:09.1   8 reflector.go:1] "Failed to watch"'
@@ -46,10 +46,10 @@ def test_only_a_promised_kubelet_is_looked_for(
 ) -> None:
     host = folder_host(tmp_path, call=lambda *_: restarts)
     down = agent("kubelet", age=0.0, restarts=3, unit="kubelet.service")
-    assert with_exiting_kubelet(host, cni("a"), [expected]) == cni("a", *[down] * found)
+    assert add_kubelet_restart_error(host, cni("a"), [expected]) == cni("a", *[down] * found)
 
 
-def under_rke2(node: Node, exits: int, *running: Agent) -> tuple[Agent, ...]:
+def under_rke2(node: Node, exits: int, *running: CniAgent) -> tuple[CniAgent, ...]:
     """Read the kubelet of a node whose rke2-agent stays up, and has logged so many exits."""
 
     def call(_name: str, path: str, _interface: str, member: str, *words: Any) -> Any:
@@ -63,7 +63,7 @@ def under_rke2(node: Node, exits: int, *running: Agent) -> tuple[Agent, ...]:
         return 'level=error msg="Kubelet exited: exit status 1"\nlevel=info msg="a"\n' * exits
 
     host = replace(node.host, call=call, run=run)
-    agents = with_exiting_kubelet(host, cni("a", *running), ["kubelet"]).agents
+    agents = add_kubelet_restart_error(host, cni("a", *running), ["kubelet"]).agents
     assert isinstance(agents, tuple)
     return agents
 
@@ -77,7 +77,7 @@ def under_rke2(node: Node, exits: int, *running: Agent) -> tuple[Agent, ...]:
     ],
 )
 def test_kubelet_that_rke2_keeps_restarting_is_quoted_from_its_log_of_this_boot(
-    tmp_path: Path, running: tuple[Agent, ...], written: float, error: str
+    tmp_path: Path, running: tuple[CniAgent, ...], written: float, error: str
 ) -> None:
     node = Node(tmp_path)
     node.write("/var/lib/rancher/rke2/agent/logs/kubelet.log", f"{FAILED}\n{NOISE}\n", written)

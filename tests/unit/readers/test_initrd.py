@@ -11,8 +11,8 @@ from hypothesis import HealthCheck, given, settings
 
 from tests.fakes.damage import damaged
 from tests.unit.boot_hosts import BootHost
-from trialboot.core.facts import Unknown
-from trialboot.core.formats.newc import build_archive
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.formats.cpio_archive import build_archive
 from trialboot.readers.initrd import (
     find_sources_newer_than_initrd,
     read_microcode_hashes,

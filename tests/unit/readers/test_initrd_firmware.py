@@ -11,11 +11,11 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.fakes.initrds import LZOP, lz4
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.formats.compressed import find_gap_after_initrd
-from trialboot.core.formats.newc import END, build_archive, pack_member
-from trialboot.core.update.firmware_substitution import build_firmware_initrd
+from trialboot.core.formats.compressed_initrd import find_padding_after_initrd
+from trialboot.core.formats.cpio_archive import END, build_archive, pack_member
+from trialboot.core.update.with_known_good_firmware import build_firmware_initrd
 from trialboot.host.hashes import hash_tree
 from trialboot.readers.initrd_firmware import read_firmware_files, read_initrd_contents
 
@@ -62,7 +62,7 @@ def read(root, content, initrds=WHOLE):
 @pytest.mark.parametrize("pack", PACKS)
 def test_tree_is_the_one_that_the_kernel_unpacks(tmp_path, pack):
     main = EARLY + pack(MAIN)
-    gap = find_gap_after_initrd(lambda count, at: main[at : at + count])
+    gap = find_padding_after_initrd(lambda count, at: main[at : at + count])
     assert bool(gap) is (pack is lz4)
     found = read(tmp_path, main + gap + build_firmware_initrd({"nic/old": b"new"}) + bytes(9))
     write(tmp_path, "tree/nic/old", "new")

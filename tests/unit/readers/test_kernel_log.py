@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from tests.fakes.folder import folder_host
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.readers.kernel_log import read_kernel_errors
 
 

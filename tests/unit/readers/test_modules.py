@@ -20,9 +20,14 @@ from tests.fakes.module_files import (
     program,
 )
 from tests.unit.workers.debian_host import OLD
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.update.facts import Driver, Module, ModuleFile, ModuleTree
+from trialboot.core.update.modules_and_devices import (
+    Module,
+    ModuleFile,
+    ModulesForDevice,
+    ModuleTree,
+)
 from trialboot.host.hashes import is_kernel_module_path
 from trialboot.host.host import Host
 from trialboot.host.kmod import MAX_MODULE_BYTES
@@ -396,8 +401,8 @@ def test_drivers_are_looked_up_once_per_distinct_modalias(tmp_path: Path) -> Non
     depmod(tmp_path, OLD)
     aliases = ("pci:v00008086d00001592", "acpi:PNP0C0A:", "pci:v00008086d00001592")
     assert modules.read_module_tree(Host(root=tmp_path), OLD, (), aliases).drivers == (
-        Driver(alias="acpi:PNP0C0A:", modules=()),
-        Driver(alias="pci:v00008086d00001592", modules=("ice",)),
+        ModulesForDevice(alias="acpi:PNP0C0A:", modules=()),
+        ModulesForDevice(alias="pci:v00008086d00001592", modules=("ice",)),
     )
 
 

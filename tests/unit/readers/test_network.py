@@ -20,8 +20,8 @@ from tests.fakes.netlink_messages import (
     message,
     refusal,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.sample import facts
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample import network_facts
 from trialboot.host.host import Host
 from trialboot.readers.links_and_routes import read_network
 from trialboot.readers.links_and_routes.routes import parse_route, parse_rule
@@ -89,13 +89,13 @@ def neighbour(found: Found, *, family: int = 2, index: int = 2, state: int = 0x8
     return struct.pack("=BBHiHBB", family, 0, 0, index, state, 0, 1) + attributes(found)
 
 
-def a_route(**changed: object) -> facts.Route:
+def a_route(**changed: object) -> network_facts.Route:
     usual = {"family": 2, "destination": "default", "table": 254, "link": "eth0", "gateway": ""}
     values: dict[str, object] = {**usual, "protocol": 3, "kind": "unicast", **changed}
-    return facts.Route(**values)  # type: ignore[arg-type]
+    return network_facts.Route(**values)  # type: ignore[arg-type]
 
 
-def read_with(subject: object, body: bytes) -> facts.Network:
+def read_with(subject: object, body: bytes) -> network_facts.Network:
     """Read a host that has the links of NAMES, and this one message in the dump of a subject."""
     netlink = FakeNetlink()
     links = [link(number, name.encode()) for number, name in NAMES.items()]
@@ -104,7 +104,7 @@ def read_with(subject: object, body: bytes) -> facts.Network:
     return read(netlink)
 
 
-def read_link(body: bytes) -> facts.Link:
+def read_link(body: bytes) -> network_facts.Link:
     return read_with(LINK, body).links[-1]
 
 
@@ -124,7 +124,7 @@ def test_all_link_attributes_are_parsed() -> None:
     }
 
     assert read_link(link(2, b"eth0", found)) == (
-        facts.Link(
+        network_facts.Link(
             name="eth0",
             kind="veth",
             mac="02:00:00:00:00:01",
@@ -210,7 +210,7 @@ def test_parsed_address_includes_link_name_and_scope() -> None:
     body = address({2: ip("10.0.0.1")}, scope=253)
 
     assert read_with(ADDRESSES, body).addresses == (
-        facts.Address(link="eth0", address="10.0.0.1/24", scope=253),
+        network_facts.Address(link="eth0", address="10.0.0.1/24", scope=253),
     )
 
 
@@ -255,7 +255,7 @@ MESSAGES = {
 
 @pytest.mark.parametrize(("body", "expected"), MESSAGES.values(), ids=MESSAGES)
 def test_route_message_is_parsed_into_route_or_skipped(
-    body: bytes, expected: facts.Route | None
+    body: bytes, expected: network_facts.Route | None
 ) -> None:
     assert parse_route(body, NAMES) == ((expected,) if expected else ())
 
@@ -345,7 +345,7 @@ def test_all_rule_attributes_are_parsed() -> None:
     }
 
     assert parse_rule(rule(found, source=24, to=16, table=252), NAMES) == (
-        facts.Rule(
+        network_facts.RoutingRule(
             family=2,
             priority=100,
             source="10.1.0.0/24",
@@ -454,10 +454,10 @@ def whole(*bodies: bytes) -> list[bytes]:
 
 TORN = [message(16, rule({6: 9}), INTERRUPTED), DONE]
 HOST = Host(root=Path("/nowhere"), sleep=lambda _seconds: None)
-NO_ATTACHMENTS: tuple[facts.Attachment, ...] = ()
+NO_ATTACHMENTS: tuple[network_facts.AttachedBpfProgram, ...] = ()
 
 
-def read(netlink: FakeNetlink) -> facts.Network:
+def read(netlink: FakeNetlink) -> network_facts.Network:
     return read_network(HOST, NO_ATTACHMENTS, exchange=netlink)
 
 
@@ -467,12 +467,16 @@ def test_reading_the_network_fills_all_fields_and_dumps_links_last() -> None:
     network = read(netlink)
 
     assert [found.name for found in network.links] == ["eth0", "lo"]
-    assert network.addresses == (facts.Address(link="eth0", address="10.0.0.1/24", scope=0),)
+    assert network.addresses == (
+        network_facts.Address(link="eth0", address="10.0.0.1/24", scope=0),
+    )
     assert network.routes == (a_route(),)
-    assert network.neighbours == (facts.Neighbour(link="eth0", address="10.0.0.9", mac=""),)
+    assert network.neighbours == (
+        network_facts.Neighbour(link="eth0", address="10.0.0.9", mac=""),
+    )
     assert isinstance(network.rules, tuple)
     assert network.attachments == ()
-    assert network.tunnels == (facts.Tunnel(link="eth0", address="10.0.0.6"),)
+    assert network.tunnels == (network_facts.Tunnel(link="eth0", address="10.0.0.6"),)
     assert set(netlink.asked) == set(netlink.answers)
     assert netlink.asked[-1] == LINK
 
@@ -534,8 +538,8 @@ def test_default_gateway_reachability_comes_from_neighbour_state() -> None:
     ]
 
     assert read(netlink).gateways == (
-        facts.Gateway(link="eth0", address="10.0.2.1", answers=True),
-        facts.Gateway(link="lo", address="10.0.1.1", answers=False),
+        network_facts.Gateway(link="eth0", address="10.0.2.1", answers=True),
+        network_facts.Gateway(link="lo", address="10.0.1.1", answers=False),
     )
 
 
@@ -635,7 +639,7 @@ OBJECTS = whole(
          "a group whose member went away", "it went away"],
 )  # fmt: skip
 def test_route_is_resolved_through_nexthop_object(
-    number: int, expected: list[facts.Route]
+    number: int, expected: list[network_facts.Route]
 ) -> None:
     netlink = FakeNetlink()
     netlink.answers[ROUTES] = [whole(route({30: number}), route({30: number}, table=7))]

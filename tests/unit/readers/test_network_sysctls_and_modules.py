@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import write
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.host.host import Host
 from trialboot.readers.network_sysctls_and_modules import read_network_modules, read_sysctls
 

@@ -9,8 +9,12 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.readers.package_records import RECORD, TEXT
-from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.transaction import HalfDone, HistoryRecord, PackageDatabaseState
+from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.packages.transaction import (
+    AptHistoryRecord,
+    HalfInstalledPackage,
+    PackageDatabaseState,
+)
 from trialboot.host.host import Host
 from trialboot.readers.packages import (
     HISTORY,
@@ -36,8 +40,8 @@ def package(name: str, architecture: str, version: str) -> Package:
     return Package(name=name, architecture=architecture, version=version)
 
 
-def half(name: str, state: str) -> HalfDone:
-    return HalfDone(name=name, architecture="all", state=state)
+def half(name: str, state: str) -> HalfInstalledPackage:
+    return HalfInstalledPackage(name=name, architecture="all", state=state)
 
 
 def dpkg(root: Path, status: str | bytes | None = TEXT, history: str | None = None) -> Host:
@@ -161,7 +165,7 @@ def test_times_command_user_and_error_of_last_apt_run_are_read_from_history(
     earlier = RECORD.replace("13:1", "12:1").replace("ann", "bob")
     assert read_dpkg_database(
         dpkg(tmp_path, history=earlier + RECORD)
-    ).condition.history == HistoryRecord(
+    ).condition.history == AptHistoryRecord(
         start="2026-11-25T13:11:00Z",
         end="2026-11-25  13:12:00",
         command="apt-get install linux-image-amd64",
@@ -172,7 +176,7 @@ def test_times_command_user_and_error_of_last_apt_run_are_read_from_history(
 
 def test_history_record_of_killed_apt_has_no_end_date() -> None:
     tail = RECORD + "\nStart-Date: 2026-11-25  14:00:00\nCommandline: apt-get install x\n"
-    assert parse_last_apt_history_record(tail.encode()) == HistoryRecord(
+    assert parse_last_apt_history_record(tail.encode()) == AptHistoryRecord(
         start="2026-11-25T14:00:00Z", end="", command="apt-get install x"
     )
 
@@ -211,7 +215,7 @@ def test_long_apt_history_record_is_read_completely(tmp_path: Path, size: int) -
 def test_huge_apt_history_is_read_with_less_than_1_mib_of_memory(tmp_path: Path) -> None:
     host = dpkg(tmp_path, history="x" * (20 << 20) + RECORD)
     tracemalloc.start()
-    assert isinstance(read_dpkg_database(host).condition.history, HistoryRecord)
+    assert isinstance(read_dpkg_database(host).condition.history, AptHistoryRecord)
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert peak < 1 << 20

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.core.formats import rpm_headers
-from trialboot.core.facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.host.host import Host
 from trialboot.readers.rpmdb import (
     PLACES,

@@ -29,64 +29,75 @@ from tests.unit.released import samples
 from tests.unit.report.states import next_boot, state
 from trialboot.cli import rehearse as rehearsal
 from trialboot.cli.commands import GROUPS
+from trialboot.cli.commands_without_daemon import OUTCOME_CODES
 from trialboot.cli.parser import build_parser
-from trialboot.cli.without_daemon import OUTCOME_CODES
-from trialboot.cluster import node
+from trialboot.cluster import update_node_object
 from trialboot.config import Config
-from trialboot.core.baseline.baseline import Amendments, Baseline
-from trialboot.core.checks.network.active_proof import Proof
+from trialboot.core.baseline.baseline import Baseline, BaselineAmendments
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
-from trialboot.core.checks.operator_checks import CheckLevel
+from trialboot.core.checks.operator_checks import OperatorCheckLevel
 from trialboot.core.checks.operator_checks import judge_operator_check_exit as judge_result
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
-from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.packages.change import Package
+from trialboot.core.packages.package_changes import Package
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.record_codec import field_names_by_stored_key as stored_keys
 from trialboot.core.record_codec import stored_class_name as stored_name
-from trialboot.core.rollout.board import BoardMembership, Gate, LastAnswer, Rules, WaitingOneShot
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardSettings,
+    Gate,
+    LastBoardAnswer,
+    OneShotAwaitingTurn,
+)
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.trial.boot_end import BootEnds
+from trialboot.core.status_enums import Outcome
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.machine.drill import DrillOrder
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.queries.boot_marks import PredictedBoot
+from trialboot.core.trial.how_boots_ended import BootEnds
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.queries.boot_marker_evidence import PredictedBoot
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.update.snapshot import BootedSet, StartedPrograms
+from trialboot.core.trial.state_machine.drill import DrillOrder
+from trialboot.core.update.host_snapshot import BootedSet, StartedLoaderPrograms
 from trialboot.core.update.used_modules import UsedModule
 from trialboot.core.verdict import Verdict
-from trialboot.daemon import bus, journal
+from trialboot.daemon import bus, journal_logging
 from trialboot.features.doctor.screen import diagnosis_to_json as json_of
 from trialboot.features.fleet.kubectl import arguments as plugin
 from trialboot.features.fleet.rules import node_summary
 from trialboot.features.fleet.rules.board_format import entry_key
 from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
-from trialboot.features.fleet.rules.poll import PollState
+from trialboot.features.fleet.rules.board_poll import PollState
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline
-from trialboot.features.fleet.rules.turn_reservation import Reservation
+from trialboot.features.fleet.rules.turn_reservation import TurnReservation
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import PastBoot
-from trialboot.features.load_test.rules.result import LoadTest, Manifest
-from trialboot.features.notify.rules.notification import Delivery, NotifiedEvent, NotifiedState
+from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadTestResults
+from trialboot.features.notify.rules.notification import (
+    NotifiedEvent,
+    PendingDelivery,
+    StateBehindNotifications,
+)
 from trialboot.features.notify.rules.notification import notification_to_json as document_of
-from trialboot.features.rehearsal.rules.result import Rehearsal
+from trialboot.features.rehearsal.rules.result import RehearsalResult
 from trialboot.host import records
-from trialboot.records.node_records import DeliveredNodeState, PodsSeen
+from trialboot.records.node_object_records import DeliveredNodeState, LastPodCheck
 from trialboot.records.worker_trouble import Trouble
 from trialboot.report.metrics import render_metrics_page as render
 
 SOURCE: Final = Path(__file__).parents[3]
 EXPECTED: Final = Path(__file__).parent / "interfaces.json"
 RECORDS: Final = (
-    Decision, DesiredState, DeliveredNodeState, Trouble, Baseline, Transaction, Package, NextBoot,
-    Judgement, BootedSet, Manifest, LoadTest, Proof, PastBoot, NotifiedState, Delivery, DrillOrder,
-    Rehearsal, ApiServer, BoardMembership, WaitingOneShot, LastAnswer, PollState, Downtime,
-    PredictedBoot, StartedPrograms, NoBaselineReason, PodsSeen, BootEnds, Reservation,
-    SoakBaseline, UsedModule, ClusterView,
+    Decision, DesiredNodeState, DeliveredNodeState, Trouble, Baseline, Transaction, Package,
+    NextBoot, Judgement, BootedSet, KeptObjectsManifest, LoadTestResults, ProofResult, PastBoot,
+    StateBehindNotifications, PendingDelivery, DrillOrder, RehearsalResult, ApiServerContact,
+    BoardMembership, OneShotAwaitingTurn, LastBoardAnswer, PollState, Downtime, PredictedBoot,
+    StartedLoaderPrograms, NoBaselineReason, LastPodCheck, BootEnds, TurnReservation, SoakBaseline,
+    UsedModule, ClusterView,
 )  # fmt: skip
 _FREE_LABELS: Final = ("version", "mode", "running", "known_good", "program", "release")
 _JSON: Final = {str: "text", bool: "truth", int: "number", float: "number", type(None): "null"}
@@ -103,12 +114,16 @@ def collect() -> dict[str, list[str]]:
         "contract --json": _fields_of(Baseline),
         "JSON of other commands": _commands_json(),
         "configuration": _settings(Config),
-        "contract.toml": _settings(Amendments),
+        "contract.toml": _settings(BaselineAmendments),
         "programs of the operator": _operators_programs(),
         "bus": _bus(),
         "metrics": _metrics(),
         "journal": _journal(),
-        "cluster": (node.OWNERSHIP, node.CONDITION, node.REPORTER),
+        "cluster": (
+            update_node_object.OWNERSHIP,
+            update_node_object.CONDITION,
+            update_node_object.REPORTER,
+        ),
         "board of the fleet": _board(),
         "labels and annotations": _node_summary(),
         "kubectl plugin": _command_line(plugin._build_parser()),
@@ -253,7 +268,7 @@ def _commands_json() -> Iterator[str]:
     }
     for command, (_, text) in printed.items():
         yield from (f"{command}: {row}" for row in _filled([json.loads(text)]))
-    yield from (f"rehearse: {row}" for row in _fields_of(Rehearsal))
+    yield from (f"rehearse: {row}" for row in _fields_of(RehearsalResult))
 
 
 def _remembers(root: Path) -> Path:
@@ -264,7 +279,9 @@ def _remembers(root: Path) -> Path:
 def _operators_programs() -> Iterator[str]:
     """List what checks and notifiers are told, and what their exit codes mean."""
     for code in range(4):
-        told = judge_result("name", CheckLevel.REQUIRED, code=code, output=b"", seconds=0.0)
+        told = judge_result(
+            "name", OperatorCheckLevel.REQUIRED, code=code, output=b"", seconds=0.0
+        )
         yield f"checks.d, exit {code}: {told.answer}"
     yield from (f"notify.d, event: {event}" for event in NotifiedEvent)
     yield from (f"notify.d, document: {row}" for row in _keys(document_of(samples.NOTICE, "host")))
@@ -355,10 +372,12 @@ def _journal() -> list[str]:
     log.addHandler(handler)
     log.setLevel(logging.INFO)
     try:
-        journal.log_phase(Trial(), Trial())
-        journal.log_verdict(Verdict(outcome=Outcome.SOUND, reasons=("r",)))
-        journal.log_transaction(Transaction(key="k", manager="apt", boot="b", opened_at=1.0), "")
-        journal.log_trouble("t")
+        journal_logging.log_phase(Trial(), Trial())
+        journal_logging.log_verdict(Verdict(outcome=Outcome.SOUND, reasons=("r",)))
+        journal_logging.log_transaction(
+            Transaction(key="k", manager="apt", boot="b", opened_at=1.0), ""
+        )
+        journal_logging.log_trouble("t")
     finally:
         log.removeHandler(handler)
         log.setLevel(level)
@@ -367,7 +386,7 @@ def _journal() -> list[str]:
 
 def _board() -> Iterator[str]:
     """List what operators write on the board, and what nodes of other versions read there."""
-    for setting in fields(Rules):
+    for setting in fields(BoardSettings):
         yield setting.name
     yield from (f"gate: {word}" for word in Gate)
     for entry in samples.ENTRIES:
@@ -398,7 +417,7 @@ def _chart_values() -> Iterator[str]:
 
 def _bus() -> Iterator[str]:
     yield f"{bus.NAME} {bus.PATH} {bus.INTERFACE}"
-    for name, member in vars(bus.Manager).items():
+    for name, member in vars(bus.DaemonBusMethods).items():
         if getattr(member, "_dbus_is_method", False):
             signature = f"({member._dbus_in_signature or ''}) → {member._dbus_out_signature or ''}"
             yield f"{member._dbus_interface}.{name}{signature}".rstrip(" →")

@@ -20,47 +20,54 @@ from tests.unit.report.states import (
     state,
     trial,
 )
+from trialboot.core.basic_host_facts import BootId, BpfVerifierCost, EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.checks.accepted_losses import Acceptance, LastLosses, Losses
-from trialboot.core.drain import Blocker, Drain
-from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
-from trialboot.core.packages.change import PackageChange
+from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems, LostBaselineItems
+from trialboot.core.drain_blockers import Drain, DrainBlocker
+from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.rollout.entries import (
+from trialboot.core.rollout.board_entries import (
     CONTROL,
-    ComparisonReport,
+    ApplicationComparisonReport,
     Proven,
+    RebootRequested,
     RehearsalFailed,
-    Requested,
     Stalled,
 )
-from trialboot.core.shared_terms import ComparisonResult, Level, Phase
-from trialboot.core.trial.boot_end import BootEnd, BootEnds, Crashes, Ending
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoots
-from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
+from trialboot.core.status_enums import KnownGoodComparison, Phase, ProtectionLevel
+from trialboot.core.trial.execution.observe_mode import ObservedBoots, OutcomeIfArmed
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds, KernelCrashCount
+from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Comparison, Drill, DrillFault, DrillResult, Hold, Probation
+from trialboot.core.trial.state_types import (
+    Drill,
+    DrillFault,
+    DrillResult,
+    Hold,
+    KnownGoodComparisonState,
+    Probation,
+)
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
-from trialboot.features.doctor.rules.facts import DoctorRow, Severity
+from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
 from trialboot.features.notify.rules.notification import Notification, NotifiedEvent
-from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
-from trialboot.records.node_records import DeliveredNodeState
-from trialboot.report.loss_state import losses_to_json
+from trialboot.features.rehearsal.rules.result import NewlyRefusedProgram, RehearsalResult
+from trialboot.records.node_object_records import DeliveredNodeState
+from trialboot.report.accepted_losses_json import losses_to_json
 from trialboot.report.metrics import CHECKS
 
 HISTORY: Final[History] = incident().history
 
 DIAGNOSIS: Final = Diagnosis(
-    level=Level.FULL, reasons=("r",), notes=("n",), as_root=True,
+    level=ProtectionLevel.FULL, reasons=("r",), notes=("n",), as_root=True,
     rows=(DoctorRow(Severity.FINE, "f", "r", "s"),),
 )  # fmt: skip
 
-_TAKEN: Final = Rehearsal(fingerprint=Fingerprint("f"), release="r", programs="p", at=AT)
+_TAKEN: Final = RehearsalResult(fingerprint=Fingerprint("f"), release="r", programs="p", at=AT)
 REHEARSALS: Final = {
     "taken": _TAKEN,
     "refused": replace(
-        _TAKEN, refused=(LostProgram(name="n", program="p", why="w", shipped=True),)
+        _TAKEN, refused=(NewlyRefusedProgram(name="n", program="p", why="w", shipped=True),)
     ),
     "not known": replace(_TAKEN, unknown="u"),
 }
@@ -68,8 +75,8 @@ ENTRIES: Final = (
     replace(FAILED, shared=True, doubts=1, retries=True, local=True, unwell=True),
     FAILED.as_kind(Stalled, boot="b", relapsed=True, doubted=AT),
     FAILED.as_kind(Stalled, boot="b", since=AT, failing=("a",), blamed=("a",)),
-    FAILED.as_kind(ComparisonReport, candidate=CONTROL, worked=("a",), broken=("b",)),
-    FAILED.as_kind(Requested, volunteers=True, control_plane=True),
+    FAILED.as_kind(ApplicationComparisonReport, candidate=CONTROL, worked=("a",), broken=("b",)),
+    FAILED.as_kind(RebootRequested, volunteers=True, control_plane=True),
     FAILED.as_kind(Proven, idle=True, rechecked=True, days=1),
     FAILED.as_kind(RehearsalFailed),
 )
@@ -93,7 +100,7 @@ def states() -> Iterator[dict[str, Any]]:
 
 def busy() -> dict[str, Any]:
     """Give the state of a node to which everything happens at once."""
-    size = ProgramSize(program="p", verified_instructions=1)
+    size = BpfVerifierCost(program="p", verified_instructions=1)
     verdict = replace(PROVEN, evidence=("e",), headroom=(size,))
     boot = BootId("b")
     made = trial(
@@ -106,7 +113,7 @@ def busy() -> dict[str, Any]:
         hold=Hold(at=AT, why="w"),
         drilled=DrillResult(failure=DrillFault.PANIC, at=AT, boot=boot, survived=True, text="t"),
     )
-    blocker = Blocker(namespace="n", pod="p", budget="b", why="w")
+    blocker = DrainBlocker(namespace="n", pod="p", budget="b", why="w")
     kernel = PackageChange(name="linux-image-6.1-new", architecture="amd64", before="", after="1")
     run = Transaction(key="k", manager="apt", boot=boot, opened_at=1.0, time=AT, changes=(kernel,))
     return state(
@@ -130,21 +137,23 @@ def busy() -> dict[str, Any]:
 
 def troubled() -> dict[str, Any]:
     """Return the state of a node with a crash on probation, a shared fault and a reservation."""
-    boot, shared = BootId("b"), Comparison(result=ComparisonResult.ELSEWHERE)
+    boot, shared = BootId("b"), KnownGoodComparisonState(result=KnownGoodComparison.ELSEWHERE)
     made = trial(
         Phase.RECOVERED,
         candidate=NEW,
         condemned=tuple(replace(one, comparison=shared) for one in condemned("r")),
         probation=Probation(blessed=GOOD, since=AT, crashes=1, abrupt_ends=1),
     )
-    end = BootEnd(boot=boot, found_in=boot, at=AT, release="r", how=Ending.PANIC, lines=("l",))
+    end = BootEnd(
+        boot=boot, found_in=boot, at=AT, release="r", how=BootEndKind.PANIC, lines=("l",)
+    )
     other = PackageChange(name="containerd", architecture="amd64", before="1", after="2")
     run = Transaction(key="k", manager="apt", boot=boot, opened_at=1.0, time=AT, changes=(other,))
     return state(
         made,
         transactions=(run,),
         last_sound_start=AT,
-        ends=BootEnds(boot=boot, ends=(end,), crashes=(Crashes(release="r", count=1),)),
+        ends=BootEnds(boot=boot, ends=(end,), crashes=(KernelCrashCount(release="r", count=1),)),
         asked=replace(LAST_ANSWER, reserved_at=AT),
     )
 
@@ -159,16 +168,20 @@ def in_doubt() -> dict[str, Any]:
         transactions=(run,),
         next_boot=next_boot(wanted=NEW),
         second_trial_at=AT,
-        behind=PendingUpdate(since=AT, release="r", reason=Wait.DOUBT, why="w"),
-        observed=ObservedBoots(good=GOOD.boot_set, boots=(observed(ArmedOutcome.ROLL_BACK, "r"),)),
+        behind=PendingUpdate(since=AT, release="r", reason=PendingUpdateReason.DOUBT, why="w"),
+        observed=ObservedBoots(
+            good=GOOD.boot_set, boots=(observed(OutcomeIfArmed.ROLL_BACK, "r"),)
+        ),
     )
 
 
 def with_losses() -> dict[str, Any]:
     """Return the state of a node with one accepted loss, and one that failed its trial."""
     made = trial(Phase.RECOVERED, candidate=NEW, condemned=condemned("r"))
-    last = LastLosses(trial=Losses(at=AT, subjects=("link: a",), may_be_intended=True))
-    return state(made, losses=losses_to_json(made, last, [Acceptance(subject="link: b", at=AT)]))
+    last = LastLostItems(
+        trial=LostBaselineItems(at=AT, subjects=("link: a",), may_be_intended=True)
+    )
+    return state(made, losses=losses_to_json(made, last, [AcceptedLoss(subject="link: b", at=AT)]))
 
 
 def measured() -> dict[str, Any]:

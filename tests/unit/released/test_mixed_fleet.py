@@ -17,21 +17,21 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
 from tests.vm.released import RELEASES
-from trialboot.core.rollout.entries import (
+from trialboot.core.rollout.board_entries import (
     CONTROL,
-    ComparisonReport,
+    ApplicationComparisonReport,
     Entry,
     Failed,
     Soaking,
     Stalled,
 )
-from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_entry import merge_reports_into_entry as joined
 from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
-from trialboot.features.fleet.rules.decision import decide_permission as ask
-from trialboot.features.fleet.rules.etcd_quorum import new_quorum_turn
+from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
+from trialboot.features.fleet.rules.turn_decision import decide_permission as ask
 
 _ASK: Final = """
 import json, sys
@@ -91,13 +91,18 @@ def asks(older: Path, *entries: Entry | None) -> Any:
 
 
 def test_an_older_node_waits_for_who_tries_and_keeps_off_what_failed(older: Path) -> None:
-    failed, proven = says("new", ReportKind.WORSE), says("new", ReportKind.SOUND, 0, "kernel 1")
-    tries_it = joined(says("new", ReportKind.TRYING), says("new", ReportKind.WORSE, 0, "kernel 1"))
+    failed, proven = (
+        says("new", BoardReportKind.WORSE),
+        says("new", BoardReportKind.SOUND, 0, "kernel 1"),
+    )
+    tries_it = joined(
+        says("new", BoardReportKind.TRYING), says("new", BoardReportKind.WORSE, 0, "kernel 1")
+    )
     silent = "new is (silent|not reporting): it is not back from its trial, and may hang"
     unread, answer, why, _ = asks(older, tries_it)  # after ten hours
     assert (unread, answer) == ([], "wait")
     assert re.fullmatch(silent if is_0_6_or_newer(older) else "new tries it first", why)
-    beside = joined(proven, failed, says("new", ReportKind.NEXT, 0, "kernel 3"))
+    beside = joined(proven, failed, says("new", BoardReportKind.NEXT, 0, "kernel 3"))
     assert asks(older, beside)[:3] == [[], "failed", "it failed on new"]
 
 
@@ -105,27 +110,27 @@ def test_a_node_of_today_keeps_off_what_failed_on_an_older_one(older: Path) -> N
     *_, text = asks(older)
     read = parse_board({"node.old": text}, "1")
     assert not read.unread
-    assert ask(read, "new", NEW, now=at(600)).answer is Answer.FAILED
+    assert ask(read, "new", NEW, now=at(600)).answer is BoardAnswer.FAILED
     assert read == replace(
-        board(replace(says("old", ReportKind.WORSE, 600), why="w")), size=len(text)
+        board(replace(says("old", BoardReportKind.WORSE, 600), why="w")), size=len(text)
     )
 
 
 def test_an_older_node_keeps_off_an_inconclusive_failure_of_a_control_plane_node(
     older: Path,
 ) -> None:
-    inconclusive = altered(says("new", ReportKind.WORSE), doubts=1, retries=True, shared=True)
-    entry = joined(new_quorum_turn("new", Trial(), at(5)), inconclusive)
+    inconclusive = altered(says("new", BoardReportKind.WORSE), doubts=1, retries=True, shared=True)
+    entry = joined(new_control_plane_turn("new", Trial(), at(5)), inconclusive)
     assert asks(older, entry)[:2] == [[], "wait" if knows_second_trials(older) else "failed"]
 
 
 def test_an_older_node_holds_back_for_faults_that_the_known_good_shares(older: Path) -> None:
-    shared = (altered(says(name, ReportKind.TRYING), shared=True) for name in "ab")
+    shared = (altered(says(name, BoardReportKind.TRYING), shared=True) for name in "ab")
     assert asks(older, *shared)[:2] == [[], "failed" if knows_second_trials(older) else "wait"]
 
 
 def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older: Path) -> None:
-    second = replace(says("new", ReportKind.SOUND), boot="b", doubted=at(0))
+    second = replace(says("new", BoardReportKind.SOUND), boot="b", doubted=at(0))
     reports = (
         second.as_kind(Stalled, why="pods crash", relapsed=True, days=1),
         second.as_kind(Failed, unwell=True),
@@ -136,8 +141,8 @@ def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older:
 
 
 def test_an_older_node_ignores_questions_and_answers_about_applications(older: Path) -> None:
-    asking = replace(says("a", ReportKind.SOUND), since=at(0), failing=("d",))
-    answer = ComparisonReport(
+    asking = replace(says("a", BoardReportKind.SOUND), since=at(0), failing=("d",))
+    answer = ApplicationComparisonReport(
         node="b", at=at(599), candidate=CONTROL, worked=("d",), broken=("e",)
     )
     assert asks(older, asking, answer)[:2] == [[], "go"]
@@ -154,9 +159,13 @@ print(json.dumps([
     for data, role in json.load(sys.stdin)
 ]))
 """
-_ASK_MANY_TODAY: Final = _ASK_MANY.replace(
-    "core.candidate import Candidate", "core.board_update import BoardUpdate as Candidate"
-).replace("rules.messages", "rules.board_format")
+_ASK_MANY_TODAY: Final = (
+    _ASK_MANY.replace(
+        "core.candidate import Candidate", "core.update_on_board import BoardUpdate as Candidate"
+    )
+    .replace("rules.messages", "rules.board_format")
+    .replace("rules.decision", "rules.turn_decision")
+)
 
 
 def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path: Path) -> None:
@@ -165,14 +174,14 @@ def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path
     if why := release.why_missing():
         pytest.skip(why)
     release.unpack(tmp_path, "agent")
-    proven, trying = says("", ReportKind.SOUND), says("", ReportKind.TRYING, 590)
+    proven, trying = says("", BoardReportKind.SOUND), says("", BoardReportKind.TRYING, 590)
     reports = (
         *(proven, proven, replace(proven, days=1), replace(proven, idle=True)),
         *(
             trying,
             trying,
             trying.as_kind(Soaking, boot="b"),
-            says("", ReportKind.TRYING, 0, "kernel 1"),
+            says("", BoardReportKind.TRYING, 0, "kernel 1"),
         ),
     )
     questions = [

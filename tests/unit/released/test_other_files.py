@@ -18,7 +18,7 @@ from tests.unit.loaders.own_block_host import PLAIN, raid_node
 from tests.unit.loaders.systemd_boot_host import variable
 from tests.unit.released.lives import each
 from trialboot.cli import commands as cli
-from trialboot.core.menus.menu import OWN_BLOCK, Carrier
+from trialboot.core.menus.menu import OWN_BLOCK, OneShotCarrier
 from trialboot.core.menus.systemd_boot import OURS
 from trialboot.loaders.boot_files import GRUB_ENVIRONMENT
 from trialboot.loaders.grub import Grub
@@ -27,7 +27,7 @@ from trialboot.loaders.one_shots.environment_block import (
     restore_env_block_from_backup as give_back,
 )
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.writers.boot_store import manifest, parts
+from trialboot.writers.boot_store import kept_parts, manifest
 
 
 def _lay(part: Path, root: Path) -> str:
@@ -46,9 +46,9 @@ def test_a_one_shot_in_a_block_of_its_own_is_found_and_taken_back(
     fingerprint = _lay(part, tmp_path)
     grub = Grub(node.host)
     menu = grub.state()
-    assert (menu.known_good, menu.carrier) == (fingerprint, Carrier(OWN_BLOCK, PLAIN))
+    assert (menu.known_good, menu.carrier) == (fingerprint, OneShotCarrier(OWN_BLOCK, PLAIN))
     assert menu.once == SIMPLE
-    assert parts.boot_files(node.host, fingerprint).boot_set == node.boot_set()
+    assert kept_parts.boot_files(node.host, fingerprint).boot_set == node.boot_set()
     grub.remove()
     assert (tmp_path / "boot/grub/grub.cfg").read_bytes() == own_menu
     assert not (tmp_path / "boot/plain/trialboot").exists()

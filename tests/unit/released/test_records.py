@@ -14,56 +14,56 @@ from tests.fakes.folder import folder_host
 from tests.unit.released.lives import FOLDER, each, name_of
 from tests.vm.released import RELEASES
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.checks.accepted_losses import Acceptance, LastLosses
-from trialboot.core.checks.network.active_proof import Proof
-from trialboot.core.facts import ApiServer, Package
+from trialboot.core.basic_host_facts import ApiServerContact, Package
+from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems
+from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
-from trialboot.core.trial.boot_end import BootEnds
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.observe_mode import ObservedBoots
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
-from trialboot.core.trial.machine.drill import DrillOrder
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.queries.boot_marks import PredictedBoot
+from trialboot.core.trial.how_boots_ended import BootEnds
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.queries.boot_marker_evidence import PredictedBoot
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.queries.pending_update import PendingUpdate
 from trialboot.core.trial.state import Decision
-from trialboot.core.update.snapshot import BootedSet, StartedPrograms
+from trialboot.core.trial.state_machine.drill import DrillOrder
+from trialboot.core.update.host_snapshot import BootedSet, StartedLoaderPrograms
 from trialboot.core.update.used_modules import UsedModule
-from trialboot.features.fleet.rules.poll import PollState
+from trialboot.features.fleet.rules.board_poll import PollState
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline
-from trialboot.features.fleet.rules.turn_reservation import Reservation
+from trialboot.features.fleet.rules.turn_reservation import TurnReservation
 from trialboot.features.history.rules.boots import PastBoot
-from trialboot.features.load_test.rules.result import LoadTest, Manifest
-from trialboot.features.notify.rules.notification import Delivery, NotifiedState
-from trialboot.features.rehearsal.rules.result import Rehearsal
+from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadTestResults
+from trialboot.features.notify.rules.notification import PendingDelivery, StateBehindNotifications
+from trialboot.features.rehearsal.rules.result import RehearsalResult
 from trialboot.host import records
-from trialboot.records import node_records, trial_records
-from trialboot.records.observation_records import UsualErrors
-from trialboot.records.released_failures import BroughtFirmware
+from trialboot.records import node_object_records, trial_records
+from trialboot.records.earlier_verification_records import UsualKernelErrors
+from trialboot.records.failures_of_older_release import FirmwareOfFailedUpdate
 from trialboot.records.worker_trouble import Trouble
-from trialboot.verification.workload_store import KnownWorkloads
+from trialboot.verification.remember_pods import KnownWorkloads
 
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
     "absence": Downtime,
-    "accepted": tuple[Acceptance, ...],
-    "api-server": ApiServer,
+    "accepted": tuple[AcceptedLoss, ...],
+    "api-server": ApiServerContact,
     "behind": PendingUpdate,
     "boot-duration": float,
-    "brought-firmware": tuple[BroughtFirmware, ...],
+    "brought-firmware": tuple[FirmwareOfFailedUpdate, ...],
     "cluster-services": ClusterView,
     "cluster-size": int,
     "contracts": tuple[Baseline, ...],
     "counters": tuple[tuple[str, int], ...],
     "decision": Decision,
-    "delivered": node_records.DeliveredNodeState,
+    "delivered": node_object_records.DeliveredNodeState,
     "drill": DrillOrder,
     "ends": BootEnds,
     "fleet-firmware": tuple[FirmwareFailure, ...],
@@ -71,28 +71,28 @@ KINDS: Final[dict[str, Any]] = {
     "history": tuple[PastBoot, ...],
     "judgement": Judgement,
     "kept-boots": tuple[str, ...],
-    "kernel-errors": UsualErrors,
-    "load-test": LoadTest,
+    "kernel-errors": UsualKernelErrors,
+    "load-test": LoadTestResults,
     "looked": PollState,
-    "losses": LastLosses,
+    "losses": LastLostItems,
     "next-unknown": str,
-    "notified": NotifiedState,
-    "objects": Manifest,
+    "notified": StateBehindNotifications,
+    "objects": KeptObjectsManifest,
     "observed": ObservedBoots,
     "outlook": NextBoot,
     "packages": tuple[Package, ...],
-    "proof": Proof,
+    "proof": ProofResult,
     "ran": BootedSet,
     "reached": tuple[str, ...],
-    "rehearsal": Rehearsal,
-    "reservation": Reservation,
+    "rehearsal": RehearsalResult,
+    "reservation": TurnReservation,
     "settled": float,
     "soak": SoakBaseline,
-    "started": StartedPrograms,
+    "started": StartedLoaderPrograms,
     "transactions": tuple[Transaction, ...],
     "used-modules": tuple[UsedModule, ...],
-    "waiting": WaitingOneShot,
-    "wish": DesiredState,
+    "waiting": OneShotAwaitingTurn,
+    "wish": DesiredNodeState,
     "work": KnownWorkloads,
 }
 PHASES: Final = {
@@ -117,9 +117,9 @@ FILES: Final = sorted(
 def _kind_of(path: Path) -> Any:
     """Return what a record holds; a file that is not known here fails the test."""
     if path.parent.name == "notices":
-        return Delivery
+        return PendingDelivery
     if path.name in {"fleet.json", "leave"}:
-        return BoardMembership if "lib" in path.parts else LastAnswer
+        return BoardMembership if "lib" in path.parts else LastBoardAnswer
     return Trouble if path.suffix == ".trouble" else KINDS[path.stem]
 
 

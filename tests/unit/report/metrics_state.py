@@ -4,8 +4,8 @@ from typing import Any, Final
 
 from tests.unit.report.states import GOOD, change, next_boot
 from tests.unit.report.states import state as known
-from trialboot.core.protection import Protection
-from trialboot.core.shared_terms import Area, Level
+from trialboot.core.protection_level import Protection
+from trialboot.core.status_enums import ChangeArea, ProtectionLevel
 from trialboot.core.trial.state import Trial
 
 
@@ -14,7 +14,7 @@ def state(trial: Trial | None = None, **other: Any) -> dict[str, Any]:
 
 
 NEXT_BOOT: Final = next_boot(
-    *(change(Area.FIRMWARE, name, "x", "y") for name in "abc"),
+    *(change(ChangeArea.FIRMWARE, name, "x", "y") for name in "abc"),
     wanted=GOOD,
-    protection=Protection(level=Level.FULL),
+    protection=Protection(level=ProtectionLevel.FULL),
 )

@@ -3,16 +3,16 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from trialboot.report.layout import Block, Style, render_blocks
 from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.progress import VerifyProgress
+from trialboot.report.screen_layout import Block, TerminalStyle, render_blocks
 from trialboot.report.status_screen import build_status_screen
+from trialboot.report.verification_progress import VerifyProgress
 from trialboot.report.why_screen import build_why_screen
 
 
 def lines_of(blocks: Iterable[Block]) -> list[str]:
     """Return the lines that a pipe gets, without the blank ones."""
-    return [" ".join(line.split()) for line in render_blocks(blocks, Style()) if line]
+    return [" ".join(line.split()) for line in render_blocks(blocks, TerminalStyle()) if line]
 
 
 def status(

@@ -6,33 +6,39 @@ from typing import Any, Final
 
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from trialboot.core.facts import BootId, EntryId
-from trialboot.core.packages.transaction import RunState, Transaction
-from trialboot.core.protection import Protection
-from trialboot.core.shared_terms import (
+from trialboot.core.basic_host_facts import BootId, EntryId
+from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.protection_level import Protection
+from trialboot.core.status_enums import (
     WAITS_FOR_BASELINE,
-    Area,
+    ChangeArea,
+    ChangeRisk,
     FleetRefusal,
-    Level,
     Outcome,
     Phase,
-    Risk,
+    ProtectionLevel,
     short_fingerprint,
 )
-from trialboot.core.timeline_tags import read_tag_of_older_text
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.queries.waits import WaitKind, WaitReason
+from trialboot.core.timeline_tags import infer_tag_of_older_timeline_entry
+from trialboot.core.trial.desired_node_state import DesiredNodeState
+from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.queries.wait_reasons import WaitKind, WaitReason
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget, Failure, Refused, TimelineEntry
-from trialboot.core.update.change import Change
+from trialboot.core.trial.state_types import (
+    BootSetWithEntry,
+    Failure,
+    RefusedUpdate,
+    TimelineEntry,
+)
+from trialboot.core.update.next_boot_change import Change
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
-from trialboot.report import state as report
+from trialboot.report import state_json as report
 
 AT: Final = "2026-01-01T00:00:00Z"
 GOOD, NEW = (
-    BootTarget(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name)) for name in ("good", "new")
+    BootSetWithEntry(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name))
+    for name in ("good", "new")
 )
 GOOD_SHOWN: Final = f"{GOOD.boot_set.release} ({short_fingerprint(GOOD.boot_set.fingerprint)})"
 SENTENCE: Final = "The next boot switches the kernel 6.1-good → 6.1-new."
@@ -47,7 +53,7 @@ PROVEN: Final = Verdict(
 )
 WORSE: Final = Verdict(outcome=Outcome.WORSE, reasons=("eBPF a is missing", "route b is gone"))
 WHOSE: Final = "cordoned by kubectl-cordon; «kubectl uncordon node-a» ends that"
-WISH: Final = DesiredState(
+WISH: Final = DesiredNodeState(
     cordoned=True, reason="R", message="m", condition="False", boot="b", at=AT
 )
 
@@ -60,20 +66,27 @@ def next_boot(*rows: Change, **other: Any) -> NextBoot:
         "wanted": replace(NEW, summary=SENTENCE),
         "next_entry": EntryId("trialboot-known-good"),
         "once_pending": False,
-        "changes": rows or (change(Area.KERNEL, "release", "6.1-good", "6.1-new"),),
+        "changes": rows or (change(ChangeArea.KERNEL, "release", "6.1-good", "6.1-new"),),
         "sentence": SENTENCE,
-        "protection": Protection(level=Level.PANIC_ONLY, reasons=("no watchdog",), notes=("n",)),
+        "protection": Protection(
+            level=ProtectionLevel.PANIC_ONLY, reasons=("no watchdog",), notes=("n",)
+        ),
     }
     return NextBoot(**{**parts, **other})
 
 
 def change(  # noqa: PLR0917  the columns of a row have one order
-    area: Area, subject: str, before: str, after: str, risk: Risk = Risk.CAUTION, why: str = ""
+    area: ChangeArea,
+    subject: str,
+    before: str,
+    after: str,
+    risk: ChangeRisk = ChangeRisk.CAUTION,
+    why: str = "",
 ) -> Change:
     return Change(area=area, subject=subject, before=before, after=after, risk=risk, why=why)
 
 
-REFUSED: Final = Refused(
+REFUSED: Final = RefusedUpdate(
     fingerprint=NEW.boot_set.fingerprint,
     release="6.1-new",
     objections=("ice is missing", "vxlan is missing"),
@@ -95,7 +108,9 @@ def trial(phase: Phase, **other: Any) -> Trial:
 
 def told(*texts: str) -> tuple[TimelineEntry, ...]:
     return tuple(
-        TimelineEntry(at=AT, boot=BootId("boot-1"), text=text, tag=read_tag_of_older_text(text))
+        TimelineEntry(
+            at=AT, boot=BootId("boot-1"), text=text, tag=infer_tag_of_older_timeline_entry(text)
+        )
         for text in texts
     )
 
@@ -106,7 +121,7 @@ def condemned(*reasons: str) -> tuple[Failure, ...]:
     return (Failure(fingerprint=print_of, release="6.1-new", why=why, at=AT, reasons=reasons),)
 
 
-def view(made: Trial, **other: Any) -> report.StateSources:
+def view(made: Trial, **other: Any) -> report.StateFileInputs:
     parts: dict[str, Any] = {
         "at": AT,
         "mode": "armed",
@@ -121,7 +136,7 @@ def view(made: Trial, **other: Any) -> report.StateSources:
     against = (_as_reason(why, other) for why in other.get("against_reboot", ()))
     why = other.get("no_permission")
     typed = {"against_reboot": tuple(against), "no_permission": FleetRefusal(why) if why else None}
-    return report.StateSources(**{**parts, **other, **typed})
+    return report.StateFileInputs(**{**parts, **other, **typed})
 
 
 def _as_reason(why: str | WaitReason, other: dict[str, Any]) -> WaitReason:
@@ -146,7 +161,9 @@ def full_state() -> dict[str, Any]:
         judged=PROVEN,
         refused=REFUSED,
     )
-    run = Transaction(key="k", manager="apt", boot="b", opened_at=1.0, state=RunState.CLOSED)
+    run = Transaction(
+        key="k", manager="apt", boot="b", opened_at=1.0, state=PackageRunState.CLOSED
+    )
     return state(made, transactions=(run,))
 
 
@@ -159,7 +176,7 @@ WAITING = trial(
 )
 
 
-def observed(result: ArmedOutcome, *reasons: str, boot: str = "boot-1") -> ObservedBoot:
+def observed(result: OutcomeIfArmed, *reasons: str, boot: str = "boot-1") -> ObservedBoot:
     """Return a boot of the new kernel in observe mode."""
     return ObservedBoot(
         boot=BootId(boot), at=AT, target=NEW, good=GOOD.boot_set, result=result, reasons=reasons

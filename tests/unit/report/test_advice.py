@@ -16,15 +16,15 @@ from tests.unit.report.states import (
     state,
     trial,
 )
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.update.update import MAX_VERSIONS
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
-from trialboot.records.node_records import DeliveredNodeState
+from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.advice import NothingToDo
-from trialboot.report.layout import Style, render_blocks
-from trialboot.report.older_states import complete_state
-from trialboot.report.rows import describe_cordon
-from trialboot.report.situation import most_urgent_situation
+from trialboot.report.common_screen_rows import describe_cordon
+from trialboot.report.headline_and_advice import choose_most_urgent_status
+from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 
 
 @pytest.mark.parametrize(
@@ -37,12 +37,12 @@ def test_uncordon_is_only_suggested_for_a_node_that_works(
     cordon = DeliveredNodeState(desired=WISH, cordoned=True, foreign=True, whose=WHOSE)
     cell = describe_cordon(state(trial(phase, judged=verdict), delivered=cordon))
     advice = "; 'kubectl uncordon node-a' ends that" * advised
-    assert render_blocks([cell], Style()) == [f"cordoned by kubectl-cordon{advice}"]
+    assert render_blocks([cell], TerminalStyle()) == [f"cordoned by kubectl-cordon{advice}"]
 
 
 def test_silent_pings_point_to_other_nodes_and_policies() -> None:
     silent = replace(WORSE, elsewhere=True, checks=(Check(name="proof", answer=CheckAnswer.FAIL),))
-    assert most_urgent_situation(state(trial(Phase.STEADY, judged=silent))).todo == (
+    assert choose_most_urgent_status(state(trial(Phase.STEADY, judged=silent))).todo == (
         "look for the cause in the cluster: are other nodes down? If a network policy or a "
         "firewall drops these packets on purpose, add their «reach:» line to «ignore» in "
         "/etc/trialboot/contract.toml"
@@ -64,14 +64,14 @@ def test_state_tells_a_trial_from_any_other_one_shot(
 def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
     armed = state(trial(Phase.ARMED, candidate=NEW), is_member=True)
     armed["fleet"]["control_plane"] = True
-    assert most_urgent_situation(armed).command == "trialboot may-reboot && systemctl reboot"
+    assert choose_most_urgent_status(armed).command == "trialboot may-reboot && systemctl reboot"
 
 
 def test_inconclusive_failure_of_another_node_needs_nobody() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), is_member=True, no_permission="n1 retries")
     doubts = [{"node": name, "says": "worse", "shared": True, "in_doubt": True} for name in "ab"]
     waiting["fleet"] |= {"answer": "wait", "entries": doubts}
-    assert most_urgent_situation(complete_state(waiting))[:4] == (
+    assert choose_most_urgent_status(add_missing_state_keys(waiting))[:4] == (
         "WAITING",
         "6.1-new waits for a second trial on another node",
         NothingToDo("a later reboot tries it if that passes"),
@@ -82,7 +82,7 @@ def test_inconclusive_failure_of_another_node_needs_nobody() -> None:
 def test_wait_for_a_baseline_is_recognised_in_an_older_state():
     older = awaiting_baseline()
     del older["next"]["baseline_wait"]
-    assert most_urgent_situation(complete_state(older)) == most_urgent_situation(
+    assert choose_most_urgent_status(add_missing_state_keys(older)) == choose_most_urgent_status(
         awaiting_baseline()
     )
 
@@ -96,17 +96,17 @@ CNI = "; after an upgrade of the CNI, this update gets a new trial by itself"
     [(KERNEL, "agents", NEWER + CNI), (KERNEL, "devices", NEWER), (NIC, "agents", NEWER)],
 )
 def test_cni_upgrade_is_advised_if_the_failure_depends_on_the_cni(part, check, todo):
-    assert most_urgent_situation(state(rolled_back(update(part), failing(check)))).todo == todo
+    assert choose_most_urgent_status(state(rolled_back(update(part), failing(check)))).todo == todo
 
 
 def test_cni_upgrade_is_mentioned_while_waiting_for_the_next_kernel():
     back = state(rolled_back(update(KERNEL), failing("agents")))
     back["brought"] = {"needs_action": False}
     wait = NothingToDo(f"the next kernel is tried when it is installed{CNI}")
-    assert most_urgent_situation(back).todo == wait
+    assert choose_most_urgent_status(back).todo == wait
 
 
 def test_cni_upgrade_is_not_advised_after_too_many_images():
     back = state(rolled_back(update(KERNEL), failing("agents")))
     back["condemned"][-1]["depends_on"] = [f"cni cilium {n}" for n in range(MAX_VERSIONS)]
-    assert most_urgent_situation(back).todo == NEWER
+    assert choose_most_urgent_status(back).todo == NEWER

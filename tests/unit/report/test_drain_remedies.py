@@ -4,10 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.drain import Blocker
-from trialboot.report.drain import choose_remedy, describe_blocked_drain
+from trialboot.core.drain_blockers import DrainBlocker
+from trialboot.report.blocked_drain_text import choose_drain_remedy, describe_blocked_drain
 
-WEB = Blocker(namespace="shop", pod="web-1", budget="web", is_ready=False, is_replaceable=True)
+WEB = DrainBlocker(
+    namespace="shop", pod="web-1", budget="web", is_ready=False, is_replaceable=True
+)
 LOG = replace(WEB, pod="log-0", budget="log", is_replaceable=False)
 ALLOW = (
     """kubectl -n shop patch pdb web -p '{"spec":{"unhealthyPodEvictionPolicy":"AlwaysAllow"}}'"""
@@ -27,10 +29,13 @@ ALLOW = (
     ],
 )
 def test_always_allow_is_offered_only_for_broken_pods_without_data(blockers, command):
-    assert choose_remedy(blockers).command == command
+    assert choose_drain_remedy(blockers).command == command
 
 
 def test_event_is_never_cut_inside_its_command():
     long = replace(WEB, pod="p" * 253, budget="b" * 253, namespace="n" * 63, why="w " * 100)
     message = describe_blocked_drain([long] * 3)
-    assert (len(message) <= 1024, message.endswith(choose_remedy([long]).command)) == (True, True)
+    assert (len(message) <= 1024, message.endswith(choose_drain_remedy([long]).command)) == (
+        True,
+        True,
+    )

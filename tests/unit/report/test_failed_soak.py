@@ -7,7 +7,7 @@ from tests.unit.core.trial.updates import after, passes, update
 from tests.unit.report.shown import why
 from tests.unit.report.states import state
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.state import without_previous
+from trialboot.core.trial.state import without_previous_known_good
 
 BAD = replace(
     update("argument a=1"),
@@ -23,4 +23,4 @@ def test_argument_is_named_before_the_next_snapshot():
 
 def test_argument_is_named_when_only_the_failure_is_left():
     back = after(passes(BAD), FAILED, seen(BAD), booted(GOOD, "back"))
-    assert CHANGED in why(state(without_previous(back), next_boot=None))
+    assert CHANGED in why(state(without_previous_known_good(back), next_boot=None))

@@ -14,18 +14,18 @@ from tests.unit.features.fleet.rules.samples import make_entry
 from tests.unit.report.metrics_state import NEXT_BOOT, state
 from tests.unit.report.states import AT, GOOD, WISH
 from trialboot import __version__
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.packages.transaction import RunState, Transaction
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
+from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.rollout import board
-from trialboot.core.shared_terms import Outcome, Phase, ReportKind
-from trialboot.core.trial.boot_end import BootEnds, Crashes
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
+from trialboot.core.trial.how_boots_ended import BootEnds, KernelCrashCount
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget, Failure, Refused
+from trialboot.core.trial.state_types import BootSetWithEntry, Failure, RefusedUpdate
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
-from trialboot.records.node_records import DeliveredNodeState
+from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.metrics import MAX_FAILURES, render_metrics_page
-from trialboot.report.older_states import complete_state
+from trialboot.report.older_state_files import add_missing_state_keys
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
 
@@ -69,8 +69,10 @@ FULL: Final = state(
     trouble=("pin: no room", "node: away"),
     against_reboot=("this boot is on trial",),
     transactions=(
-        Transaction(key="1", manager="apt", boot="b", opened_at=1.0, state=RunState.CLOSED),
-        Transaction(key="2", manager="apt", boot="b", opened_at=2.0, state=RunState.INTERRUPTED),
+        Transaction(key="1", manager="apt", boot="b", opened_at=1.0, state=PackageRunState.CLOSED),
+        Transaction(
+            key="2", manager="apt", boot="b", opened_at=2.0, state=PackageRunState.INTERRUPTED
+        ),
     ),
     counters={"condemned": 2, "reboots": 3, "transactions": 7},
 )
@@ -111,7 +113,7 @@ def test_duration_metric_is_omitted_if_unknown_or_missing_from_state(what: str) 
     assert of(samples({**state(), key: 512.5}), name) == {"": 512.5}
     older = state()
     older.pop(key, None)
-    assert of(samples(state()), name) == of(samples(complete_state(older)), name) == {}
+    assert of(samples(state()), name) == of(samples(add_missing_state_keys(older)), name) == {}
 
 
 def condemned(*releases: str) -> tuple[Failure, ...]:
@@ -122,8 +124,8 @@ def condemned(*releases: str) -> tuple[Failure, ...]:
 
 
 def test_boot_set_metric_lists_the_candidate_and_failed_or_refused_kernels() -> None:
-    candidate = BootTarget(entry=EntryId("c"), boot_set=boot_set("new"))
-    refused = Refused(
+    candidate = BootSetWithEntry(entry=EntryId("c"), boot_set=boot_set("new"))
+    refused = RefusedUpdate(
         fingerprint=candidate.boot_set.fingerprint, release="6.3", objections=(), at=AT
     )
     trial = flat_trial(
@@ -156,7 +158,7 @@ def test_unknown_next_boot_is_flagged_in_metrics_only_on_pinned_host() -> None:
 
 
 def test_metrics_show_damaged_known_good_refused_candidate_and_reboot_safety() -> None:
-    refused = Refused(
+    refused = RefusedUpdate(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1", objections=("ice",), at=AT
     )
     trial = flat_trial(known_good=GOOD.boot_set, pinned=True, refused=refused)
@@ -178,7 +180,7 @@ def test_undecided_metric_is_one_only_for_undecided_checks() -> None:
     older = {**FULL, "verdict": {**FULL["verdict"]}}
     del older["verdict"]["undecided"], older["verdict"]["idle"]
     assert (
-        of(samples(complete_state(older)), "trialboot_check_undecided").items()
+        of(samples(add_missing_state_keys(older)), "trialboot_check_undecided").items()
         >= undecided.items()
     )
 
@@ -205,10 +207,12 @@ def test_metric_name_ends_in_total_exactly_if_it_is_a_counter() -> None:
 
 
 def test_crash_metric_is_exported_per_kernel_if_state_file_has_crashes() -> None:
-    crashed = state(ends=BootEnds(boot=BootId("b"), crashes=(Crashes(release="7.0", count=2),)))
+    crashed = state(
+        ends=BootEnds(boot=BootId("b"), crashes=(KernelCrashCount(release="7.0", count=2),))
+    )
     assert of(samples(crashed), "trialboot_crashes_total") == {"7.0": 2}
     older = {key: value for key, value in crashed.items() if key not in {"crashes", "probation"}}
-    assert of(samples(complete_state(older)), "trialboot_crashes_total") == {}
+    assert of(samples(add_missing_state_keys(older)), "trialboot_crashes_total") == {}
 
 
 def test_empty_state_omits_only_metrics_that_need_data() -> None:
@@ -239,12 +243,12 @@ def test_metrics_page_parses_for_any_state(trial: Trial, seen: NextBoot) -> None
 # --- the fleet ----------------------------------------------------------------------------------
 
 
-def asked(answer: board.Answer, *, trying_since: str = "") -> dict[str, Any]:
+def asked(answer: board.BoardAnswer, *, trying_since: str = "") -> dict[str, Any]:
     candidate = board.BoardUpdate(parts=("kernel 2",), like="")
     tries = make_entry(
-        node="worker-1", said=ReportKind.TRYING, at=trying_since, candidate=candidate
+        node="worker-1", said=BoardReportKind.TRYING, at=trying_since, candidate=candidate
     )
-    last = board.LastAnswer(
+    last = board.LastBoardAnswer(
         at="2026-01-01T02:00:00Z",
         permission=board.Permission(answer=answer, why="w"),
         fingerprint=GOOD.boot_set.fingerprint,
@@ -254,7 +258,7 @@ def asked(answer: board.Answer, *, trying_since: str = "") -> dict[str, Any]:
 
 
 def test_fleet_metric_is_one_for_current_answer_and_zero_for_others() -> None:
-    found = of(samples(asked(board.Answer.WAIT)), "trialboot_fleet")
+    found = of(samples(asked(board.BoardAnswer.WAIT)), "trialboot_fleet")
     assert found == {"go": 0, "wait": 1, "failed": 0, "away": 0, "off": 0}
     assert of(samples(state()), "trialboot_fleet")["off"] == 1
 
@@ -265,9 +269,9 @@ def test_fleet_metric_is_all_zero_before_first_poll() -> None:
 
 def test_time_spent_waiting_for_other_nodes_is_measured_up_to_last_poll() -> None:
     name = "trialboot_fleet_silent_seconds"
-    silent = asked(board.Answer.WAIT, trying_since="2026-01-01T00:30:00Z")
+    silent = asked(board.BoardAnswer.WAIT, trying_since="2026-01-01T00:30:00Z")
     assert of(samples(silent), name) == {"": 5400}
-    assert of(samples(asked(board.Answer.GO)), name) == {}
+    assert of(samples(asked(board.BoardAnswer.GO)), name) == {}
 
 
 def test_row_that_stands_for_unlisted_changes_counts_as_all_of_them() -> None:

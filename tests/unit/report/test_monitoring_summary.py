@@ -5,10 +5,10 @@ from typing import Any
 import pytest
 
 from tests.unit.report.states import NEW, REFUSED, WORSE, condemned, next_boot, state, trial
-from trialboot.core.packages.transaction import HalfDone, PackageDatabaseState
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.packages.transaction import HalfInstalledPackage, PackageDatabaseState
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Hold
+from trialboot.core.trial.state_types import Hold
 from trialboot.core.verdict import Verdict
 from trialboot.report.monitoring_summary import (
     BAD,
@@ -20,7 +20,7 @@ from trialboot.report.monitoring_summary import (
 
 SOUND = Verdict(outcome=Outcome.SOUND, reasons=("all passed",))
 UNSURE = Verdict(outcome=Outcome.UNSURE, reasons=("not known",))
-HALF = HalfDone(name="libc6", architecture="amd64", state="unpacked")
+HALF = HalfInstalledPackage(name="libc6", architecture="amd64", state="unpacked")
 
 
 @pytest.mark.parametrize(

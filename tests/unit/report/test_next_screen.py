@@ -18,11 +18,11 @@ from tests.unit.report.states import (
     state,
     trial,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.protection import Protection
-from trialboot.core.shared_terms import Area, Level, Phase, Risk
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.protection_level import Protection
+from trialboot.core.status_enums import ChangeArea, ChangeRisk, Phase, ProtectionLevel
 from trialboot.core.trial.state import Trial
-from trialboot.core.update.change import Change, Kind, make_change
+from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
 
 KERNEL = "kernel 6.1-good → 6.1-new"
 KNOWN_GOOD = "the next boot is 6.1-good, the known-good"
@@ -76,8 +76,8 @@ def test_headline_says_overridden_if_one_shot_or_kexec_bypasses_default(
     subject: str, after: str, boots: str
 ) -> None:
     rows = (
-        change(Area.LOADER, subject, "none", after, Risk.DANGER),
-        change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
+        change(ChangeArea.LOADER, subject, "none", after, ChangeRisk.DANGER),
+        change(ChangeArea.KERNEL, "release", "6.1-good", "6.1-new"),
     )
     found = state(trial(Phase.RECOVERED, condemned=condemned()), next_boot=next_boot(*rows))
     lines = following(found)
@@ -87,7 +87,7 @@ def test_headline_says_overridden_if_one_shot_or_kexec_bypasses_default(
 
 
 def test_damaged_boot_loader_is_shown_while_failed_boot_set_is_running() -> None:
-    row = change(Area.LOADER, "grubx64.efi", "whole", "cut short", Risk.DANGER)
+    row = change(ChangeArea.LOADER, "grubx64.efi", "whole", "cut short", ChangeRisk.DANGER)
     found = state(
         trial(Phase.RECOVERED, running=NEW, condemned=condemned()), next_boot=next_boot(row)
     )
@@ -99,13 +99,17 @@ def test_damaged_boot_loader_is_shown_while_failed_boot_set_is_running() -> None
 
 def test_harmless_changes_are_shown_as_count_instead_of_list() -> None:
     rows = [
-        change(Area.MODULES, "ice", "loaded", "missing", Risk.DANGER, "drives eth0"),
-        change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
-        make_change(Kind.MODULE_RENAMED, "crc32c_intel", "loaded", "is crc32 now", Risk.NOTICE),
-        make_change(Kind.MODULE_RENAMED, "coretemp", "loaded", "is intel_coretemp now"),
-        change(Area.FIRMWARE, "nic.bin", "0" * 12, "f" * 12, why="this host uses it"),
-        change(Area.FIRMWARE, "x.bin", "absent", "new", Risk.NOTICE),
-        replace(change(Area.FIRMWARE, "35000 more", "", "", Risk.NOTICE), unlisted=35000),
+        change(ChangeArea.MODULES, "ice", "loaded", "missing", ChangeRisk.DANGER, "drives eth0"),
+        change(ChangeArea.KERNEL, "release", "6.1-good", "6.1-new"),
+        make_change(
+            ChangeKind.MODULE_RENAMED, "crc32c_intel", "loaded", "is crc32 now", ChangeRisk.NOTICE
+        ),
+        make_change(ChangeKind.MODULE_RENAMED, "coretemp", "loaded", "is intel_coretemp now"),
+        change(ChangeArea.FIRMWARE, "nic.bin", "0" * 12, "f" * 12, why="this host uses it"),
+        change(ChangeArea.FIRMWARE, "x.bin", "absent", "new", ChangeRisk.NOTICE),
+        replace(
+            change(ChangeArea.FIRMWARE, "35000 more", "", "", ChangeRisk.NOTICE), unlisted=35000
+        ),
     ]
     assert diff(*rows) == [
         KERNEL,
@@ -128,7 +132,7 @@ def test_harmless_changes_are_shown_as_count_instead_of_list() -> None:
 def test_command_line_change_is_shown_as_word_diff(
     before: str, after: str, lines: list[str]
 ) -> None:
-    assert diff(change(Area.COMMAND_LINE, "command line", before, after)) == lines
+    assert diff(change(ChangeArea.COMMAND_LINE, "command line", before, after)) == lines
 
 
 @pytest.mark.parametrize(
@@ -140,12 +144,12 @@ def test_command_line_change_is_shown_as_word_diff(
     ],
 )
 def test_devices_are_shown_by_vendor_and_product_id_as_in_lspci(alias: str, name: str) -> None:
-    row = change(Area.DRIVERS, alias, "ice", "no driver")
+    row = change(ChangeArea.DRIVERS, alias, "ice", "no driver")
     assert diff(row) == [f"drivers {name}: ice → no driver"]
 
 
 def test_long_change_list_is_truncated_unless_verbose() -> None:
-    rows = [change(Area.FIRMWARE, f"file-{n:02}", "a", "b") for n in range(13)]
+    rows = [change(ChangeArea.FIRMWARE, f"file-{n:02}", "a", "b") for n in range(13)]
     assert diff(*rows)[4:] == ["file-04: a → b", "… and 8 more (--verbose)"]
     assert len(diff(*rows, verbose=True)) == 13
 
@@ -191,7 +195,9 @@ def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
 def test_lack_of_panic_argument_in_current_boot_is_not_shown_as_risk_of_trial() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
     seen = next_boot(
-        protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons, this_boot_only=reasons)
+        protection=Protection(
+            level=ProtectionLevel.USERSPACE_ONLY, reasons=reasons, this_boot_only=reasons
+        )
     )
     armed = trial(Phase.ARMED, candidate=NEW)
     assert "risk no watchdog" in following(state(armed))

@@ -6,11 +6,11 @@ import pytest
 
 from tests.unit.report import shown
 from tests.unit.report.states import AT, NEW, PROVEN, condemned, next_boot, state, told, trial
-from trialboot.core.rollout.board import LastAnswer, Permission
-from trialboot.core.shared_terms import NOT_LOOKED_AT, Answer, Phase
-from trialboot.core.trial.boot_end import BootEnd, BootEnds, Ending
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import NOT_LOOKED_AT, BoardAnswer, Phase
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
 from trialboot.report.advice import WATCH
-from trialboot.report.situation import most_urgent_situation
+from trialboot.report.headline_and_advice import choose_most_urgent_status
 
 
 def test_snapshot_from_before_a_blessing_shows_no_change_without_a_trial():
@@ -23,7 +23,9 @@ def test_snapshot_from_before_a_blessing_shows_no_change_without_a_trial():
 
 
 def test_update_is_not_called_held_back_before_the_board_was_asked():
-    asked = LastAnswer(at=AT, permission=Permission(answer=Answer.GO, why="no change waits here"))
+    asked = LastBoardAnswer(
+        at=AT, permission=Permission(answer=BoardAnswer.GO, why="no change waits here")
+    )
     armed = trial(Phase.ARMED, candidate=NEW)
     lines = shown.following(state(armed, asked=asked, is_member=True, no_permission="not asked"))
     assert lines[0] == "WAITING: the next boot is 6.1-new if it is this node's turn"
@@ -35,14 +37,14 @@ def test_watch_goes_on_until_the_baseline_is_learned(mode):
     sound = trial(Phase.STEADY, judged=PROVEN, pinned=mode == "armed")
     for wait in ("there is none yet", ""):
         seen = next_boot(changes=(), baseline_wait=wait)
-        situation = most_urgent_situation(state(sound, mode=mode, next_boot=seen))
+        situation = choose_most_urgent_status(state(sound, mode=mode, next_boot=seen))
         assert (situation.command == WATCH) is bool(wait)
 
 
-@pytest.mark.parametrize("how", Ending)
+@pytest.mark.parametrize("how", BootEndKind)
 def test_only_a_reset_without_a_trace_excuses_a_pending_rollback(how):
     failed = replace(condemned("it went down")[0], recalled=True)
     returning = trial(Phase.STEADY, running=NEW, condemned=(failed,), wants_reboot="w")
     end = BootEnd(boot="0", found_in=returning.boot, at=AT, release="6.1-new", how=how)
     found = state(returning, ends=BootEnds(boot=returning.boot, ends=(end,)))
-    assert found["returns_after_reset"] is (how is Ending.UNKNOWN)
+    assert found["returns_after_reset"] is (how is BootEndKind.UNKNOWN)

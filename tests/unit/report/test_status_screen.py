@@ -19,16 +19,16 @@ from tests.unit.report.states import (
     state,
     trial,
 )
-from trialboot.core.check_name import CheckName
-from trialboot.core.rollout.board import LastAnswer, Permission
-from trialboot.core.shared_terms import Answer, Outcome, Phase
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.check_table import CheckName
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
-from trialboot.records.node_records import DeliveredNodeState
-from trialboot.report.layout import Style, render_blocks
-from trialboot.report.older_states import complete_state
-from trialboot.report.progress import VerifyProgress
+from trialboot.records.node_object_records import DeliveredNodeState
+from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.status_screen import build_status_screen
+from trialboot.report.verification_progress import VerifyProgress
 
 OURS = DeliveredNodeState(desired=WISH, cordoned=True, foreign=False)
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)
@@ -132,21 +132,21 @@ def test_verdict_row_indicates_that_checks_are_running_again() -> None:
 @pytest.mark.parametrize(
     ("answer", "headline"),
     [
-        (Answer.WAIT, "WAITING: 6.1-new waits for this node's turn"),
-        (Answer.FAILED, "ATTENTION: 6.1-new failed on another node"),
-        (Answer.AWAY, "ATTENTION: 6.1-new waits, because the rollout board is not reached"),
+        (BoardAnswer.WAIT, "WAITING: 6.1-new waits for this node's turn"),
+        (BoardAnswer.FAILED, "ATTENTION: 6.1-new failed on another node"),
+        (BoardAnswer.AWAY, "ATTENTION: 6.1-new waits, because the rollout board is not reached"),
     ],
 )
-def test_headline_reflects_fleet_answer(answer: Answer, headline: str) -> None:
+def test_headline_reflects_fleet_answer(answer: BoardAnswer, headline: str) -> None:
     permission = Permission(answer=answer, why="w")
-    asked = LastAnswer(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
+    asked = LastBoardAnswer(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
     waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
     assert status(waiting)[0] == headline
 
 
 def test_fleet_answer_about_an_earlier_candidate_is_ignored() -> None:
-    permission = Permission(answer=Answer.FAILED, why="w")
-    asked = LastAnswer(at=AT, permission=permission, fingerprint=GOOD.boot_set.fingerprint)
+    permission = Permission(answer=BoardAnswer.FAILED, why="w")
+    asked = LastBoardAnswer(at=AT, permission=permission, fingerprint=GOOD.boot_set.fingerprint)
     waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
     assert status(waiting)[0] == "WAITING: 6.1-new waits for this node's turn"
 
@@ -180,7 +180,7 @@ def test_status_after_rollback_shows_advice_on_package_run_or_generic_advice(
 ) -> None:
     found = state(trial(Phase.RECOVERED, condemned=condemned("r")))
     found["brought"] = {"undo": undo, **({"advice": advice} if advice else {})}
-    assert status(complete_state(found))[-2:] == end
+    assert status(add_missing_state_keys(found))[-2:] == end
 
 
 @pytest.mark.parametrize(
@@ -213,7 +213,8 @@ def test_trial_status_with_all_checks_fits_80x24_console(failing: int) -> None:
         for place, name in enumerate(CheckName)
     }
     lines = render_blocks(
-        build_status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).to_blocks(), Style(80)
+        build_status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).to_blocks(),
+        TerminalStyle(80),
     )
     assert len(lines) < 24
     assert sum("FAIL " in line for line in lines) == failing
@@ -233,7 +234,7 @@ def test_status_outside_a_trial_lists_only_pending_checks() -> None:
     ],
 )
 def test_status_warns_if_known_good_entry_was_never_booted(
-    boots: tuple[BootTarget, ...], rows: list[str]
+    boots: tuple[BootSetWithEntry, ...], rows: list[str]
 ) -> None:
     seen = next_boot(kept_boots=tuple(each.boot_set.fingerprint for each in boots))
     lines = status(state(trial(Phase.STEADY), next_boot=seen))

@@ -9,14 +9,14 @@ from hypothesis import strategies as st
 from tests.unit.core.changed import FIRMWARE, INITRD, arguments, differing
 from tests.unit.report.shown import following, status, why
 from tests.unit.report.states import NEW, PROVEN, WISH, condemned, state, told, trial
-from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.update.change import Change
-from trialboot.records.node_records import DeliveredNodeState
-from trialboot.report.older_states import complete_state
+from trialboot.core.update.next_boot_change import Change
+from trialboot.records.node_object_records import DeliveredNodeState
+from trialboot.report.older_state_files import add_missing_state_keys
 
 
 def test_why_screen_reports_that_no_trial_has_run_yet() -> None:
@@ -47,7 +47,7 @@ def test_undo_command_is_hidden_if_state_was_written_by_older_trialboot() -> Non
     found = state(trial(Phase.RECOVERED, condemned=condemned("r"), story=told("failed: worse")))
     run = {"time": "2026-01-01T10:00:00Z", "manager": "apt", "command": "", "user": ""}
     found["brought"] = {**run, "undo": "apt-get remove a", "hold": ""}
-    complete_state(found)
+    add_missing_state_keys(found)
     assert "came with apt, 01-01 10:00 UTC" in why(found)
     assert not any("apt-get" in line for line in why(found, verbose=True))
     found["brought"]["advice"] = "nothing: wait"

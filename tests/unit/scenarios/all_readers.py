@@ -6,8 +6,8 @@ from contextlib import redirect_stderr, redirect_stdout, suppress
 
 from tests.unit.scenarios.node import Node
 from trialboot.cli import commands as cli
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import TrialbootError
-from trialboot.core.facts import BootId
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.workers import snapshot
 

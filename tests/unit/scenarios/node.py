@@ -19,15 +19,15 @@ from tests.fakes.kernel_images import kernel_image
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import INITRAMFS
 from tests.unit.workers.debian_host import BOOT, NEW, OLD, Debian
-from trialboot.core.formats.newc import build_archive
+from trialboot.core.formats.cpio_archive import build_archive
 from trialboot.core.trial.events import SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.host import records
-from trialboot.records import boot_records, trial_records
+from trialboot.records import next_and_past_boot_records, trial_records
 from trialboot.workers import snapshot
 from trialboot.writers.boot_store import boot_sets
 from trialboot.writers.boot_store.boot_sets import BootSetSources
@@ -315,7 +315,7 @@ class Node(Debian):
     def look(self) -> NextBoot:
         """Let the snapshot worker look, as it does at the start of each boot."""
         snapshot.work(self.host)
-        next_boot = records.load(self.host, boot_records.NEXT_BOOT, NextBoot)
+        next_boot = records.load(self.host, next_and_past_boot_records.NEXT_BOOT, NextBoot)
         assert isinstance(next_boot, NextBoot)
         return next_boot
 
@@ -326,7 +326,7 @@ class Node(Debian):
         """Arm the node, with what runs kept as its known-good and the loader's default."""
         self.arm()
         running = self.look().running
-        assert isinstance(running, BootTarget)
+        assert isinstance(running, BootSetWithEntry)
         sources = BootSetSources(
             kernel=self.image.format(release),
             initrds=(self.initrd.format(release),),
@@ -344,7 +344,7 @@ class Node(Debian):
     def decide(self, trial: Trial) -> Trial:
         """Let the daemon take what the worker sees now, and decide."""
         seen = SnapshotTaken(at="2026-01-02T12:30:15Z", wanted=self.look().wanted)
-        after = step(trial, seen, Policy(armed=True)).trial
+        after = step(trial, seen, TrialSettings(armed=True)).trial
         self.remember(after)
         return after
 

@@ -14,15 +14,15 @@ from tests.unit.core.trial.samples import SOUND
 from tests.unit.scenarios.node import NEW
 from tests.unit.scenarios.whole_nodes import armed_for_a_trial, rolled_back_and_still_wanted
 from tests.unit.workers.debian_host import NEXT_BOOT
-from trialboot.cli import without_daemon
-from trialboot.core.facts import BootId
+from trialboot.cli import commands_without_daemon
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.rollout.board import BoardMembership
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.host import records
 from trialboot.records import fleet_records, trial_records
 from trialboot.report import state_file
@@ -40,8 +40,8 @@ from tests.fakes.folder import folder_host
 from trialboot.cli import commands
 node = Path("NODE")
 answer = lambda *_, **__: (node / "answer.json").read_text()
-doors = {{"sleep": lambda _: sys.exit({PAUSES})}} if "wait" in sys.argv else {{}}
-sys.exit(commands.main(sys.argv[1:], folder_host(node, call=answer, **doors)))
+overrides = {{"sleep": lambda _: sys.exit({PAUSES})}} if "wait" in sys.argv else {{}}
+sys.exit(commands.main(sys.argv[1:], folder_host(node, call=answer, **overrides)))
 """
 
 
@@ -77,7 +77,7 @@ def play(sentinel, node, reboot):
     lay_program(programs, "trialboot", ON_FILES.replace("NODE", str(node.root)), sys.executable)
     rebooted = []
     for period in range(PERIODS):
-        state = without_daemon.compute_state_without_daemon(node.host)
+        state = commands_without_daemon.compute_state_without_daemon(node.host)
         state_file.write_state_and_login_message(node.host, state)
         (node.root / "answer.json").write_text(json.dumps(state))
         if run(sentinel, programs) == 0:
@@ -96,7 +96,9 @@ def boot_the_candidate(node):
         running=node.look().running,
         once_pending=False,
     )
-    node.remember(step(trial_records.read_trial(node.host), booted, Policy(armed=True)).trial)
+    node.remember(
+        step(trial_records.read_trial(node.host), booted, TrialSettings(armed=True)).trial
+    )
 
 
 def judge_sound(node):

@@ -12,14 +12,14 @@ from tests.unit.core.update.module_trees import compared, tree
 from tests.unit.features.fleet.rules.applications import FALL, Pods, apps, broken, seen
 from tests.unit.features.fleet.rules.samples import at
 from tests.unit.scenarios.whole_nodes import armed_node
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine.step import step
-from trialboot.core.update.compare import list_objections
-from trialboot.core.update.facts import Module
-from trialboot.records import boot_records
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.update.compare_boots import list_failed_pre_checks
+from trialboot.core.update.modules_and_devices import Module
+from trialboot.records import next_and_past_boot_records
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,7 @@ from trialboot.records import boot_records
 def test_lost_module_is_refused(name: str, folder: str) -> None:
     used = Module(name=name, references=2, path=f"kernel/{folder}/{name}.ko")
     hint = "is a package such as linux-modules-extra missing?"
-    assert list_objections(compared(tree(name), tree(), used)) == (
+    assert list_failed_pre_checks(compared(tree(name), tree(), used)) == (
         f"{name} is missing from the next kernel (in use); {hint}",
     )
 
@@ -45,7 +45,7 @@ def test_cut_menu_forbids_the_reboot(tmp_path: Path) -> None:
     for text in (menu, f"true; fi\n{menu[menu.rindex('insmod gzio') :]}"):
         node.write("/boot/grub/grub.cfg", text)
         after = node.decide(trial)
-        next_boot = boot_records.NEXT_BOOT.load(node.host)
+        next_boot = next_and_past_boot_records.NEXT_BOOT.load(node.host)
         found.append(
             describe_reboot_obstacles(
                 after, next_boot, package_run="", unfinished=False, stale=False
@@ -66,12 +66,12 @@ def test_candidate_that_never_comes_up_fails() -> None:
 @pytest.mark.parametrize(
     ("how", "hours", "count"),
     [
-        pytest.param(Ending.PANIC, 1, 2, id="AKS#1204"),
-        pytest.param(Ending.UNKNOWN, 8, 3, id="ansible-role-upgrade#11"),
-        pytest.param(Ending.UNKNOWN, 48, 3, id="microcode#15"),
+        pytest.param(BootEndKind.PANIC, 1, 2, id="AKS#1204"),
+        pytest.param(BootEndKind.UNKNOWN, 8, 3, id="ansible-role-upgrade#11"),
+        pytest.param(BootEndKind.UNKNOWN, 48, 3, id="microcode#15"),
     ],
 )
-def test_crashes_fail_the_probation(how: Ending, hours: int, count: int) -> None:
+def test_crashes_fail_the_probation(how: BootEndKind, hours: int, count: int) -> None:
     trial, ends = GUARDED, ()
     for number in range(1, count + 1):
         assert trial.known_good == NEW.boot_set

@@ -54,7 +54,7 @@ from tests.unit.scenarios.whole_nodes import (
 )
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT, menu_of
 from trialboot.cli import commands as cli
-from trialboot.cli import without_daemon
+from trialboot.cli import commands_without_daemon
 from trialboot.core.menus.efi import encode_boot_number, encode_boot_order, encode_load_option
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.systemd_boot import LOADER_VENDOR
@@ -689,7 +689,7 @@ def test_rolled_back_node_requests_no_reboot_for_failed_change(tmp_path: Path) -
 
 def asks_for_a_reboot(host: Node) -> bool:
     """Play the recipe for kured of our own manual."""
-    state = without_daemon.compute_state_without_daemon(host.host)
+    state = commands_without_daemon.compute_state_without_daemon(host.host)
     state_file.write_state_and_login_message(host.host, state)
     there = replace(host.host, call=lambda *_, **__: json.dumps(state))
     changes = cli.main(["next", "--exit-code"], there) == 1

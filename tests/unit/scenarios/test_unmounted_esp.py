@@ -11,10 +11,10 @@ import pytest
 
 from tests.unit.daemon.desk import Desk
 from tests.unit.scenarios.node import node
-from trialboot.core.trial.values import BootTarget
-from trialboot.daemon.loop import DueTime, Loop
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.daemon.event_loop import DueTime, Loop
 from trialboot.daemon.scheduler import Worker
-from trialboot.daemon.snapshots import SnapshotScheduler
+from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
 
 
 class _Path(type(Path())):  # type: ignore[misc]  # it is PosixPath here
@@ -36,7 +36,7 @@ def test_watching_boot_files_causes_no_error_if_esp_cannot_be_mounted(tmp_path: 
 
 
 def test_running_boot_set_is_identified_even_if_esp_cannot_be_mounted(tmp_path: Path) -> None:
-    assert isinstance(node(_Path(tmp_path)).look().running, BootTarget)
+    assert isinstance(node(_Path(tmp_path)).look().running, BootSetWithEntry)
 
 
 @pytest.mark.parametrize("part", ["vmlinuz", "firmware"])

@@ -15,9 +15,9 @@ from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.menu import BOOT_WORD, KNOWN_GOOD
 from trialboot.core.menus.systemd_boot import LOADER_VENDOR
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget, Failure
+from trialboot.core.trial.state_types import BootSetWithEntry, Failure
 from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
 
 TOP: Final = f"gnulinux-simple-{UUID}"
@@ -100,7 +100,7 @@ def rolled_back_and_still_wanted(root: Path) -> Node:
     line = f"BOOT_IMAGE=/trialboot/{good.fingerprint}/vmlinuz {ARGUMENTS}"
     host.boots(OLD, boot=NEXT_BOOT, command_line=f"{line} {BOOT_WORD}={good.fingerprint}")
     wanted = host.look().wanted
-    assert isinstance(wanted, BootTarget)
+    assert isinstance(wanted, BootSetWithEntry)
     bad = Failure(
         fingerprint=wanted.boot_set.fingerprint,
         release=NEW,

@@ -18,7 +18,8 @@ from tests.unit.features.fleet.rules.samples import altered, make_entry
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import Config, read_config
-from trialboot.core.checks.settling import Sample
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.checks.verdict_from_samples import SampledChecks
 from trialboot.core.errors import (
     BootStoreError,
     ConfigError,
@@ -26,18 +27,18 @@ from trialboot.core.errors import (
     RebootUnderWayError,
     TrialbootError,
 )
-from trialboot.core.facts import BootId, Unknown
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     find_fleet_refusal,
-    wanted_boot_set_as_fleet_candidate,
+    wanted_update_as_named_on_board,
 )
-from trialboot.core.rollout.board import Board, BoardMembership, LastAnswer, Rules
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board import Board, BoardMembership, BoardSettings, LastBoardAnswer
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Action, Keep, Repair
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import (
     Booted,
     Damaged,
@@ -47,43 +48,42 @@ from trialboot.core.trial.events import (
     SnapshotTaken,
 )
 from trialboot.core.trial.execution.observe_mode import observe_boot, observe_verdict
-from trialboot.core.trial.machine.requests import why_request_refused
-from trialboot.core.trial.machine.second_trial import second_trial_at
-from trialboot.core.trial.next_boot import NextBoot, make_booted_event
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.next_boot_summary import NextBoot, make_booted_event
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.pending_update import PendingUpdate, track_pending_update
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.state_machine.operator_requests import why_request_refused
+from trialboot.core.trial.state_machine.second_trial import second_trial_at
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Check, Verdict
 from trialboot.daemon import perform_actions
+from trialboot.daemon.action_retries import plan_retry
 from trialboot.daemon.history import HistoryRecorder
+from trialboot.daemon.operator_requests import convert_request_to_event
 from trialboot.daemon.package_runs import PackageRuns
-from trialboot.daemon.requests import convert_request_to_event
-from trialboot.daemon.retries import plan_retry
-from trialboot.features.fleet.rules.board_entry import ThisNode
-from trialboot.features.fleet.rules.poll import decide_entry_and_permission
-from trialboot.features.fleet.rules.report_evidence import shares_part
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.evidence_on_update import is_entry_about_any_part
 from trialboot.features.history.history_file import (
-    read_failed_differences,
+    read_changes_of_failed_update,
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import (
-    boot_records,
+    duration_and_counter_records,
     fleet_records,
-    node_records,
+    next_and_past_boot_records,
+    node_object_records,
     package_records,
-    status_records,
     trial_records,
 )
 from trialboot.report import state_file
-from trialboot.report.state import StateSources, build_state_json
-from trialboot.snapshot.boot_ends import UPTIMES, record_how_earlier_boots_ended
-from trialboot.verification.judge_readings import PendingVerdict
+from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.snapshot.how_boots_ended import UPTIMES, record_how_earlier_boots_ended
+from trialboot.verification.judge_samples import SampleWithoutVerdict
 from trialboot.workers import pin, snapshot, take_turn, verify
-from trialboot.writers import dropins
+from trialboot.writers import doctor_setting_files
 
 BEGIN: Final = datetime(2026, 12, 20, 22, 0, tzinfo=timezone.utc)
 _ENTRY: Final = re.compile(
@@ -116,7 +116,10 @@ class _Menus(Mkconfig):
         head, mark, tail = text.rpartition("### BEGIN /etc/grub.d/10_linux ###")
         if self.top == OLD:
             tail = tail.replace(NEW, "TOP").replace(OLD, NEW).replace("TOP", OLD)
-        is_set = (self.root / dropins.DROP_INS[dropins.DoctorSetting.PANIC].path[1:]).exists()
+        is_set = (
+            self.root
+            / doctor_setting_files.DROP_INS[doctor_setting_files.DoctorSetting.PANIC].path[1:]
+        ).exists()
         added = " panic=10" if is_set and "panic=" not in self.arguments else ""
         return head + mark + tail.replace(" panic=10", self.arguments + added)
 
@@ -147,7 +150,7 @@ class Life(Node):
     )
     """What apt has installed, and in which version."""
     journal: Journal = ()
-    desired: DesiredState | None = None
+    desired: DesiredNodeState | None = None
     board: Board | None = None
 
     def __post_init__(self) -> None:
@@ -185,7 +188,7 @@ class Life(Node):
             event = convert_request_to_event(tuple(words[4]), self.host.timestamp(), self.boot)
             assert event
             return why_request_refused(
-                self.decision.trial, event, Policy(armed=self.mode == "armed")
+                self.decision.trial, event, TrialSettings(armed=self.mode == "armed")
             )
         return json.dumps(self.state())
 
@@ -272,15 +275,21 @@ class Life(Node):
     def join(self) -> None:
         """Find the rollout board, on which nobody has said anything yet."""
         records.save(self.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
-        self.board = Board(rules=Rules(), entries=(), version="1")
+        self.board = Board(rules=BoardSettings(), entries=(), version="1")
 
     def hears(
-        self, node: str, said: ReportKind, *, why: str = "", like: str = "", shared: bool = False
+        self,
+        node: str,
+        said: BoardReportKind,
+        *,
+        why: str = "",
+        like: str = "",
+        shared: bool = False,
     ) -> None:
         """Learn what another node says of the candidate that waits here."""
         assert self.board
         assert self.next_boot
-        candidate = wanted_boot_set_as_fleet_candidate(self.next_boot)
+        candidate = wanted_update_as_named_on_board(self.next_boot)
         assert candidate
         candidate = replace(candidate, like=like or candidate.like)
         entry = make_entry(
@@ -291,27 +300,27 @@ class Life(Node):
         self.clock += 240
         self.publish()
 
-    def asked(self) -> LastAnswer | None:
+    def asked(self) -> LastBoardAnswer | None:
         """Decide by the board as the workers do."""
         if not self.board or not self.next_boot:
             return None
         trial, now = self.decision.trial, self.host.timestamp()
         wanted = (
-            wanted_boot_set_as_fleet_candidate(self.next_boot)
-            if candidate_if_armed(trial)
-            else None
+            wanted_update_as_named_on_board(self.next_boot) if candidate_if_armed(trial) else None
         )
         known = wanted or Unknown("nothing is armed")
-        member = ThisNode(node="worker-7", trial=trial, claim=None, wanted=known)
+        member = OwnNodeFacts(node="worker-7", trial=trial, claim=None, wanted=known)
         parts = wanted.parts if wanted else ()
         decided = decide_entry_and_permission(self.board, member, now=now)
-        return LastAnswer(
+        return LastBoardAnswer(
             at=now,
             permission=decided.permission,
             reboot_waits=decided.reboot_waits,
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
-            entries=tuple(entry for entry in self.board.entries if shares_part(entry, parts)),
+            entries=tuple(
+                entry for entry in self.board.entries if is_entry_about_any_part(entry, parts)
+            ),
         )
 
     # --- the daemon -----------------------------------------------------------------------------
@@ -382,11 +391,11 @@ class Life(Node):
 
     def _look(self) -> None:
         snapshot.work(self.host)
-        seen = records.load(self.host, boot_records.NEXT_BOOT, NextBoot)
+        seen = records.load(self.host, next_and_past_boot_records.NEXT_BOOT, NextBoot)
         assert isinstance(seen, NextBoot)
         self.next_boot = seen
         at = seen.taken_at
-        ends = boot_records.load_boot_ends(self.host)
+        ends = next_and_past_boot_records.load_boot_ends(self.host)
         self.happens(replace(make_booted_event(seen), ends=ends.ends if ends else ()))
         if seen.damage:
             self.trouble = (f"known-good: it is not whole: {'; '.join(seen.damage)}",)
@@ -405,7 +414,7 @@ class Life(Node):
         self.verifying = True
         self.publish()
         verify.report_progress(
-            self.host, PendingVerdict(Sample(at=seconds, checks=tuple(checks)), 600.0)
+            self.host, SampleWithoutVerdict(SampledChecks(at=seconds, checks=tuple(checks)), 600.0)
         )
 
     def judge(self, verdict: Verdict) -> None:
@@ -413,7 +422,7 @@ class Life(Node):
         self.clock += 80
         self.verifying = False
         if self.decision.trial.judged is None:
-            records.save(self.host, status_records.BOOT_DURATION, 104.0)
+            records.save(self.host, duration_and_counter_records.BOOT_DURATION, 104.0)
         self.happens(Judgement(boot=self.boot, at=self.host.timestamp(), verdict=verdict))
         if not self.going_down:
             self._look()
@@ -440,7 +449,7 @@ class Life(Node):
         self.publish()
 
     @property
-    def policy(self) -> Policy:
+    def policy(self) -> TrialSettings:
         return replace(
             Config().policy,
             armed=self.mode == "armed",
@@ -450,7 +459,10 @@ class Life(Node):
         )
 
     def _observe(self, event: Event) -> None:
-        trial, before = self.decision.trial, status_records.load_observed(self.host)
+        trial, before = (
+            self.decision.trial,
+            duration_and_counter_records.load_observed_boots(self.host),
+        )
         observed = before
         if isinstance(event, Judgement):
             observed = observe_verdict(before, trial, event, self.policy)
@@ -458,7 +470,7 @@ class Life(Node):
             observed = observe_boot(before, trial, event, self.next_boot.wanted, self.policy)
             observed = replace(observed, entry=self.next_boot.good_entry)
         if observed != before:
-            status_records.OBSERVED.save(self.host, observed)
+            duration_and_counter_records.OBSERVED.save(self.host, observed)
 
     def publish(self) -> None:
         """Write the state file, the login message and the notice of a package run."""
@@ -473,7 +485,7 @@ class Life(Node):
         delivered, asked = None, self.asked()
         no_permission = find_fleet_refusal(trial, asked, seen=self.board is not None)
         if self.desired:
-            delivered = node_records.DeliveredNodeState(
+            delivered = node_object_records.DeliveredNodeState(
                 desired=self.desired, cordoned=self.desired.cordoned, foreign=False
             )
         if self.next_boot:
@@ -484,7 +496,7 @@ class Life(Node):
             second_trial_at(trial, trial.condemned[-1], self.policy) if trial.condemned else NEVER
         )
         return build_state_json(
-            StateSources(
+            StateFileInputs(
                 at=self.host.timestamp(),
                 mode=self.mode,
                 trial=trial,
@@ -504,13 +516,13 @@ class Life(Node):
                     reboot_waits=asked.reboot_waits if asked else "",
                 ),
                 verifying=self.verifying,
-                ends=boot_records.load_boot_ends(self.host),
+                ends=next_and_past_boot_records.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
-                failed_differences=read_failed_differences(self.host, trial),
+                failed_differences=read_changes_of_failed_update(self.host, trial),
                 last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
                 behind=self.behind,
-                observed=status_records.load_observed(self.host),
+                observed=duration_and_counter_records.load_observed_boots(self.host),
                 second_trial_at=due,
                 asked=asked,
                 is_member=self.board is not None,
@@ -547,7 +559,7 @@ class Life(Node):
                 )
             raise
 
-    def set_desired_state(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredNodeState) -> None:
         self.desired = desired
 
     def _inside(self, error: Exception) -> str:

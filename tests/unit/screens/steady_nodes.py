@@ -13,7 +13,7 @@ from tests.unit.screens.verdicts import (
 )
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.verdict import Verdict
-from trialboot.writers import dropins
+from trialboot.writers import doctor_setting_files
 
 
 def steady_with_a_known_good(root: Path) -> Life:
@@ -28,7 +28,7 @@ def set_up_as_in_the_readme(root: Path) -> Life:
     """Install, watch, set panic, arm and watch. The trial of panic=10 is then still to come."""
     node = life(root, arguments="")
     node.judge(SOUND)
-    dropins.write_drop_in(node.host, dropins.DoctorSetting.PANIC)
+    doctor_setting_files.write_drop_in(node.host, doctor_setting_files.DoctorSetting.PANIC)
     node.menu(OLD)
     node.observe_changes()
     node.arm()

@@ -21,14 +21,14 @@ from tests.unit.screens.steady_nodes import set_up_as_in_the_readme
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
 from trialboot.core.baseline.baseline import BaselineCni
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Retried
 from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.bundle_file import unpack_bundle
 from trialboot.features.bundle.replay import replay_bundle
 from trialboot.host import records
 from trialboot.records.baseline_records import BASELINES
-from trialboot.writers import dropins
+from trialboot.writers import doctor_setting_files
 
 BUNDLES: Final = Path(__file__).parents[1] / "features/bundle/recorded/worse"
 KERNEL, FIRMWARE, ARGUMENT = "kernel", "firmware", "iommu=pt"
@@ -82,7 +82,9 @@ class Operator:
 
     def remove_arguments(self, words: str) -> None:
         if "panic=10" in words:
-            dropins.remove_drop_in(self.node.host, dropins.DoctorSetting.PANIC)
+            doctor_setting_files.remove_drop_in(
+                self.node.host, doctor_setting_files.DoctorSetting.PANIC
+            )
         if ARGUMENT in words:
             self.node.grub.arguments = ""
         self.node.menu(self.node.grub.top)

@@ -17,15 +17,15 @@ from tests.unit.features.doctor.rules.hosts import (
 )
 from tests.unit.recorded import compare
 from tests.unit.report.states import observed
-from trialboot.core.facts import CrashRecorders, Unknown
+from trialboot.core.basic_host_facts import CrashRecorders, Unknown
 from trialboot.core.menus.menu import GRUB_BLS, SAVED
 from trialboot.core.protection_assessment import assess_protection, grubenv_write_obstacles
-from trialboot.core.shared_terms import Level
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome
+from trialboot.core.status_enums import ProtectionLevel
+from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.features.doctor.rules.diagnosis import diagnose
-from trialboot.features.doctor.rules.facts import BoardStatus, DoctorFacts, Severity
+from trialboot.features.doctor.rules.facts_and_rows import BoardStatus, DoctorFacts, Severity
 from trialboot.features.doctor.screen import render_doctor_screen
-from trialboot.report.layout import Style, render_blocks
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 
 DEBIAN: Final = "6.1.0-56-amd64"
 DENIED: Final = Unknown("/boot/grub/grub.cfg: Permission denied")
@@ -86,8 +86,8 @@ HOSTS: Final = {
         board=BoardStatus(seen=True),
         networkd=("ManageForeignRoutes", "ManageForeignRoutingPolicyRules"),
         observed=(
-            observed(ArmedOutcome.KEEP),
-            observed(ArmedOutcome.ROLL_BACK, "0 of nvidia.com/gpu are allocatable, 8 before"),
+            observed(OutcomeIfArmed.KEEP),
+            observed(OutcomeIfArmed.ROLL_BACK, "0 of nvidia.com/gpu are allocatable, 8 before"),
         ),
     ),
     "armed": ARMED,
@@ -100,7 +100,7 @@ HOSTS: Final = {
         ),
         metrics=replace(LOOPBACK, is_active=False, addresses=("127.0.0.1:9477", "0.0.0.0:9477")),
     ),
-    "armed_below_the_least_protection": host(ARMED, following="ro", least=Level.FULL),
+    "armed_below_the_least_protection": host(ARMED, following="ro", least=ProtectionLevel.FULL),
     "boot_on_lvm": host(FRESH, grubenv_write_obstacles("ext4", "lvm")),
     "daemon_is_down": host(FRESH, daemon="no bus"),
     "configuration_has_a_mistake": host(FRESH, invalid="unknown key: mod", board=None),
@@ -111,7 +111,9 @@ HOSTS: Final = {
 
 
 def screen(examined: DoctorFacts, width: int, *, verbose: bool = False) -> list[str]:
-    return render_blocks(render_doctor_screen(diagnose(examined), verbose=verbose), Style(width))
+    return render_blocks(
+        render_doctor_screen(diagnose(examined), verbose=verbose), TerminalStyle(width)
+    )
 
 
 @pytest.mark.parametrize("name", HOSTS)

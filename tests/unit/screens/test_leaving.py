@@ -12,8 +12,8 @@ from tests.unit.screens.reader import Terminal
 from tests.unit.screens.steady_nodes import rolled_back, steady_with_a_known_good
 from tests.unit.screens.transcripts import run
 from trialboot.config import Mode, read_mode
-from trialboot.core.shared_terms import ReportKind
-from trialboot.report.disarm_warning import read_warning_before_leaving
+from trialboot.core.status_enums import BoardReportKind
+from trialboot.report.disarm_warning import read_warning_before_disarm
 from trialboot.workers import uninstall
 
 BROKEN = worse_by("eth0 is down")
@@ -49,13 +49,13 @@ def test_removal_warns_of_the_kernel_that_then_boots(
 def test_warning_lasts_as_long_as_the_failed_kernel_may_be_the_default(root: Path) -> None:
     node = rolled_back(root, BROKEN)
     node.remove("/run/trialboot/state.json")
-    assert read_warning_before_leaving(node.host)[0] == WARNING.replace("will", "may")
+    assert read_warning_before_disarm(node.host)[0] == WARNING.replace("will", "may")
     node.write(f"/boot/initrd.img-{NEW}", "rebuilt")
     node.observe_changes()
-    assert read_warning_before_leaving(node.host)[0] == WARNING
+    assert read_warning_before_disarm(node.host)[0] == WARNING
     node.menu(OLD)
     node.observe_changes()
-    assert read_warning_before_leaving(node.host) == []
+    assert read_warning_before_disarm(node.host) == []
 
 
 def test_warning_names_a_kernel_that_a_pre_check_refused(root: Path) -> None:
@@ -63,7 +63,7 @@ def test_warning_names_a_kernel_that_a_pre_check_refused(root: Path) -> None:
     node.install_kernel(NEW, without={"ice"})
     node.menu(NEW)
     node.observe_changes()
-    assert f"{NEW}, which failed a pre-check: " in read_warning_before_leaving(node.host)[0]
+    assert f"{NEW}, which failed a pre-check: " in read_warning_before_disarm(node.host)[0]
 
 
 def test_warning_names_a_kernel_that_failed_on_another_node(root: Path) -> None:
@@ -71,6 +71,6 @@ def test_warning_names_a_kernel_that_failed_on_another_node(root: Path) -> None:
     node.join()
     node.upgrade(NEW)
     node.observe_changes()
-    assert read_warning_before_leaving(node.host) == []
-    node.hears("worker-1", ReportKind.WORSE, why="eth0 is down")
-    assert f"{NEW}, whose rollout has stopped: " in read_warning_before_leaving(node.host)[0]
+    assert read_warning_before_disarm(node.host) == []
+    node.hears("worker-1", BoardReportKind.WORSE, why="eth0 is down")
+    assert f"{NEW}, whose rollout has stopped: " in read_warning_before_disarm(node.host)[0]

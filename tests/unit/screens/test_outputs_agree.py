@@ -13,7 +13,7 @@ from tests.unit.screens.reader import as_nobody
 from tests.unit.screens.steady_nodes import observed_update, rolled_back, steady_with_a_known_good
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
-from trialboot.cli import doctor, drill, rehearse, without_daemon  # noqa: F401  nobody may not load them
+from trialboot.cli import commands_without_daemon, doctor, drill, rehearse  # noqa: F401  nobody may not load them
 from trialboot.core.trial.events import Held
 from trialboot.report.metrics import render_metrics_page
 

@@ -17,18 +17,18 @@ from tests.unit.core.checks.samples import boot_set
 from tests.unit.report.states import next_boot, state
 from trialboot.cli.replay import replay_command
 from trialboot.core.checks.cni_version import describe_cni_version
-from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.transaction import RunState, Transaction
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.suspects import compare_boot_sets
 from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget, Pinned
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry, Pinned
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.update.update import Update
 from trialboot.features.bundle.bundle_file import Bundle, unpack_bundle
 from trialboot.features.bundle.replay import replay_bundle
-from trialboot.report.layout import Style, render_blocks
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.why_screen import build_why_screen
 
 HERE: Final = Path(__file__).parent
@@ -39,10 +39,10 @@ FAILED, PASSED = (
     for name in (FAILED_FILE, "sound/fixed-cilium-on-7.2.json.gz")
 )
 OLD, NEW = "6.12.122+deb12-cloud-amd64", "7.2.13+deb14-cloud-amd64"
-GOOD: Final = BootTarget(
+GOOD: Final = BootSetWithEntry(
     entry="good", boot_set=replace(boot_set("a"), release=OLD, command_line="ro")
 )
-TRIED: Final = BootTarget(
+TRIED: Final = BootSetWithEntry(
     entry="new",
     boot_set=replace(boot_set("a"), release=NEW, kernel="b", command_line="ro panic=10"),
     summary=f"switches the kernel {OLD} → {NEW} and changes the kernel command line",
@@ -53,7 +53,7 @@ APT: Final = Transaction(
     boot="1",
     opened_at=1.0,
     time="2026-12-31T15:10:52Z",
-    state=RunState.CLOSED,
+    state=PackageRunState.CLOSED,
     command=f"apt-get install -y linux-image-{NEW}",
     changes=tuple(
         PackageChange(
@@ -70,7 +70,7 @@ def images_of(bundle: Bundle) -> tuple[tuple[str, str], ...]:
     return baseline.cni.images
 
 
-def wanted_with(bundle: Bundle) -> BootTarget:
+def wanted_with(bundle: Bundle) -> BootSetWithEntry:
     cni = tuple(f"cni {agent} {image}" for agent, image in images_of(bundle))
     update = Update(parts=("argument panic=10", f"kernel {NEW} #1"), dependencies=cni)
     return replace(TRIED, update=update)
@@ -82,11 +82,11 @@ def at(clock: str) -> str:
 
 def after(trial: Trial, *events: Event) -> Trial:
     for event in events:
-        trial = step(trial, event, Policy(armed=True, second_trial=True)).trial
+        trial = step(trial, event, TrialSettings(armed=True, second_trial=True)).trial
     return trial
 
 
-def booted(clock: str, boot: str, running: BootTarget) -> Booted:
+def booted(clock: str, boot: str, running: BootSetWithEntry) -> Booted:
     return Booted(at=at(clock), boot=boot, running=running, once_pending=False)
 
 
@@ -112,7 +112,7 @@ def why(trial: Trial, bundle: Bundle, *, verbose: bool = False) -> str:
         cni=describe_cni_version(images_of(bundle)),
     )
     screen = build_why_screen(state(trial, next_boot=seen, transactions=(APT,)), verbose=verbose)
-    return "\n".join(render_blocks(screen.to_blocks(), Style(width=80))) + "\n"
+    return "\n".join(render_blocks(screen.to_blocks(), TerminalStyle(width=80))) + "\n"
 
 
 def test_why_names_cilium_first_and_not_trialboots_own_argument() -> None:

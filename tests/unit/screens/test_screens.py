@@ -43,23 +43,30 @@ from tests.unit.screens.verdicts import (
     with_an_old_library,
     with_cilium,
 )
-from trialboot.cli import arming, configuration, fleet, history, may_reboot, without_daemon  # noqa: F401  nobody may not load them
+from trialboot.cli import (  # noqa: F401  nobody may not load them
+    arming,
+    commands_without_daemon,
+    configuration,
+    fleet,
+    history,
+    may_reboot,
+)
 from trialboot.cli import commands as cli
 from trialboot.cli.idle_sentinel import CHANGES_NOTHING
-from trialboot.cli.kured import answer_for_kured
+from trialboot.cli.kured import decide_if_kured_should_reboot
 from trialboot.cli.terminal import print_screen
-from trialboot.cli.verdict_report import render_verdict_screen
-from trialboot.core.shared_terms import Outcome, Phase, ReportKind
+from trialboot.cli.verdict_screen import render_verdict_screen
+from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import Held, Recalled, Retried
-from trialboot.core.trial.values import MAX_TIMELINE
+from trialboot.core.trial.state_types import MAX_TIMELINE
 from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
 from trialboot.report.idle_node import is_node_idle
-from trialboot.report.screens import format_may_reboot_answer
+from trialboot.report.screen_frame import format_may_reboot_answer
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80
@@ -266,7 +273,7 @@ def armed_and_first_of_its_fleet(root: Path) -> Life:
 @story
 def armed_while_another_node_tries_it(root: Path) -> Life:
     node = _in_fleet(root)
-    node.hears("worker-1", ReportKind.TRYING)
+    node.hears("worker-1", BoardReportKind.TRYING)
     return node
 
 
@@ -275,9 +282,11 @@ def armed_after_it_failed_elsewhere(root: Path) -> Life:
     """Another kind of node has proven it, which is no proof for this one."""
     node = _in_fleet(root)
     node.hears(
-        "worker-1", ReportKind.WORSE, why="cilium-agent: the kernel refused a programs programs"
+        "worker-1",
+        BoardReportKind.WORSE,
+        why="cilium-agent: the kernel refused a programs programs",
     )
-    node.hears("gpu-12", ReportKind.SOUND, like="3f9c0b1d22ae")
+    node.hears("gpu-12", BoardReportKind.SOUND, like="3f9c0b1d22ae")
     return node
 
 
@@ -445,7 +454,7 @@ def recovered_after_the_control_plane_was_away(root: Path) -> Life:
 def armed_while_another_node_has_a_shared_fault(root: Path) -> Life:
     node = _in_fleet(root)
     why = f"{TimelineTag.SAME_FAULT}: {NO_ROUTES.reasons[0]}"
-    node.hears("worker-1", ReportKind.WORSE, why=why, shared=True)
+    node.hears("worker-1", BoardReportKind.WORSE, why=why, shared=True)
     return node
 
 
@@ -455,7 +464,7 @@ def armed_while_two_nodes_have_a_fault_from_elsewhere(root: Path) -> Life:
     for name in ("worker-1", "worker-2"):
         node.hears(
             name,
-            ReportKind.TRYING,
+            BoardReportKind.TRYING,
             why=f"{TimelineTag.SAME_FAULT}: DNS does not answer",
             shared=True,
         )
@@ -773,7 +782,7 @@ def assert_reads_at_a_glance(said: str) -> None:
 def assert_idle_node_has_no_advice(node: Life) -> None:
     """Hold that the sentinel's short answer leaves nothing out."""
     if is_node_idle(state := node.state()):
-        lines = format_may_reboot_answer(answer_for_kured(state, is_requested=False))
+        lines = format_may_reboot_answer(decide_if_kured_should_reboot(state, is_requested=False))
         assert lines == ["no:", f"  {CHANGES_NOTHING}"]
 
 

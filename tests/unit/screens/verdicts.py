@@ -10,16 +10,16 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.checks.samples import CONNECT, ETH0, NETDEV, NETWORK, baseline
 from trialboot.config import Config
 from trialboot.core.baseline.baseline import BaselineCni
-from trialboot.core.checks.settling import mark_untested_checks
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.sample.facts import Agent, Cni, Gateway, Network, Observation
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.checks.verdict_from_samples import mark_untested_checks
+from trialboot.core.sample.network_facts import Cni, CniAgent, Gateway, Network, NodeSample
 from trialboot.core.verdict import Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Accepted,
-    KeptObject,
-    LoadTest,
-    Manifest,
+    KeptBpfObject,
+    KeptObjectsManifest,
+    LoadTestResults,
     ObjectLoadResult,
 )
 from trialboot.features.load_test.verdict import verify_with_load_test
@@ -31,7 +31,7 @@ BOOT: Final = BootId("0b5ff85b-2a12-4b58-8a6e-5f2f8a5d1c11")
 HEALTHY: Final = replace(
     NETWORK, gateways=(Gateway(link="eth0", address="10.0.0.1", answers=True),)
 )
-CILIUM: Final = Agent(name="cilium-agent", age=900.0, restarts=0, image="cilium:v1.16")
+CILIUM: Final = CniAgent(name="cilium-agent", age=900.0, restarts=0, image="cilium:v1.16")
 CLOSED: Final = Unknown("libbpf 0.5 does not know its prog arrays")
 OBJECTS: Final = ("bpf_host.o", "bpf_lxc.o", "bpf_overlay.o", "bpf_sock.o")
 SHOWN: Final = {
@@ -54,10 +54,10 @@ def verdict_of(
             write(host.path("/"), f"/proc/{name}", f"{text}\n")
         furnish(host)
 
-        def look(_host: Host) -> Observation:
+        def look(_host: Host) -> NodeSample:
             network = rest.pop(0) if rest[1:] else rest[0]
             cni = Cni(configuration=None, agents=(CILIUM,) if network is not BARE else ())
-            return Observation(network=network, cni=cni, modules=())
+            return NodeSample(network=network, cni=cni, modules=())
 
         judgement, _ = verify_with_load_test(host, config or Config(), lambda _text: None, look)
     checks = tuple(check for check in judgement.verdict.checks if check.name in SHOWN)
@@ -87,10 +87,10 @@ def _keep_objects(host: Host, tried: int) -> None:
     names = [f"/var/run/cilium/state/templates/{name}" for name in OBJECTS]
     results = [Accepted() if place < tried else CLOSED for place in range(len(OBJECTS))]
     kept = tuple(
-        KeptObject(name=name, digest=name, size=1, shipped=False, control=result)
+        KeptBpfObject(name=name, digest=name, size=1, shipped=False, control=result)
         for name, result in zip(names, results, strict=True)
     )
-    manifest = Manifest(
+    manifest = KeptObjectsManifest(
         boot=BootId("before"), release="6.1", version="", seen="these", objects=kept
     )
     records.save(host, load_test.MANIFEST, manifest)
@@ -98,7 +98,7 @@ def _keep_objects(host: Host, tried: int) -> None:
         ObjectLoadResult(name=name, digest=name, result=result)
         for name, result in zip(names, results, strict=True)
     )
-    test = LoadTest(boot=BOOT, release="6.12", objects=tuple(found))
+    test = LoadTestResults(boot=BOOT, release="6.12", objects=tuple(found))
     records.save(host, load_test.RESULT, test)
 
 

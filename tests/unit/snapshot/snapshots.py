@@ -6,14 +6,14 @@ from typing import Final
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import UUID
 from tests.unit.workers.debian_host import ARGUMENTS, NEW, NEXT_BOOT, OLD, Debian
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import BOOT_WORD
-from trialboot.core.shared_terms import Area
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.status_enums import ChangeArea
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
-from trialboot.features.rehearsal.next_boot import read_next_boot
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
 from trialboot.snapshot import snapshot
 from trialboot.writers import hash_cache
 from trialboot.writers.boot_store import boot_sets
@@ -37,13 +37,13 @@ def look(host: Debian, trial: Trial | None = None) -> NextBoot:
     return found
 
 
-def rows(next_boot: NextBoot) -> list[tuple[Area, str, str, str]]:
+def rows(next_boot: NextBoot) -> list[tuple[ChangeArea, str, str, str]]:
     assert not isinstance(next_boot.changes, Unknown), next_boot.changes.why
     return [(row.area, row.subject, row.before, row.after) for row in next_boot.changes]
 
 
-def set_of(target: BootTarget | Unknown) -> BootSet:
-    assert isinstance(target, BootTarget), target
+def set_of(target: BootSetWithEntry | Unknown) -> BootSet:
+    assert isinstance(target, BootSetWithEntry), target
     return target.boot_set
 
 

@@ -8,10 +8,10 @@ import pytest
 from tests.unit.core.menus.menus import ENTRY, HEADER, WITH, WITHOUT
 from tests.unit.snapshot.snapshots import boot_after_all, look, rows, set_of, why
 from tests.unit.workers.debian_host import NEW, OLD, Debian, debian
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, hash_file_tree
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.menus.menu import NEEDS_INITRD
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 
 def cloud_host(root: Path, command_line: str) -> Debian:
@@ -35,7 +35,7 @@ def test_kernel_upgrade_on_initrdless_host_is_tried_without_initrd(tmp_path: Pat
     host.install_kernel(NEW)
     menu(host, NEW, OLD)
     after = look(host)
-    assert isinstance(after.wanted, BootTarget), after.wanted
+    assert isinstance(after.wanted, BootSetWithEntry), after.wanted
     assert after.wanted.boot_set.release == NEW
     assert after.wanted.boot_set.initrd == before.wanted.boot_set.initrd  # type: ignore[union-attr]  # there is none
     assert after.wanted.objections == ()
@@ -63,7 +63,7 @@ def test_missing_firmware_tree_is_treated_as_empty_unless_a_module_needs_it(
     if "bnx2" in loaded:  # it asks for firmware, and may have found it
         assert why(running).startswith("the firmware tree has changed since this boot")
     else:
-        assert set_of(running).firmware == hash_file_tree(Tree(files=()))
+        assert set_of(running).firmware == hash_file_tree(HashedFileTree(files=()))
 
 
 def test_switch_to_initrdless_boot_is_an_objection_that_names_the_grub_setting(
@@ -75,8 +75,8 @@ def test_switch_to_initrdless_boot_is_an_objection_that_names_the_grub_setting(
     running = look(host).running
     menu(host, OLD)
     after = look(host)
-    assert isinstance(after.wanted, BootTarget), after.wanted
-    assert isinstance(running, BootTarget)
+    assert isinstance(after.wanted, BootSetWithEntry), after.wanted
+    assert isinstance(running, BootSetWithEntry)
     assert running.boot_set.initrd
     (objection,) = after.wanted.objections
     assert "remove GRUB_FORCE_PARTUUID from the files in /etc/default/grub.d" in objection

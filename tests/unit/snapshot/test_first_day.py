@@ -8,20 +8,20 @@ import pytest
 from tests.unit.scenarios.node import ICE, Node, furnish, node
 from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.cli import commands
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Judgement, SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import make_booted_event
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.next_boot_summary import make_booted_event
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 from trialboot.writers.boot_store import boot_sets
 from trialboot.writers.boot_store.boot_sets import BootSetSources
 
-ARMED = Policy(armed=True)
+ARMED = TrialSettings(armed=True)
 
 
 def updated_before_installation(root: Path) -> Node:
@@ -57,9 +57,9 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
     host.remember(pinned.trial)
     next_boot = host.look()
     assert next_boot.provisional in next_boot.not_seen
-    assert isinstance(next_boot.wanted, BootTarget)
+    assert isinstance(next_boot.wanted, BootSetWithEntry)
     assert next_boot.wanted.boot_set.release == NEW
-    wanted = BootTarget(entry=next_boot.wanted.entry, boot_set=next_boot.wanted.boot_set)
+    wanted = BootSetWithEntry(entry=next_boot.wanted.entry, boot_set=next_boot.wanted.boot_set)
     armed = step(pinned.trial, SnapshotTaken(at=next_boot.taken_at, wanted=wanted), ARMED)
     assert armed.trial.phase is Phase.ARMED
     assert (armed.todo[0], armed.todo[-1]) == (PinKnownGood(keep.boot_set), BootOnce(wanted.entry))
@@ -79,7 +79,7 @@ def test_new_kernel_is_tried_even_if_host_was_updated_in_observe_mode(tmp_path: 
     assert not observed.provisional, "an observed host reports all that has changed since its boot"
     host.arm()
     assert_first_reboot_is_a_trial(
-        host, step(Trial(), make_booted_event(observed), Policy()).trial
+        host, step(Trial(), make_booted_event(observed), TrialSettings()).trial
     )
 
 

@@ -5,12 +5,14 @@ from pathlib import Path
 from tests.unit.scenarios.node import node
 from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.core.trial.execution.observe_mode import ObservedBoots
-from trialboot.records import status_records
+from trialboot.records import duration_and_counter_records
 
 
 def test_entry_is_found_in_the_present_menu_while_its_kernel_is_there(tmp_path: Path) -> None:
     host = node(tmp_path)
-    status_records.OBSERVED.save(host.host, ObservedBoots(good=host.look().running.boot_set))
+    duration_and_counter_records.OBSERVED.save(
+        host.host, ObservedBoots(good=host.look().running.boot_set)
+    )
     assert host.install_next().look().good_entry == ""
     host.boots(NEW)
     assert host.look().good_entry == f"Debian GNU/Linux, with Linux {OLD}"

@@ -8,17 +8,17 @@ import pytest
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.scenarios import node
 from tests.unit.scenarios.node import NEW, OLD, Node, Part
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.file_tree import hash_file_tree
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.events import Damaged
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.update.change import Kind
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.core.update.next_boot_change import ChangeKind
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.workers import pin
@@ -59,7 +59,7 @@ def install(made: Node, version: str) -> None:
 class AnyLoader(Grub):
     """A boot loader that takes what it is given: this is about the boot store."""
 
-    def install(self, kept: KeptBoot) -> EntryId:
+    def install(self, kept: KeptBootFiles) -> EntryId:
         """Name the entry of the known-good."""
         assert kept.kernel
         return KNOWN_GOOD
@@ -69,7 +69,7 @@ class AnyLoader(Grub):
         assert entry == KNOWN_GOOD
 
 
-def rows(next_boot: NextBoot) -> list[tuple[Kind, str, str]]:
+def rows(next_boot: NextBoot) -> list[tuple[ChangeKind, str, str]]:
     assert isinstance(next_boot.changes, tuple)
     return [(row.kind, row.before, row.after) for row in next_boot.changes]
 
@@ -78,7 +78,7 @@ def test_changed_target_of_module_symlink_is_reported(made: Node) -> None:
     made.prove(NEW)
     assert rows(made.look()) == []
     install(made, "2.15.0")
-    assert rows(made.look()) == [(Kind.MODULE_VERSION, "2.13.0", "2.15.0")]
+    assert rows(made.look()) == [(ChangeKind.MODULE_VERSION, "2.13.0", "2.15.0")]
 
 
 @pytest.mark.parametrize("has_run", [True, False], ids=["depmod", "no-depmod"])
@@ -89,13 +89,13 @@ def test_dangling_module_symlink_is_reported_as_missing_module(
     made.remove(MODULE)
     if has_run:
         made.depmod(NEW)
-    assert (Kind.MODULE_MISSING, "loaded", "missing") in rows(made.look())
+    assert (ChangeKind.MODULE_MISSING, "loaded", "missing") in rows(made.look())
 
 
 def test_known_good_whose_module_is_only_a_symlink_is_repaired_without_trial(made: Node) -> None:
     """Its identity has the text of the link."""
     running = made.look().running
-    assert isinstance(running, BootTarget)
+    assert isinstance(running, BootSetWithEntry)
     tree = hash_tree(made.host.path(f"/lib/modules/{NEW}"), endings=MODULE_ENDINGS)
     earlier = replace(running.boot_set, modules=hash_file_tree(tree))
     assert earlier != running.boot_set
@@ -104,17 +104,17 @@ def test_known_good_whose_module_is_only_a_symlink_is_repaired_without_trial(mad
     made.remember(flat_trial(known_good=earlier, pinned=True, running=running))
     next_boot = made.look()
     assert rows(next_boot) == []
-    assert isinstance(next_boot.wanted, BootTarget)
+    assert isinstance(next_boot.wanted, BootSetWithEntry)
     assert next_boot.wanted.boot_set == earlier
     bare = "the kept weak-updates/ena/ena.ko is only a link to a module of another kernel"
     assert bare in next_boot.damage
     trial = flat_trial(known_good=earlier, pinned=True, running=running)
     found = Damaged(at=next_boot.taken_at, why=next_boot.damage)
-    assert step(trial, found, Policy(armed=True)).todo == (Repair(earlier),)
+    assert step(trial, found, TrialSettings(armed=True)).todo == (Repair(earlier),)
     pin.perform_action(made.host, AnyLoader(made.host), Repair(earlier), {})
     repaired = made.look()
     assert rows(repaired) == []
     assert repaired.damage == tuple(why for why in next_boot.damage if why != bare)
     install(made, "2.15.0")
-    assert rows(made.look()) == [(Kind.MODULE_VERSION, "2.13.0", "2.15.0")]
+    assert rows(made.look()) == [(ChangeKind.MODULE_VERSION, "2.13.0", "2.15.0")]
     boot_sets.verify_kept_boot_set(made.host, earlier.fingerprint)

@@ -8,20 +8,20 @@ import pytest
 
 from tests.unit.boot_hosts import OLD, BootHost, controlled_fedora, controlled_systemd_boot
 from tests.unit.core.trial.flat import flat_trial
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import Menu
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.features.rehearsal.next_boot import read_next_boot
+from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.records import trial_records
 from trialboot.snapshot import snapshot
 from trialboot.workers import pin
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 
 RUNNING = {
     "/proc/version": f"Linux version {OLD} (a@b) #1 SMP\n",
@@ -60,7 +60,7 @@ def kept_by_an_older_version(host: BootHost, size: int) -> tuple[Trial, Path]:
     todo = (Keep(good, EntryId(entry.id)), PinKnownGood(good))
     trial_records.save_decision(host.host, Decision(trial=trial, todo=todo))
     pin.work(host.host)
-    folder = parts.kept_boot_files_folder(host.host, good.fingerprint)
+    folder = kept_parts.kept_boot_files_folder(host.host, good.fingerprint)
     second, manifest = folder / "firmware.cpio", folder / "manifest.json"
     second.write_bytes(gzip.decompress(second.read_bytes()))
     values = json.loads(manifest.read_text())

@@ -40,24 +40,24 @@ from tests.unit.workers.debian_host import (
 )
 from trialboot.config import PATH as CONFIG
 from trialboot.core.baseline.baseline import BaselineCni
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import UNREAD, Fingerprint
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.errors import HostError, LoaderError, StoreError
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.file_tree import Tree, hash_file_tree
-from trialboot.core.kernel import Kernel
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.grub_lexer import quote_command_line
 from trialboot.core.menus.menu import BOOT_WORD, INSTEAD_WORD, KEXEC_WORD, KNOWN_GOOD
-from trialboot.core.protection import Protection
-from trialboot.core.shared_terms import Area, Phase
+from trialboot.core.protection_level import Protection
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.status_enums import ChangeArea, Phase
 from trialboot.core.trial.events import SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.queries.boot_marks import PredictedBoot
+from trialboot.core.trial.queries.boot_marker_evidence import PredictedBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootStoreShortage, BootTarget
-from trialboot.features.rehearsal.next_boot import read_next_boot
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry, UpdateWithoutSpace
+from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
 from trialboot.host import records
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders import host_menu_backup
@@ -65,8 +65,8 @@ from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.records import verdict_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.snapshot import read_errors, snapshot
-from trialboot.snapshot.boot_marks import save_predicted_boot_entry
-from trialboot.writers.boot_store import boot_sets, initrd_hard_links, parts
+from trialboot.snapshot.boot_marker_files import save_predicted_boot_entry
+from trialboot.writers.boot_store import boot_sets, initrd_hard_links, kept_parts
 
 NOTHING: Final = "The next boot changes nothing that could be seen."
 """The folder shows neither devices nor routes, and has no configuration of its kernels."""
@@ -78,9 +78,9 @@ def host(tmp_path: Path) -> Debian:
     return debian(tmp_path)
 
 
-def wanted_by(host: Debian, trial: Trial | None = None) -> BootTarget:
+def wanted_by(host: Debian, trial: Trial | None = None) -> BootSetWithEntry:
     wanted = look(host, trial).wanted
-    assert isinstance(wanted, BootTarget), wanted
+    assert isinstance(wanted, BootSetWithEntry), wanted
     return wanted
 
 
@@ -115,9 +115,9 @@ def test_boot_set_is_identified_by_file_hashes_and_command_line(host: Debian) ->
 def test_kernel_upgrade_is_reported_with_old_and_new_release(upgraded: Debian) -> None:
     next_boot = look(upgraded)
     assert next_boot.sentence == f"The next boot switches the kernel {OLD} → {NEW}."
-    assert rows(next_boot) == [(Area.KERNEL, "release", OLD, NEW)]
+    assert rows(next_boot) == [(ChangeArea.KERNEL, "release", OLD, NEW)]
     assert (set_of(next_boot.running).release, set_of(next_boot.wanted).release) == (OLD, NEW)
-    assert isinstance(next_boot.wanted, BootTarget)
+    assert isinstance(next_boot.wanted, BootSetWithEntry)
     assert next_boot.wanted.summary == next_boot.sentence
 
 
@@ -142,9 +142,9 @@ def test_running_boot_set_is_determined_again_after_reboot(host: Debian) -> None
 def test_manually_booted_older_kernel_is_matched_to_its_menu_entry(host: Debian) -> None:
     upgrade(host)
     next_boot = look(host)
-    assert isinstance(next_boot.running, BootTarget)
+    assert isinstance(next_boot.running, BootSetWithEntry)
     assert next_boot.running.entry == ENTRY_OF_OLD
-    assert rows(next_boot) == [(Area.KERNEL, "release", OLD, NEW)]
+    assert rows(next_boot) == [(ChangeArea.KERNEL, "release", OLD, NEW)]
 
 
 def test_pending_one_shot_is_reported_and_does_not_change_wanted_boot_set(host: Debian) -> None:
@@ -160,11 +160,11 @@ def test_one_shot_entry_is_resolved_to_its_boot_set(host: Debian) -> None:
     first = look(host)
     assert first.once is None
     wanted = first.wanted
-    assert isinstance(wanted, BootTarget)
+    assert isinstance(wanted, BootSetWithEntry)
     for once, entry in ((TOP, TOP), (ENTRY_OF_OLD, ENTRY_OF_OLD)):
         host.write("/boot/grub/grubenv", format_environment({"next_entry": once}))
         found = look(host)
-        assert isinstance(found.once, BootTarget)
+        assert isinstance(found.once, BootSetWithEntry)
         assert (found.once.entry, found.once.boot_set) == (entry, wanted.boot_set)
     (host.root / "boot/grub/grub.cfg").unlink()
     assert "grub.cfg" in why(look(host).once)
@@ -191,10 +191,12 @@ def test_foreign_one_shot_is_not_replaced_even_if_its_entry_is_unreadable(
     menu.write_text(menu.read_text() + NO_LINUX)
     host.write("/boot/grub/grubenv", format_environment({"next_entry": once}))
     found = look(host, trial)
-    assert found.once == BootTarget(entry=EntryId(once), boot_set=UNREAD)
-    learned = replace(trial, running=BootTarget(entry=KNOWN_GOOD, boot_set=set_of(found.wanted)))
+    assert found.once == BootSetWithEntry(entry=EntryId(once), boot_set=UNREAD)
+    learned = replace(
+        trial, running=BootSetWithEntry(entry=KNOWN_GOOD, boot_set=set_of(found.wanted))
+    )
     seen = SnapshotTaken(at=found.taken_at, wanted=found.wanted, once=found.once)
-    decision = step(learned, seen, Policy(armed=True))
+    decision = step(learned, seen, TrialSettings(armed=True))
     assert (decision.trial.phase, decision.todo) == (Phase.STEADY, ())
     assert f"somebody has set «{once}» to boot once" in decision.trial.story[-1].text
 
@@ -205,7 +207,7 @@ def test_change_in_any_of_several_initrds_is_detected(host: Debian) -> None:
     host.write("/boot/grub/grub.cfg", menu)
     look(host)
     host.write("/boot/microcode.img", "microcode 2")
-    assert rows(look(host)) == [(Area.INITRD, f"initrd of {OLD}", "as before", "rebuilt")]
+    assert rows(look(host)) == [(ChangeArea.INITRD, f"initrd of {OLD}", "as before", "rebuilt")]
 
 
 # --- what changed before anybody looked ---------------------------------------------------------
@@ -239,7 +241,7 @@ def test_running_boot_set_stays_known_after_trialboot_is_purged_and_reinstalled(
     kept.hardlink_to(host.root / f"boot/vmlinuz-{OLD}")
     kept.unlink()
     shutil.rmtree(host.root / "var/lib/trialboot")
-    assert isinstance(before, BootTarget)
+    assert isinstance(before, BootSetWithEntry)
     assert look(host).running == before
 
 
@@ -261,7 +263,9 @@ def test_running_boot_set_is_unknown_if_no_menu_entry_matches(
 def test_missing_firmware_directory_is_treated_as_empty_tree(host: Debian) -> None:
     shutil.rmtree(host.root / "lib/firmware")
     boot_after_all(host)
-    assert set_of(look(host).running).firmware == hash_file_tree(Tree(files=(), newest_change=0))
+    assert set_of(look(host).running).firmware == hash_file_tree(
+        HashedFileTree(files=(), newest_change=0)
+    )
 
 
 def test_dangling_firmware_symlink_makes_firmware_unknown(host: Debian) -> None:
@@ -323,8 +327,8 @@ def test_missing_initrd_of_next_kernel_is_an_objection(upgraded: Debian) -> None
     """update-initramfs was interrupted after update-grub, or somebody made room in /boot."""
     gone(f"/boot/initrd.img-{NEW}")(upgraded)
     next_boot = look(upgraded)
-    assert (Area.INITRD, f"initrd of {NEW}", "there", "missing") in rows(next_boot)
-    assert isinstance(next_boot.wanted, BootTarget)
+    assert (ChangeArea.INITRD, f"initrd of {NEW}", "there", "missing") in rows(next_boot)
+    assert isinstance(next_boot.wanted, BootSetWithEntry)
     assert f"the initrd of {NEW} is missing" in next_boot.wanted.objections[0]
 
 
@@ -427,11 +431,11 @@ def test_lack_of_boot_store_space_is_an_obstacle_until_space_is_freed(
     monkeypatch.setattr(
         os, "statvfs", lambda _: os.statvfs_result((1, 1, 99, 99, free[0], 0, 0, 0, 0, 255))
     )
-    lack = BootStoreShortage(
+    lack = UpdateWithoutSpace(
         fingerprint=wanted.boot_set.fingerprint, why="full", place="/boot/trialboot", enough=10
     )
 
-    def against(lack: BootStoreShortage) -> tuple[str, ...]:
+    def against(lack: UpdateWithoutSpace) -> tuple[str, ...]:
         return wanted_by(upgraded, Trial(lack=lack)).obstacles
 
     assert against(lack) == ("full",)
@@ -479,7 +483,7 @@ def test_booted_known_good_is_recognized_with_or_without_fallback_argument(
     good, trial = boot_kept(host, more)
     next_boot = look(host, trial)
     assert (next_boot.running, next_boot.instead) == (
-        BootTarget(entry=KNOWN_GOOD, boot_set=good),
+        BootSetWithEntry(entry=KNOWN_GOOD, boot_set=good),
         told,
     )
     assert next_boot.sentence == NOTHING
@@ -506,7 +510,7 @@ def test_next_boot_is_compared_with_known_good_not_with_running_kernel(host: Deb
     host.boots(NEW, boot=NEXT_BOOT)
     next_boot = look(host, trial)
     assert set_of(next_boot.running).release == NEW
-    assert rows(next_boot) == [(Area.KERNEL, "release", good.release, NEW)]
+    assert rows(next_boot) == [(ChangeArea.KERNEL, "release", good.release, NEW)]
     assert look(host, flat_replace(trial, pinned=False)).sentence == NOTHING
 
 
@@ -536,7 +540,7 @@ def test_running_known_good_is_recognized_after_host_files_are_replaced(
     host.write(f"/lib/firmware/{FIRMWARE}", "firmware 2")
     next_boot = look(host, trial)
     assert set_of(next_boot.running) == good
-    assert [row[0] for row in rows(next_boot)] == [Area.FIRMWARE, Area.INITRD]
+    assert [row[0] for row in rows(next_boot)] == [ChangeArea.FIRMWARE, ChangeArea.INITRD]
 
 
 def test_running_known_good_is_unknown_if_boot_store_is_deleted(host: Debian) -> None:
@@ -555,7 +559,7 @@ def test_boot_of_known_good_entry_is_remembered_across_reboots(host: Debian) -> 
     assert look(host, trial).kept_boots == (good.fingerprint,)
     host.boots(OLD, boot=BootId("3" * 32))
     later = look(host, trial)
-    assert isinstance(later.running, BootTarget)
+    assert isinstance(later.running, BootSetWithEntry)
     assert (later.running.entry != KNOWN_GOOD, later.kept_boots) == (True, (good.fingerprint,))
 
 
@@ -572,7 +576,7 @@ def test_next_boot_warns_if_known_good_booted_without_running_our_initrd_hook(
     host: Debian,
 ) -> None:
     good, trial = pinned(host)
-    words = parts.boot_files(host.host, good.fingerprint).command_line
+    words = kept_parts.boot_files(host.host, good.fingerprint).command_line
     host.boots(OLD, boot=NEXT_BOOT, command_line=words)
     assert look(host, trial).not_seen[0].startswith("firmware and modules of the known-good that")
     host.write("/run/trialboot/second-initrd-ran", "")
@@ -588,7 +592,7 @@ def test_rebuilt_initrd_is_a_new_boot_set_and_leaves_boot_store_intact(
     good, trial = boot_kept(host)
     host.write(f"/boot/initrd.img-{OLD}", "rebuilt by update-initramfs")
     next_boot = look(host, trial)
-    assert rows(next_boot) == [(Area.INITRD, f"initrd of {OLD}", "as before", "rebuilt")]
+    assert rows(next_boot) == [(ChangeArea.INITRD, f"initrd of {OLD}", "as before", "rebuilt")]
     assert set_of(next_boot.wanted).fingerprint != good.fingerprint
     assert next_boot.damage == (NO_ENTRY,)  # in this folder nobody made one
     boot_sets.verify_kept_boot_set(host.host, good.fingerprint)
@@ -618,7 +622,7 @@ def test_previous_boot_set_is_flagged_for_deletion_if_space_is_needed(
     before, _ = pinned(host)
     if names > 1:
         os.link(
-            parts.kept_boot_files_folder(host.host, before.fingerprint) / "initrd.img",
+            kept_parts.kept_boot_files_folder(host.host, before.fingerprint) / "initrd.img",
             host.root / "it",
         )
     host.write(f"/boot/initrd.img-{OLD}", "initrd 2" * (1 << 18))
@@ -668,7 +672,7 @@ def test_kept_initrd_hard_linked_to_dracut_output_is_reported_as_damage(
 
 def test_argument_added_to_known_good_entry_is_reported_as_damage(host: Debian) -> None:
     good, trial = pinned(host)
-    kept = parts.boot_files(host.host, good.fingerprint)
+    kept = kept_parts.boot_files(host.host, good.fingerprint)
     files = " ".join(path.removeprefix("/boot") for path in kept.initrds)
     entry = (
         "menuentry 'ours' $menuentry_id_option 'trialboot-known-good' {\n"
@@ -817,7 +821,7 @@ def test_kexec_trial_is_recognized_by_its_token(host: Debian) -> None:
     assert "started by kexec" in why(look(host, trial).running)
     by_our_kexec(host)
     running = look(host, trial).running
-    assert isinstance(running, BootTarget)
+    assert isinstance(running, BootSetWithEntry)
     assert (running.entry, running.boot_set) == (TOP, trial.candidate.boot_set)
 
 

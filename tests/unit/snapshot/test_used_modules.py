@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.scenarios.node import OLD, Node, Part, furnish, observed
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Trial
 
 NVME_TCP = Part(folder="kernel/drivers/nvme/host", references=3)

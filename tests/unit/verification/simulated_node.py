@@ -17,10 +17,11 @@ from tests.unit.core.checks.host_states import SERVER
 from tests.unit.core.checks.nodes import FLANNEL, Node, agent, cni
 from tests.unit.core.trial.samples import GOOD, HERE, NEW, STEADY, TRYING, booted
 from trialboot.config import Config
-from trialboot.core.checks.network.active_proof import Proof, TargetResult
-from trialboot.core.checks.network.pings import Group, Ping
-from trialboot.core.facts import ApiServer, BootId
-from trialboot.core.sample.facts import Observation
+from trialboot.core.basic_host_facts import ApiServerContact, BootId
+from trialboot.core.checks.network.active_proof import ProofResult, TargetResult
+from trialboot.core.checks.network.pings import Ping, PingGroup
+from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.observe_mode import (
     ObservedBoots,
@@ -28,15 +29,19 @@ from trialboot.core.trial.execution.observe_mode import (
     observe_verdict,
 )
 from trialboot.core.trial.execution.reboot_cordon import AHEAD
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.bundle_file import Bundle, read_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
-from trialboot.records import node_records, status_records, trial_records, verdict_records
-from trialboot.records.proof_records import PROOF
+from trialboot.records import (
+    duration_and_counter_records,
+    node_object_records,
+    trial_records,
+    verdict_records,
+)
+from trialboot.records.ping_records import PROOF
 from trialboot.workers import verify
 
 PROXY, APP = pod("proxy", in_host_network=True), pod("app", "")
@@ -46,11 +51,11 @@ K3S = replace(
 PINGS = tuple(
     Ping(group=group, family="IPv4", names=(name,), answered=True)
     for group, name in (
-        (Group.NODES, "10.244.2.0"),
-        (Group.NODES, "10.244.3.0"),
-        (Group.API, "connects"),
-        (Group.DNS, "from any pod"),
-        (Group.EGRESS, "from cni0 to the gateway"),
+        (PingGroup.NODES, "10.244.2.0"),
+        (PingGroup.NODES, "10.244.3.0"),
+        (PingGroup.API, "connects"),
+        (PingGroup.DNS, "from any pod"),
+        (PingGroup.EGRESS, "from cni0 to the gateway"),
     )
 )
 
@@ -61,7 +66,7 @@ class Moment:
 
     node: Node = K3S
     pings: tuple[Ping, ...] = PINGS
-    silent: tuple[Group, ...] = ()
+    silent: tuple[PingGroup, ...] = ()
     reaches: tuple[TargetResult, ...] = ()
     enforcers: tuple[str, ...] = ("kube-router",)
     restarts: int = 0
@@ -110,12 +115,18 @@ class SimulatedNode:
             pings = tuple(
                 replace(x, answered=x.group not in self.now.silent) for x in self.now.pings
             )
-            PROOF.save(self.host, Proof(pods=("veth*",), pings=pings, reaches=self.now.reaches))
+            PROOF.save(
+                self.host, ProofResult(pods=("veth*",), pings=pings, reaches=self.now.reaches)
+            )
         restarts = self.now.restarts if path == "k3s-agent.service" else 0
         return {"Job": (0, "/"), "NRestarts": restarts}.get(words[-1], words[0])
 
     def boot(
-        self, running: BootTarget = NEW, *, api: ApiServer | None = None, at: float = 20
+        self,
+        running: BootSetWithEntry = NEW,
+        *,
+        api: ApiServerContact | None = None,
+        at: float = 20,
     ) -> None:
         """Boot; the first verification begins `at` seconds after the kernel."""
         event = booted(running, BootId(f"{self.trial.boot}0"))
@@ -127,22 +138,22 @@ class SimulatedNode:
         self.observed = observe_boot(self.observed, self.trial, event, NEW, self.policy)
         if api:
             reason = AHEAD if self.policy.armed else "BootProven"
-            wish = DesiredState(
+            wish = DesiredNodeState(
                 cordoned=False, reason=reason, message="", condition="", boot="", at="", notices=()
             )
-            delivered = node_records.DeliveredNodeState(
+            delivered = node_object_records.DeliveredNodeState(
                 desired=wish, cordoned=False, foreign=False
             )
-            node_records.save_delivered_state(self.host, delivered)
-            node_records.API_SERVER.save(self.host, api)
+            node_object_records.save_delivered_state(self.host, delivered)
+            node_object_records.API_SERVER.save(self.host, api)
 
     def verify(self, shows: Moment | Callable[[float], Moment] = WELL) -> Verdict:
         """Run the verify worker once, and pass its verdict to the state machine."""
 
-        def look(_: object) -> Observation:
+        def look(_: object) -> NodeSample:
             self.now = shows(self.clock.seconds) if callable(shows) else shows
             node = self.now.node
-            return Observation(
+            return NodeSample(
                 network=node.network,
                 cni=node.cni,
                 modules=node.modules,
@@ -154,7 +165,7 @@ class SimulatedNode:
         write(self.host.root, "/proc/uptime", f"{self.clock.seconds:.2f} 1.00\n")
         write(self.host.root, "/proc/sys/kernel/random/boot_id", self.trial.boot)
         trial_records.save_decision(self.host, Decision(trial=self.trial))
-        status_records.OBSERVED.save(self.host, self.observed)
+        duration_and_counter_records.OBSERVED.save(self.host, self.observed)
         with _without_real_links(), mock.patch("os.fsync"):
             verify.work(self.host, look)
         judgement = verdict_records.JUDGEMENT.load(self.host)

@@ -9,18 +9,18 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.core.checks import (
     test_false_alarms,
+    test_gateway_and_api_server,
     test_incidents,
     test_moves,
     test_outages,
-    test_reachability,
     test_routes,
     test_work,
 )
 from tests.unit.core.checks.cluster_views import view
 from tests.unit.core.checks.stories import TIMES, Story, baseline_of
 from tests.unit.verification.simulated_node import APP, K3S, PROXY, Moment, SimulatedNode, learned
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome
+from trialboot.core.status_enums import Outcome
+from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.replay import replay_bundle
 from trialboot.records.baseline_records import BASELINES
@@ -30,7 +30,7 @@ MODULES = (
     test_incidents,
     test_moves,
     test_outages,
-    test_reachability,
+    test_gateway_and_api_server,
     test_routes,
     test_work,
 )
@@ -69,9 +69,9 @@ def test_observing_node_predicts_armed_node_and_both_bundles_replay(
     assert (prediction, observing.clock.seconds) == (verdict, armed.clock.seconds)
     for node in (armed, observing):
         assert replace(replay_bundle(node.last_bundle()), notes=()) == verdict
-    done = [(ArmedOutcome.ROLL_BACK, one.reasons, one.in_doubt) for one in armed.trial.condemned]
+    done = [(OutcomeIfArmed.ROLL_BACK, one.reasons, one.in_doubt) for one in armed.trial.condemned]
     predicted = [(one.result, one.reasons, one.in_doubt) for one in observing.observed.boots]
-    assert predicted == (done or [(ArmedOutcome.KEEP, (), False)])
+    assert predicted == (done or [(OutcomeIfArmed.KEEP, (), False)])
 
 
 def test_observed_loss_is_not_learned_away(tmp_path: Path) -> None:

@@ -12,12 +12,12 @@ from tests.unit.core.checks.samples import route
 from tests.unit.core.trial.samples import GOOD
 from tests.unit.verification.simulated_node import APP, K3S, PINGS, PROXY, WELL, Moment, learned
 from trialboot.core.checks.network.active_proof import TargetResult
-from trialboot.core.checks.network.pings import DNS_PODS, OTHER_NODES, Group
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.checks.network.pings import DNS_PODS, OTHER_NODES, PingGroup
+from trialboot.core.status_enums import Outcome
 
 SOUND, WORSE = Outcome.SOUND, Outcome.WORSE
-FIREWALL = Moment(silent=(Group.EGRESS,))
-NO_PEERS = Moment(silent=(Group.NODES,))
+FIREWALL = Moment(silent=(PingGroup.EGRESS,))
+NO_PEERS = Moment(silent=(PingGroup.NODES,))
 BEFORE = "not tried: {}, because it was broken before the reboot"
 
 
@@ -45,13 +45,13 @@ def test_new_fault_counts_beside_an_old_one(tmp_path: Path) -> None:
     node = learned(tmp_path)
     node.verify(FIREWALL)
     node.boot()
-    verdict = node.verify(Moment(silent=(Group.EGRESS, Group.API)))
+    verdict = node.verify(Moment(silent=(PingGroup.EGRESS, PingGroup.API)))
     assert (verdict.outcome, verdict.in_doubt) == (WORSE, False)
     node.boot(GOOD)
     assert node.verify(FIREWALL).outcome is SOUND
 
 
-@pytest.mark.parametrize("then", [WELL, Moment(silent=(Group.EGRESS, Group.API))])
+@pytest.mark.parametrize("then", [WELL, Moment(silent=(PingGroup.EGRESS, PingGroup.API))])
 def test_fault_counts_if_it_was_cured_or_the_node_did_not_work(
     tmp_path: Path, then: Moment
 ) -> None:

@@ -11,13 +11,13 @@ import pytest
 from tests.unit.readers.operator_programs import REQUIRED, WANTED, operator_program
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, VerifyConfig
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.operator_checks import OperatorCheck, combine_operator_checks
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.verdict import CheckAnswer
 from trialboot.host.host import Host
-from trialboot.host.programs import ProgramResult, run_program_with_limits
-from trialboot.readers.operator_programs import list_check_programs
+from trialboot.host.run_programs import ProgramResult, run_program_with_limits
+from trialboot.readers.operator_checks_and_notifiers import list_check_programs
 from trialboot.records.operator_check_records import OPERATOR_CHECKS
 from trialboot.verification import operator_checks
 

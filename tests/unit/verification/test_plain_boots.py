@@ -17,14 +17,14 @@ from tests.unit.verification.simulated_node import (
     Moment,
     learned,
 )
-from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.features.bundle.replay import replay_bundle
-from trialboot.records import node_records
+from trialboot.records import node_object_records
 
 AGENT = pod("agent")
 WITH_AGENT = Moment(replace(K3S, cluster=view(PROXY, APP, AGENT)))
 NO_DRIVER = replace(SERVER, devices=(card(""), card("", port=1), gpu()))
-UP, AWAY = (ApiServer(address="api", answered=x, is_own=False) for x in (True, False))
+UP, AWAY = (ApiServerContact(address="api", answered=x, is_own=False) for x in (True, False))
 
 
 def changed(moment=WITH_AGENT, **parts):
@@ -89,7 +89,7 @@ def test_blackout_cordons_nothing_however_late_the_api_server_is(tmp_path, late)
     node = rebooted(tmp_path, api=AWAY)
 
     def shows(seconds):
-        node_records.API_SERVER.save(node.host, UP if seconds >= late else AWAY)
+        node_object_records.API_SERVER.save(node.host, UP if seconds >= late else AWAY)
         if seconds >= late + 300:  # the kubelet's longest back-off
             return WITH_AGENT
         return changed(FAULTS["cni"], cluster=Unknown("away") if seconds < late else view())

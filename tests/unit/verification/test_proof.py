@@ -7,17 +7,21 @@ from typing import Any
 import pytest
 
 from trialboot.config import Config, ProveConfig
-from trialboot.core.checks.network.active_proof import Proof, TargetResult, check_active_proof
-from trialboot.core.checks.network.ping_plan import PingOrder
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.active_proof import (
+    ProofResult,
+    TargetResult,
+    check_active_proof,
+)
+from trialboot.core.checks.network.ping_plan import PingRequest
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.verdict import CheckAnswer
 from trialboot.host.host import Host
-from trialboot.records.shared_records import REACHED
+from trialboot.records.cluster_view_records import REACHED
 from trialboot.verification import proof as proving
 
 LAST_ANSWER = Config(prove=ProveConfig(enabled=True))
-PROOF = Proof(
+PROOF = ProofResult(
     pods=("lxc*",),
     reaches=(
         TargetResult(target="gateway", reached=True),
@@ -33,19 +37,21 @@ def refuse(*words: Any, **_: Any) -> Any:
 def test_nothing_is_sent_if_pings_are_disabled(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     silent = Config(prove=ProveConfig(pings=False))
-    assert proving.run_proof_via_systemd_service(Host(root=tmp_path), silent, PingOrder()) is None
+    assert (
+        proving.run_proof_via_systemd_service(Host(root=tmp_path), silent, PingRequest()) is None
+    )
 
 
 def test_no_pings_are_sent_without_systemd(tmp_path: Path) -> None:
     assert (
-        proving.run_proof_via_systemd_service(Host(root=tmp_path), Config(), PingOrder()) is None
+        proving.run_proof_via_systemd_service(Host(root=tmp_path), Config(), PingRequest()) is None
     )
 
 
 def test_active_proof_result_is_unknown_if_its_service_cannot_start(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     found = proving.run_proof_via_systemd_service(
-        Host(root=tmp_path, call=refuse), LAST_ANSWER, PingOrder()
+        Host(root=tmp_path, call=refuse), LAST_ANSWER, PingRequest()
     )
     assert found == Unknown("StartUnit trialboot-prove.service: no")
 
@@ -53,9 +59,9 @@ def test_active_proof_result_is_unknown_if_its_service_cannot_start(tmp_path: Pa
 def test_proof_check_does_not_fail_if_ping_service_cannot_start(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     found = proving.run_proof_via_systemd_service(
-        Host(root=tmp_path, call=refuse), Config(), PingOrder()
+        Host(root=tmp_path, call=refuse), Config(), PingRequest()
     )
-    assert found == Proof(pods=(), untried="StartUnit trialboot-prove.service: no")
+    assert found == ProofResult(pods=(), untried="StartUnit trialboot-prove.service: no")
     assert check_active_proof(found, ("gateway",)).answer is CheckAnswer.PASS
 
 
@@ -64,7 +70,7 @@ def test_proof_without_pods_does_not_erase_record_of_reached_targets(tmp_path: P
     assert proving.load_reached_targets(host) is None
     proving.store_reached_targets(host, PROOF)
     assert proving.load_reached_targets(host) == ("gateway",)
-    proving.store_reached_targets(host, Proof(pods=()))
+    proving.store_reached_targets(host, ProofResult(pods=()))
     assert proving.load_reached_targets(host) == ("gateway",)
 
 

@@ -13,8 +13,8 @@ from tests.unit.core.checks.recorded import FOLDER
 from tests.unit.core.checks.stories import learned_from as item
 from tests.unit.readers.cni import nodes
 from trialboot.config import Config
-from trialboot.core.sample.facts import Observation, empty_if_unknown
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Verdict
 from trialboot.features.load_test.verdict import verify_with_load_test
 from trialboot.host import records
@@ -56,11 +56,11 @@ class Replay:
         assert all(gateway.answers for gateway in empty_if_unknown(healthy.network.gateways))
         records.save(self._host, BASELINES, (item(healthy),))
 
-        def look(host: Host) -> Observation:
+        def look(host: Host) -> NodeSample:
             node = starting if self.uptime < FIRST_REFUSAL else refused
             others = [one for one in empty_if_unknown(node.cni.agents) if one.name != self._agent]
             agents = (*empty_if_unknown(read_agents(host)), *others)
-            return Observation(
+            return NodeSample(
                 network=node.network, cni=replace(node.cni, agents=agents), modules=()
             )
 

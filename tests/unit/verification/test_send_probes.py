@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress, ProbeMethod
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.host.host import Host
 from trialboot.host.netns import Namespace, own_network_namespace_inode
-from trialboot.records.packet_records import ProbeResults
+from trialboot.records.pod_probe_records import ProbeResults
 from trialboot.verification.send_probes import probe_from_namespace, probe_requested_addresses
 
 GATEWAY_LINK = DefaultGateway(index=0, gateway="")

@@ -8,10 +8,10 @@ from tests.fakes import kubelet, pki
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import Clock, folder_host
 from tests.unit.workers.debian_host import debian
-from trialboot.core.facts import Unknown
-from trialboot.records.shared_records import MORE_POLLS, VIEW
-from trialboot.verification.cluster_poll import ClusterPoller, poll_cluster_view
-from trialboot.verification.cluster_request import serve_polls
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.records.cluster_view_records import MORE_POLLS, VIEW
+from trialboot.verification.api_server_poll import ClusterPoller, poll_cluster_view
+from trialboot.verification.api_server_request import poll_while_verification_asks
 
 ANSWER = Unknown("the service's answer")
 
@@ -40,7 +40,7 @@ def serve(root, keys, server, *, is_announced, events=()):
     kubelet.install(root, keys, server.url)
     if is_announced:
         MORE_POLLS.save(host, value=True)
-    serve_polls(host)
+    poll_while_verification_asks(host)
     assert host.exists(VIEW)
     return int(clock.seconds)
 

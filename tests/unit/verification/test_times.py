@@ -18,15 +18,15 @@ from tests.unit.verification.simulated_node import (
     SimulatedNode,
     learned,
 )
-from trialboot.core.checks.network.pings import Group
-from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.checks.network.pings import PingGroup
 from trialboot.core.sample.cluster_view import PodContainer
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.features.bundle.replay import replay_bundle
 
 LATE_START = 45
 """When the verification begins if k3s never finishes starting: the timer, and five seconds."""
-AWAY = ApiServer(address="https://127.0.0.1:6444", answered=False, is_own=True)
+AWAY = ApiServerContact(address="https://127.0.0.1:6444", answered=False, is_own=True)
 CUT_OFF = replace(K3S, cluster=Unknown("no answer"))
 UNREADY = Moment(replace(K3S, cluster=view(unready(PROXY), APP)))
 LOG = 'time="12:00" level=fatal msg="no memory cgroup"\ntime="12:01" level=info msg=Starting\n'
@@ -62,7 +62,7 @@ def test_drained_node_with_all_dns_pods_does_not_wait_for_kured(node: SimulatedN
     def drained(at: float) -> Moment:
         proxy = running(PROXY, at - 30) if at > 30 else unready(PROXY)
         cluster = replace(view(proxy, kured), dns_service=replace(DNS, backends=()))
-        pings = tuple(ping for ping in PINGS if ping.group is not Group.DNS)
+        pings = tuple(ping for ping in PINGS if ping.group is not PingGroup.DNS)
         return Moment(replace(starting(at).node, cluster=cluster), pings)
 
     node.boot()
@@ -133,7 +133,7 @@ def test_dead_uplink_goes_back_while_k3s_still_starts(node: SimulatedNode) -> No
     assert verdict.reasons[0] == "link eth0 (device) is gone or has no carrier"
 
 
-@pytest.mark.parametrize("fault", [UNREADY, Moment(CUT_OFF), Moment(silent=(Group.NODES,))])
+@pytest.mark.parametrize("fault", [UNREADY, Moment(CUT_OFF), Moment(silent=(PingGroup.NODES,))])
 def test_fault_elsewhere_costs_one_deadline(node: SimulatedNode, fault: Moment) -> None:
     node.boot(api=AWAY)
     assert (node.verify(fault).in_doubt, node.clock.seconds) == (True, 600)

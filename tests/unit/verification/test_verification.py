@@ -11,37 +11,37 @@ from hypothesis import strategies as st
 from tests.unit.core.checks.samples import NETWORK, baseline, observation
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.workers.debian_host import BOOT, OLD, Debian, debian
-from trialboot.cli import without_daemon
+from trialboot.cli import commands_without_daemon
 from trialboot.config import Config, VerifyConfig
-from trialboot.core.baseline.baseline import Amendments, Baseline
-from trialboot.core.check_name import CheckName
+from trialboot.core.baseline.baseline import Baseline, BaselineAmendments
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
-from trialboot.core.checks.settling import VerdictTimeLimits
+from trialboot.core.checks.verdict_from_samples import VerdictTimeLimits
 from trialboot.core.errors import HostError
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.sample.facts import Agent, Cni, Network, Observation, Sysctl
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.sample.network_facts import Cni, CniAgent, Network, NodeSample, Sysctl
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.node_state import DesiredState
 from trialboot.core.trial.state import Decision
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.host import record_repair, records
 from trialboot.host.host import Host
-from trialboot.records import node_records, trial_records, verdict_records
+from trialboot.records import node_object_records, trial_records, verdict_records
 from trialboot.verification import baseline_store as learning
 from trialboot.verification import verification
-from trialboot.verification.judge_readings import (
-    Expectations,
-    Judge,
+from trialboot.verification.judge_samples import (
+    BootExpectations,
+    SampleJudge,
     count_deciding_samples,
     verdict_time_limits_from_config,
 )
-from trialboot.verification.slow_checks import SlowChecks
+from trialboot.verification.operator_checks_and_proof import OperatorChecksAndProof
 
 AT: Final = "2026-01-01T00:00:00Z"
 BASELINES: Final = "var/lib/trialboot/contracts.json"
 SEEN: Final = observation()
-WISH: Final = DesiredState(
+WISH: Final = DesiredNodeState(
     cordoned=False, reason="", message="", condition="", boot="", at="", notices=()
 )
 
@@ -143,11 +143,11 @@ def test_lost_baseline_is_restored_from_backup_copy(
 
 def test_forgotten_baseline_is_not_restored_from_backup_copy(host: Host) -> None:
     learning.learn_and_store_baseline(host, judgement(), SEEN)
-    assert without_daemon.contract_command(host, as_json=False, forget=True) == 0
+    assert commands_without_daemon.contract_command(host, as_json=False, forget=True) == 0
     learning.repair_baseline_records(host)
     assert learning.load_newest_baseline(host) is None
     with pytest.raises(HostError, match="nothing was learned yet"):
-        without_daemon.contract_command(host, as_json=False, forget=True)
+        commands_without_daemon.contract_command(host, as_json=False, forget=True)
     assert isinstance(learning.learn_and_store_baseline(host, judgement(), SEEN), Baseline)
 
 
@@ -168,7 +168,7 @@ def test_unrecoverable_baseline_is_reported_until_operator_runs_forget(
     assert learning.learn_and_store_baseline(
         host, judgement(), SEEN
     ) == learning.load_newest_baseline(host)
-    without_daemon.contract_command(host, as_json=False, forget=True)
+    commands_without_daemon.contract_command(host, as_json=False, forget=True)
     assert record_repair.read_notes_about_lost_records(host) == ()
 
 
@@ -184,17 +184,19 @@ def test_backup_copy_is_used_if_baseline_cannot_be_restored(tmp_path: Path, host
 
 
 def run_checks(
-    host: Host, config: Config, expectations: Expectations, seen: Observation
+    host: Host, config: Config, expectations: BootExpectations, seen: NodeSample
 ) -> tuple[Check, ...]:
-    reading = verification.complete_reading(host, config, expectations, seen, 0.0)
-    return Judge(expectations, config.verify, ()).run_checks(reading)[0]
+    reading = verification.add_cluster_view_and_units_to_sample(
+        host, config, expectations, seen, 0.0
+    )
+    return SampleJudge(expectations, config.verify, ()).run_checks(reading)[0]
 
 
 def ask(
     host: Debian, known: Baseline | Unknown | None, network: Network = NETWORK, **verify: object
 ) -> dict[str, Check]:
     config = Config(verify=VerifyConfig(**verify))  # type: ignore[arg-type]  # a table of any keys
-    item = Expectations(baseline=known, amendments=Amendments())
+    item = BootExpectations(baseline=known, amendments=BaselineAmendments())
     checks = run_checks(host.host, config, item, observation(network))
     return {check.name: check for check in checks}
 
@@ -220,7 +222,9 @@ def test_unreadable_baseline_gives_no_verdict(tmp_path: Path) -> None:
 
 
 def test_cluster_check_has_no_verdict_before_first_api_request(host: Host) -> None:
-    item = Expectations(baseline=baseline(), amendments=Amendments(), asks_cluster=True)
+    item = BootExpectations(
+        baseline=baseline(), amendments=BaselineAmendments(), asks_cluster=True
+    )
     checks = run_checks(host, Config(), item, SEEN)
     cluster = next(check for check in checks if check.name == "cluster")
     assert cluster.answer is CheckAnswer.NO_VERDICT
@@ -262,7 +266,7 @@ WAITS: Final = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)
 def test_slow_checks_run_only_if_all_other_checks_pass_or_are_waiting(
     host: Host, others: tuple[Check, ...], *, asked: bool
 ) -> None:
-    slow_checks = SlowChecks(host, Config())
+    slow_checks = OperatorChecksAndProof(host, Config())
     names = [check.name for check in slow_checks.run_if_due(others)]
     assert names == (["operator", "proof"] if asked else [])
 
@@ -289,10 +293,10 @@ def test_enough_samples_are_remembered_to_span_the_settling_time(
 def test_no_baseline_is_learned_while_node_is_not_ready(
     host: Host, *, ready: bool | None, learns: bool
 ) -> None:
-    told = node_records.DeliveredNodeState(
+    told = node_object_records.DeliveredNodeState(
         desired=WISH, cordoned=False, foreign=False, ready=ready
     )
-    node_records.save_delivered_state(host, told)
+    node_object_records.save_delivered_state(host, told)
     learned = learning.learn_and_store_baseline(host, judgement(), SEEN)
     assert isinstance(learned, Baseline) is learns
     if not learns:
@@ -314,16 +318,16 @@ def test_trial_includes_cluster_check_if_record_of_last_api_update_is_corrupt(
     tmp_path: Path, host: Host
 ) -> None:
     trial_records.save_decision(host, Decision(trial=flat_trial(phase=Phase.TRIAL)))
-    assert not verification.read_expectations(host, Config()).asks_cluster
+    assert not verification.read_boot_expectations(host, Config()).asks_cluster
     (tmp_path / "var/lib/trialboot/delivered.json").write_text("{")
-    assert verification.read_expectations(host, Config()).asks_cluster
+    assert verification.read_boot_expectations(host, Config()).asks_cluster
 
 
 @pytest.mark.parametrize(("age", "learns"), [(299.0, False), (300.0, True)])
 def test_no_baseline_is_learned_until_cni_agent_has_run_five_minutes(
     host: Host, age: float, *, learns: bool
 ) -> None:
-    agent = Agent(name="cilium-agent", age=age, restarts=0, image="cilium:v1")
+    agent = CniAgent(name="cilium-agent", age=age, restarts=0, image="cilium:v1")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     learned = learning.learn_and_store_baseline(host, judgement(), seen)
     assert isinstance(learned, Baseline) is learns
@@ -331,7 +335,7 @@ def test_no_baseline_is_learned_until_cni_agent_has_run_five_minutes(
 
 
 def test_reason_for_missing_baseline_is_stored_until_baseline_is_learned(host: Host) -> None:
-    agent = Agent(name="cilium-agent", age=60.0, restarts=0, image="")
+    agent = CniAgent(name="cilium-agent", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     why = "cilium-agent has run for less than 5 minutes"
     learning.store_why_no_baseline_was_learned(host, Unknown(why), seen)
@@ -351,8 +355,10 @@ def test_missing_baseline_reason_is_not_stored_without_pod_network(host: Host) -
 def test_missing_baseline_prevents_verdict_only_for_a_candidate(
     host: Host, phase: Phase, *, judged: bool
 ) -> None:
-    item = Expectations(baseline=None, amendments=Amendments(), is_candidate=phase is Phase.TRIAL)
-    agent = Agent(name="kubelet", age=60.0, restarts=0, image="")
+    item = BootExpectations(
+        baseline=None, amendments=BaselineAmendments(), is_candidate=phase is Phase.TRIAL
+    )
+    agent = CniAgent(name="kubelet", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     (first, *_) = run_checks(host, Config(), item, seen)
     assert (first.name == "healthy") is judged

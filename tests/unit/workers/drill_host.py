@@ -7,14 +7,14 @@ from typing import Any
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, Node, make_node
 from tests.unit.workers.standstill_systemd import line_of
-from trialboot.core.command_line import normalize_command_line
-from trialboot.core.facts import BootId, EntryId
+from trialboot.core.basic_host_facts import BootId, EntryId
+from trialboot.core.kernel_command_line import normalize_command_line
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Drill, DrillFault
+from trialboot.core.trial.state_types import Drill, DrillFault
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
-from trialboot.records import drill_order as order
+from trialboot.records import pending_drill as order
 from trialboot.records import trial_records
 from trialboot.workers import pin
 

@@ -7,14 +7,19 @@ from pathlib import Path
 from tests.fakes.kernel_images import kernel_image
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission, WaitingOneShot
-from trialboot.core.shared_terms import Answer, Phase
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    LastBoardAnswer,
+    OneShotAwaitingTurn,
+    Permission,
+)
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
@@ -24,8 +29,8 @@ from trialboot.workers import pin
 
 REBOOT = "  412 reboot.target start waiting\n"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")
-GO = Permission(answer=Answer.GO, why="this node tries it first", claims=True)
-WAIT = Permission(answer=Answer.WAIT, why="worker-1 tries it first")
+GO = Permission(answer=BoardAnswer.GO, why="this node tries it first", claims=True)
+WAIT = Permission(answer=BoardAnswer.WAIT, why="worker-1 tries it first")
 
 
 @dataclass
@@ -46,8 +51,8 @@ class ArmedNode:
         return self.node.mkconfig(argv, **options)
 
     @property
-    def candidate(self) -> BootTarget:
-        return BootTarget(entry=EntryId(SIMPLE), boot_set=self.boot_set(SIMPLE))
+    def candidate(self) -> BootSetWithEntry:
+        return BootSetWithEntry(entry=EntryId(SIMPLE), boot_set=self.boot_set(SIMPLE))
 
     def boot_set(self, entry: str) -> BootSet:
         """Return what an entry would load now."""
@@ -79,7 +84,7 @@ class ArmedNode:
             pinned=True,
             candidate=candidate,
             boot=self.host.boot_id(),
-            running=BootTarget(entry=KNOWN_GOOD, boot_set=good),
+            running=BootSetWithEntry(entry=KNOWN_GOOD, boot_set=good),
         )
         trial_records.save_decision(self.host, Decision(trial=trial, todo=todo))
         pin.work(self.host)
@@ -87,7 +92,7 @@ class ArmedNode:
         return trial
 
     def waiting(self) -> object:
-        return records.load(self.host, fleet_records.WAITING, WaitingOneShot)
+        return records.load(self.host, fleet_records.WAITING, OneShotAwaitingTurn)
 
     def is_told(self, permission: Permission) -> None:
         """Leave an answer for this reboot."""
@@ -95,7 +100,7 @@ class ArmedNode:
         records.save(
             self.host,
             fleet_records.PERMISSION,
-            LastAnswer(at="t", permission=permission, fingerprint=fingerprint),
+            LastBoardAnswer(at="t", permission=permission, fingerprint=fingerprint),
         )
 
 

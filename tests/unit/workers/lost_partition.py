@@ -1,10 +1,10 @@
 """Simulates a boot that cannot mount the partition that the last shutdown has seen."""
 
 from tests.unit.loaders.host_folder import SIMPLE, Node
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.queries.boot_marks import PredictedBoot
-from trialboot.snapshot.boot_marks import MARKS, save_predicted_boot_entry
+from trialboot.core.trial.queries.boot_marker_evidence import PredictedBoot
+from trialboot.snapshot.boot_marker_files import MARKS, save_predicted_boot_entry
 
 
 def lose_boot_partition(node: Node, good: BootSet) -> None:

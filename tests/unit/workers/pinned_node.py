@@ -10,11 +10,11 @@ from tests.unit.loaders import carriers, machines
 from tests.unit.workers.fleet_host import GO, RELEASES, WAIT
 from trialboot.core.errors import HostError
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.rollout.board import BoardMembership, LastAnswer
-from trialboot.core.shared_terms import Phase
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial import actions as act
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.host import records
 from trialboot.records import fleet_records, trial_records
 from trialboot.snapshot.boot_set_details import HashingContext, read_boot_set
@@ -52,7 +52,7 @@ class Node:
     def _choice(self, name):
         entry = next(each for each in self.machine.loader.state().entries if each.id == name)
         found = read_boot_set(HashingContext(host=self.host, cache={}), entry)
-        return BootTarget(entry=name, boot_set=found)
+        return BootSetWithEntry(entry=name, boot_set=found)
 
     def boots(self):
         """Return what boots next; fail if its files are missing."""
@@ -72,7 +72,7 @@ class Node:
         }.get(job, (Phase.ARMED,))
         tried = None if phase is Phase.STEADY else self.new
         trial = flat_trial(phase=phase, known_good=good, pinned=True, candidate=tried, boot="b")
-        trial = replace(trial, running=BootTarget(entry=KNOWN_GOOD, boot_set=good))
+        trial = replace(trial, running=BootSetWithEntry(entry=KNOWN_GOOD, boot_set=good))
         trial_records.save_decision(self.host, Decision(trial=trial, todo=tuple(todo)))
         if job == "lose a file":
             kept = self.root / "usr/lib/trialboot/kept" / good.fingerprint
@@ -81,7 +81,7 @@ class Node:
             self.machine.loader.make_default(self.machine.new)
         if job in {"go", "wait"}:
             permission = GO if job == "go" else WAIT
-            asked = LastAnswer(at="t", permission=permission, fingerprint=new.fingerprint)
+            asked = LastBoardAnswer(at="t", permission=permission, fingerprint=new.fingerprint)
             records.save(self.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
             records.save(self.host, fleet_records.PERMISSION, asked)
         return {"remove": uninstall, "go": take_turn, "wait": take_turn}.get(job, pin)

@@ -5,17 +5,17 @@ from tests.fakes.microcode import XEON, intel
 from tests.unit.core.trial.samples import SOUND, WORSE
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import MICROCODE, NEW, OLD, Node, furnish
-from trialboot.core.formats.newc import build_archive
+from trialboot.core.formats.cpio_archive import build_archive
 from trialboot.core.menus.menu import KNOWN_GOOD, resolve_next_boot_entry
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Judgement, SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import make_booted_event
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.next_boot_summary import make_booted_event
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.loaders.grub import Grub
 from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.boot_store import layout, parts
+from trialboot.writers.boot_store import file_layout, kept_parts
 
 AT = "2026-01-02T12:30:15Z"
 GOOD_ICE = "ice 1.3.30.0"
@@ -46,7 +46,7 @@ class Server(Node):
         return resolve_next_boot_entry(Grub(self.host).state()).entry
 
     def tell(self, event):
-        decision = step(self.trial, event, Policy(armed=True, probation_seconds=86400))
+        decision = step(self.trial, event, TrialSettings(armed=True, probation_seconds=86400))
         trial_records.save_decision(self.host, decision)
         pin.work(self.host)
         self.remember(decision.trial)
@@ -79,11 +79,11 @@ class Server(Node):
         super().install_next(**brought).offer(NEW, content)
 
     def kept_file(self, path):
-        folder = layout.kept_firmware_path(self.trial.candidate.boot_set.fingerprint)
+        folder = file_layout.kept_firmware_path(self.trial.candidate.boot_set.fingerprint)
         return self.host.path(f"{folder}/{path}")
 
     def kept_initrds(self):
-        return parts.kept_initrd_paths(self.host, self.trial.candidate.boot_set)
+        return kept_parts.kept_initrd_paths(self.host, self.trial.candidate.boot_set)
 
 
 def make_server(root, prepare=lambda _: None):

@@ -4,14 +4,14 @@ from pathlib import Path
 
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import Menu, ResolvedEntry, resolve_wanted_entry
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
@@ -26,7 +26,7 @@ def menu_of(host: Host) -> Menu:
     return menu
 
 
-def older_and_own(host: Host) -> tuple[BootTarget, EntryId]:
+def older_and_own(host: Host) -> tuple[BootSetWithEntry, EntryId]:
     """Return the older kernel of a menu, and the entry that the host would boot by itself."""
     menu = menu_of(host)
     own = resolve_wanted_entry(menu)
@@ -42,7 +42,7 @@ def older_and_own(host: Host) -> tuple[BootTarget, EntryId]:
         firmware=hash_file_tree(hash_tree(host.path("/lib/firmware"))),
         command_line=older.arguments,
     )
-    return BootTarget(entry=older.id, boot_set=boot_set), own.entry.id
+    return BootSetWithEntry(entry=older.id, boot_set=boot_set), own.entry.id
 
 
 def stand(root: Path) -> Node:
@@ -53,7 +53,7 @@ def stand(root: Path) -> Node:
         phase=Phase.ARMED,
         known_good=good,
         pinned=True,
-        candidate=BootTarget(entry=EntryId(SIMPLE), boot_set=new),
+        candidate=BootSetWithEntry(entry=EntryId(SIMPLE), boot_set=new),
     )
     arm = (Keep(good, EntryId(OLD)), PinKnownGood(good), BootOnce(EntryId(SIMPLE)))
     trial_records.save_decision(node.host, Decision(trial=trial, todo=arm))

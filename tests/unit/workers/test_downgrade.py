@@ -8,13 +8,13 @@ import pytest
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE
 from tests.unit.workers.fleet_host import ArmedNode, armed_node
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import BootStoreError
-from trialboot.core.facts import EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.state import Decision, Trial, desired_loader
-from trialboot.core.trial.values import Probation
+from trialboot.core.trial.state import Decision, Trial, desired_loader_state
+from trialboot.core.trial.state_types import Probation
 from trialboot.loaders.grub import Grub
 from trialboot.records import trial_records
 from trialboot.workers import downgrade
@@ -68,7 +68,7 @@ def test_known_good_on_probation_becomes_the_default(node: ArmedNode) -> None:
     downgrade.work(node.host)
     new = node.candidate.boot_set
     assert kept_set_that_boots(node) == new.fingerprint
-    assert desired_loader(trial_records.read_trial(node.host)).default == new
+    assert desired_loader_state(trial_records.read_trial(node.host)).default == new
 
 
 def test_default_stays_if_the_node_has_fallen_back_on_probation(node: ArmedNode) -> None:

@@ -12,8 +12,8 @@ from tests.unit.loaders.host_folder import SIMPLE, refused_below
 from tests.unit.workers.drill_host import AT, GROUPS, make
 from tests.unit.workers.standstill_systemd import line_of
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.trial.values import DrillFault
-from trialboot.records import drill_order as order
+from trialboot.core.trial.state_types import DrillFault
+from trialboot.records import pending_drill as order
 from trialboot.workers import drill
 from trialboot.writers import drill_faults
 

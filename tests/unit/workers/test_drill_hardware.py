@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.workers.drill_host import make
 from trialboot.core.errors import HostError
-from trialboot.core.trial.values import DrillFault
+from trialboot.core.trial.state_types import DrillFault
 from trialboot.workers import drill
 
 WATCHDOG = "/sys/class/watchdog/watchdog0/state"

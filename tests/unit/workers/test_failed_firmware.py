@@ -17,24 +17,24 @@ from tests.unit.workers.fleet_host import GO
 from tests.unit.workers.server import AT, GOOD_ICE, make_server
 from trialboot.core import daemon_paths
 from trialboot.core.errors import BootStoreError
-from trialboot.core.formats.newc import build_archive
+from trialboot.core.formats.cpio_archive import build_archive
 from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD
-from trialboot.core.rollout.board import BoardMembership, LastAnswer
-from trialboot.core.shared_terms import Phase
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Retried
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.loaders.grub import Grub
-from trialboot.readers import initrd, platform
+from trialboot.readers import cpu_disk_and_cgroups, initrd
 from trialboot.readers.initrd_firmware import read_firmware_files
 from trialboot.records import fleet_records
-from trialboot.records.fleet_firmware import save_fleet_firmware_failures
-from trialboot.records.released_failures import BROUGHT, BroughtFirmware
-from trialboot.report.disarm_warning import read_warning_before_leaving
+from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
+from trialboot.records.failures_of_older_release import BROUGHT, FirmwareOfFailedUpdate
+from trialboot.report.disarm_warning import read_warning_before_disarm
 from trialboot.report.next_screen import failed_firmware_rows
-from trialboot.report.state import StateSources, build_state_json
+from trialboot.report.state_json import StateFileInputs, build_state_json
 from trialboot.workers import keep_boot_sets, take_turn
-from trialboot.writers.boot_store import layout
-from trialboot.writers.boot_store.free_space import measure_firmware
+from trialboot.writers.boot_store import file_layout
+from trialboot.writers.boot_store.free_space import measure_firmware_bytes
 
 pytestmark = REQUIREMENTS
 
@@ -141,7 +141,7 @@ def test_failure_on_another_node_counts_and_the_candidate_waits_for_permission(s
     assert server.next_entry.id == KNOWN_GOOD
     Grub(server.host).remove_candidate()
     server.settle()
-    asked = LastAnswer(at=AT, permission=GO, fingerprint=seen.wanted.boot_set.fingerprint)
+    asked = LastBoardAnswer(at=AT, permission=GO, fingerprint=seen.wanted.boot_set.fingerprint)
     fleet_records.PERMISSION.save(server.host, asked)
     take_turn.work(server.host)
     assert server.next_entry.id == CANDIDATE
@@ -163,7 +163,7 @@ def test_host_that_cannot_substitute_prints_a_command_that_works(burnt):
     [("/etc/grub.d/09_trialboot", "an older release"), (f"KEPT/{ICE}", "is damaged")],
 )
 def test_obstacle_is_reported(burnt, path, why):
-    kept = layout.kept_firmware_path(burnt.trial.known_good.fingerprint)
+    kept = file_layout.kept_firmware_path(burnt.trial.known_good.fingerprint)
     burnt.write(path.replace("KEPT", kept), "other")
     seen = burnt.look()
     assert seen.failed_firmware.endswith(why)
@@ -195,7 +195,7 @@ def test_controller_above_the_root_disk_is_found(server):
     disk = "devices/pci0000:00/0000:18:00.0/host0/block/sda"
     server.write(f"/sys/{disk}/dev", "8:0\n")
     server.link("/sys/block/sda", f"../{disk}")
-    assert platform.read_root_disk_drivers(server.host) == ("megaraid_sas",)
+    assert cpu_disk_and_cgroups.read_root_disk_drivers(server.host) == ("megaraid_sas",)
 
 
 def pack_installed_file(server, release, paths=(ICE,)):
@@ -251,14 +251,18 @@ def test_file_that_no_trial_can_load_is_a_part_once_the_initrd_is_rebuilt(tmp_pa
 
 def test_firmware_that_an_older_release_held_back_stays_so_and_leaving_warns(burnt):
     wanted, (failed,) = burnt.look().wanted, burnt.trial.condemned
-    old = BroughtFirmware(fingerprint=failed.fingerprint, parts=failed.blame.parts, is_alone=True)
+    old = FirmwareOfFailedUpdate(
+        fingerprint=failed.fingerprint, parts=failed.blame.parts, is_alone=True
+    )
     BROUGHT.save(burnt.host, (old,))
     burnt.remember(replace(burnt.trial, condemned=(replace(failed, blame=None),)))
     seen = burnt.settle()
     assert seen.wanted == wanted
-    state = build_state_json(StateSources(at=AT, mode="armed", trial=burnt.trial, next_boot=seen))
+    state = build_state_json(
+        StateFileInputs(at=AT, mode="armed", trial=burnt.trial, next_boot=seen)
+    )
     burnt.write(f"{daemon_paths.RUN}/state.json", json.dumps(state))
-    assert f"will load the installed {ICE}" in read_warning_before_leaving(burnt.host)[0]
+    assert f"will load the installed {ICE}" in read_warning_before_disarm(burnt.host)[0]
 
 
 @pytest.mark.parametrize(("content", "is_held"), [(b"bad", True), (b"fixed", False)])
@@ -279,8 +283,8 @@ def test_compressing_a_file_changes_nothing_that_a_kernels_failure_depends_on(se
 
 
 def test_replaced_firmware_takes_room_of_its_own(server):
-    installed, kept = measure_firmware(server.host)
+    installed, kept = measure_firmware_bytes(server.host)
     assert (installed >= len(GOOD_ICE), kept) == (True, 0)
     server.install_firmware({ICE: f"{GOOD_ICE}+"})
-    after, kept = measure_firmware(server.host)
+    after, kept = measure_firmware_bytes(server.host)
     assert (after, kept > 0) == (installed + 1, True)

@@ -14,11 +14,11 @@ from tests.unit.loaders.machines import Machine, fedora, systemd_boot
 from trialboot.core.errors import BootStoreError, LoaderError
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.actions import Repair
-from trialboot.features.doctor.examination import read_host_facts
+from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.workers import pin
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 
 BESIDE = f"/boot/.vmlinuz-{FEDORA_OLD}.hmac"
 MODULES = f"/lib/modules/{FEDORA_OLD}"
@@ -171,7 +171,8 @@ def test_repair_adds_hmac_to_known_good_kept_by_older_trialboot(machine: Machine
     machine.pin()
     kept_hmac(machine).unlink()
     manifest = (
-        parts.kept_boot_files_folder(machine.host, machine.boot_set.fingerprint) / "manifest.json"
+        kept_parts.kept_boot_files_folder(machine.host, machine.boot_set.fingerprint)
+        / "manifest.json"
     )
     values = json.loads(manifest.read_text())
     del values["hmac"]

@@ -8,8 +8,8 @@ import pytest
 from tests.unit.boot_hosts import controlled_fedora
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import Node, PowerCutError, kept, make_node, power_for
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError, NotGivenBackError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.grub import format_environment, parse_environment
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import ForgetOnce, Unpin

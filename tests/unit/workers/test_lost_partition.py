@@ -12,22 +12,22 @@ from tests.unit.loaders import machines
 from tests.unit.loaders.efi_host import Firmware
 from tests.unit.workers.pinned_node import Node
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import BootStoreError, HostError, LoaderError
-from trialboot.core.facts import BootId, Unknown
 from trialboot.core.menus.efi import encode_boot_number
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
 from trialboot.host import records
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
-from trialboot.records import boot_records, trial_records
-from trialboot.snapshot.boot_marks import MARKS, read_predicted_boot_entry
+from trialboot.records import next_and_past_boot_records, trial_records
+from trialboot.snapshot.boot_marker_files import MARKS, read_predicted_boot_entry
 from trialboot.snapshot.rollback_safety import (
     find_unmounted_boot_partition,
     list_boot_partition_mount_points,
 )
 from trialboot.workers import snapshot, standstill, take_turn
-from trialboot.writers.boot_store import parts
+from trialboot.writers.boot_store import kept_parts
 
 MOUNTS = "/proc/self/mountinfo"
 BOOT = "23 22 8:3 / /boot rw - ext4 /dev/sda3 rw\n"
@@ -79,14 +79,16 @@ def restart(node, boot):
 
 def test_running_candidate_is_identified_without_boot_partition(node):
     snapshot.work(node.host)
-    next_boot = records.load(node.host, boot_records.NEXT_BOOT, NextBoot)
+    next_boot = records.load(node.host, next_and_past_boot_records.NEXT_BOOT, NextBoot)
     assert next_boot.running == node.new
     assert next_boot.damage == (), "what cannot be seen may be whole"
     write(node.root, "proc/cmdline", "BOOT_IMAGE=/vmlinuz ro nomodeset\n")
     (node.root / "var/lib/trialboot/ran.json").unlink()
     (node.root / "run/trialboot/ran.json").unlink()
     snapshot.work(node.host)
-    assert isinstance(records.load(node.host, boot_records.NEXT_BOOT, NextBoot).running, Unknown)
+    assert isinstance(
+        records.load(node.host, next_and_past_boot_records.NEXT_BOOT, NextBoot).running, Unknown
+    )
 
 
 def test_rollback_without_boot_partition_trusts_default_seen_at_last_shutdown(node, capsys):
@@ -163,7 +165,7 @@ NOT_THERE = "is its partition mounted|No such file"
 
 
 def has_lost_its_kernel(node):
-    kept = parts.boot_files(node.host, node.good.boot_set.fingerprint)
+    kept = kept_parts.boot_files(node.host, node.good.boot_set.fingerprint)
     write(node.root, kept.kernel, "damaged")
 
 

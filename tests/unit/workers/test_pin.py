@@ -32,16 +32,16 @@ from tests.unit.loaders.host_folder import (
 )
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.standing import menu_of, older_and_own
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.errors import BootStoreError, BootStoreFullError, LoaderError, StoreError
-from trialboot.core.facts import BootId, EntryId
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.grub import format_environment
-from trialboot.core.menus.kept_boot import KeptBoot
+from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import KNOWN_GOOD, Menu, ResolvedEntry, resolve_next_boot_entry
-from trialboot.core.protection import Protection
-from trialboot.core.rollout.board import WaitingOneShot
-from trialboot.core.shared_terms import Level, Phase
+from trialboot.core.protection_level import Protection
+from trialboot.core.rollout.board import OneShotAwaitingTurn
+from trialboot.core.status_enums import Phase, ProtectionLevel
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
@@ -55,9 +55,9 @@ from trialboot.core.trial.actions import (
     Unpin,
     UpdateNode,
 )
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Failure
+from trialboot.core.trial.state_types import BootSetWithEntry, Drill, DrillFault, Failure
 from trialboot.host import records
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
@@ -65,10 +65,10 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.records import boot_records, trial_records
+from trialboot.records import next_and_past_boot_records, trial_records
 from trialboot.workers import pin, uninstall
 from trialboot.writers import hash_cache
-from trialboot.writers.boot_store import boot_sets, initrd_hard_links, layout, parts
+from trialboot.writers.boot_store import boot_sets, file_layout, initrd_hard_links, kept_parts
 
 
 @dataclass
@@ -93,7 +93,7 @@ class Recorder:
     def clear_one_shot(self) -> None:
         self.done.append(("clear_one_shot",))
 
-    def install(self, kept: KeptBoot) -> EntryId:
+    def install(self, kept: KeptBootFiles) -> EntryId:
         self.done.append(("install", kept))
         return KNOWN_GOOD
 
@@ -101,7 +101,7 @@ class Recorder:
         self.done.append(("remove",))
 
     def assess_host_protection(self) -> Protection:
-        return Protection(level=Level.FULL)
+        return Protection(level=ProtectionLevel.FULL)
 
 
 def perform(node: Node, *actions: Action) -> list[tuple[Any, ...]]:
@@ -161,7 +161,7 @@ def test_pin_installs_kept_boot_set_and_makes_it_default(node: Node) -> None:
     fingerprint = wanted.boot_set.fingerprint
     for _ in range(2):
         assert perform(node, wanted, PinKnownGood(wanted.boot_set)) == [
-            ("install", parts.boot_files(node.host, fingerprint)),
+            ("install", kept_parts.boot_files(node.host, fingerprint)),
             ("make_default", KNOWN_GOOD),
         ]
 
@@ -198,7 +198,9 @@ def test_one_shot_and_unpin_actions_are_passed_to_loader(
     assert perform(make_node(tmp_path), action) == [done]
 
 
-WISH = DesiredState(cordoned=True, reason="R", message="m", condition="False", boot="b", at="t")
+WISH = DesiredNodeState(
+    cordoned=True, reason="R", message="m", condition="False", boot="b", at="t"
+)
 
 
 @pytest.mark.parametrize("action", [UpdateNode(WISH), Reboot("worse", BootId("b"))])
@@ -384,7 +386,7 @@ def keep_with_modules(node: Node) -> Keep:
 def test_keep_action_stores_module_tree_in_boot_store(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
-    kept = node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/")
+    kept = node.root / file_layout.kept_modules_path(wanted.boot_set).lstrip("/")
     assert sorted(path.name for path in kept.iterdir()) == ["kernel", "modules.dep"]
 
 
@@ -397,7 +399,7 @@ def test_repair_idempotently_restores_modules_boot_entry_and_default(
     shutil.rmtree(node.root / TREE)
     for _ in range(2):
         assert perform(node, Repair(wanted.boot_set)) == [
-            ("install", parts.boot_files(node.host, fingerprint)),
+            ("install", kept_parts.boot_files(node.host, fingerprint)),
             ("make_default", KNOWN_GOOD),
         ]
         assert (node.root / TREE / "kernel/toy.ko").read_text() == "module toy"
@@ -452,12 +454,12 @@ def test_repair_replaces_damaged_boot_store_files_from_host_copies(
         boot_sets.verify_kept_boot_set(node.host, fingerprint)
     for _ in range(2):
         assert perform(node, Repair(wanted.boot_set)) == [
-            ("install", parts.boot_files(node.host, fingerprint)),
+            ("install", kept_parts.boot_files(node.host, fingerprint)),
             ("make_default", KNOWN_GOOD),
         ]
         boot_sets.verify_kept_boot_set(node.host, fingerprint)
     assert (
-        node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/") / "kernel/toy.ko"
+        node.root / file_layout.kept_modules_path(wanted.boot_set).lstrip("/") / "kernel/toy.ko"
     ).exists()
     assert not list(node.root.rglob(".*.draft"))
 
@@ -542,7 +544,9 @@ def test_repair_does_not_restore_modules_from_damaged_boot_store_copy(node: Node
     wanted = keep_with_modules(node)
     perform(node, wanted)
     shutil.rmtree(node.root / TREE)
-    (node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/") / "kernel/toy.ko").unlink()
+    (
+        node.root / file_layout.kept_modules_path(wanted.boot_set).lstrip("/") / "kernel/toy.ko"
+    ).unlink()
     loader = Recorder(node)
     left = kept_files(node, wanted.boot_set)
     told = "module tree is not what .* this host has its module tree no more: «trialboot observe»"
@@ -738,7 +742,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     assert isinstance(initrd, str)
     pin.work(host)
     host.path(initrd).unlink()
-    host.path(parts.boot_files(host, good.fingerprint).initrds[0]).unlink()
+    host.path(kept_parts.boot_files(host, good.fingerprint).initrds[0]).unlink()
     trial_records.save_decision(
         host, Decision(trial=flat_trial(known_good=good), todo=(Repair(good),))
     )
@@ -818,9 +822,9 @@ def test_foreign_one_shot_set_after_snapshot_is_not_overwritten(
     node: Node, capsys: pytest.CaptureFixture[str], *, seen: bool
 ) -> None:
     """A one-shot that the snapshot has seen was decided on."""
-    once = BootTarget(entry=EntryId(OLD), boot_set=node.boot_set()) if seen else None
-    records.save(node.host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, once=once))
-    wanted = BootTarget(entry=EntryId(SIMPLE), boot_set=node.boot_set(NEW))
+    once = BootSetWithEntry(entry=EntryId(OLD), boot_set=node.boot_set()) if seen else None
+    records.save(node.host, next_and_past_boot_records.NEXT_BOOT, replace(NEXT_BOOT, once=once))
+    wanted = BootSetWithEntry(entry=EntryId(SIMPLE), boot_set=node.boot_set(NEW))
     trial = flat_trial(phase=Phase.ARMED, known_good=pinned(node), candidate=wanted)
     EnvironmentBlock(node.host).set(EntryId(OLD))
     trial_records.save_decision(node.host, Decision(trial=trial, todo=(BootOnce(wanted.entry),)))
@@ -841,7 +845,7 @@ def test_arming_in_a_fleet_leaves_candidate_waiting_instead_of_setting_one_shot(
     trial = node.arm(seen=True)
     assert trial.candidate is not None
     fingerprint = trial.candidate.boot_set.fingerprint
-    assert node.waiting() == WaitingOneShot(entry=EntryId(SIMPLE), fingerprint=fingerprint)
+    assert node.waiting() == OneShotAwaitingTurn(entry=EntryId(SIMPLE), fingerprint=fingerprint)
     assert node.boots() == KNOWN_GOOD
 
 
@@ -929,7 +933,7 @@ def test_worker_deletes_unreferenced_boot_sets_from_boot_store(node: Node) -> No
         phase=Phase.ARMED,
         known_good=good,
         previous=old.boot_set,
-        candidate=BootTarget(entry=EntryId(SIMPLE), boot_set=candidate),
+        candidate=BootSetWithEntry(entry=EntryId(SIMPLE), boot_set=candidate),
     )
     trial_records.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
@@ -1125,7 +1129,7 @@ def test_multiple_initrds_are_kept_and_booted_in_order(node: Node) -> None:
     both = combine_initrd_hashes([file_sha256(file) for file in files])
     boot_set = replace(node.boot_set(), initrd=both)
     perform(node, Keep(boot_set, EntryId(OLD)))
-    kept = parts.boot_files(node.host, boot_set.fingerprint)
+    kept = kept_parts.boot_files(node.host, boot_set.fingerprint)
     assert [Path(path).name for path in kept.initrds] == [
         "initrd-1.img",
         "initrd-2.img",

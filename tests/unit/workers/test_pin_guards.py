@@ -14,8 +14,8 @@ from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.lost_partition import lose_boot_partition
 from tests.unit.workers.standing import older_and_own
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.errors import BootStoreError, HostError, LoaderError, NotGivenBackError
-from trialboot.core.facts import EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import (
     BootOnce,
@@ -28,10 +28,10 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.loaders.grub import Grub
-from trialboot.records import boot_records, trial_records
-from trialboot.snapshot.boot_marks import MARKS, list_marked_boot_ids
+from trialboot.records import next_and_past_boot_records, trial_records
+from trialboot.snapshot.boot_marker_files import MARKS, list_boot_ids_with_marker
 from trialboot.workers import pin
-from trialboot.writers.boot_store import parts
+from trialboot.writers.boot_store import kept_parts
 
 
 def run(host, trial, *todo):
@@ -113,10 +113,13 @@ def test_setting_one_shot_deletes_marks_of_earlier_boots(armed, foreign):
     node, trial = armed
     write(node.node.root, f"{MARKS}/earlier.mark", "end\n")
     if foreign:
-        boot_records.NEXT_BOOT.save(node.host, replace(NEXT_BOOT, once=None))
+        next_and_past_boot_records.NEXT_BOOT.save(node.host, replace(NEXT_BOOT, once=None))
         Grub(node.host).boot_once(EntryId(OLD))
     run(node.host, trial, BootOnce(EntryId(SIMPLE)))
-    assert (list_marked_boot_ids(node.host), node.boots()) == (set(), OLD if foreign else SIMPLE)
+    assert (list_boot_ids_with_marker(node.host), node.boots()) == (
+        set(),
+        OLD if foreign else SIMPLE,
+    )
 
 
 def test_unpin_deletes_boot_marks_folder(armed):
@@ -151,14 +154,16 @@ def test_unchanged_hash_cache_is_not_written_again(armed):
 
 def test_repair_logs_restored_boot_set(armed, capsys):
     node, trial = armed
-    node.host.path(parts.boot_files(node.host, trial.known_good.fingerprint).kernel).unlink()
+    node.host.path(kept_parts.boot_files(node.host, trial.known_good.fingerprint).kernel).unlink()
     run(node.host, trial, Repair(trial.known_good))
     assert f"{trial.known_good.fingerprint[:12]} is kept again" in capsys.readouterr().err
 
 
 def test_repair_replaces_hard_linked_initrd_with_copy_on_dracut_host(armed):
     node, trial = armed
-    kept = node.host.path(parts.boot_files(node.host, trial.known_good.fingerprint).initrds[0])
+    kept = node.host.path(
+        kept_parts.boot_files(node.host, trial.known_good.fingerprint).initrds[0]
+    )
     own = node.node.root / "boot/initrd.img-6.1.0-56-amd64"
     assert kept.samefile(own)
     node.node.write("/usr/bin/dracut", "")
@@ -170,7 +175,7 @@ def test_failed_pin_leaves_known_good_as_default(node):
     good = node.boot_set()
     trial = flat_trial(known_good=good, pinned=True)
     run(node.host, trial, Keep(good, EntryId(OLD)), PinKnownGood(good))
-    node.host.path(parts.boot_files(node.host, good.fingerprint).kernel).unlink()
+    node.host.path(kept_parts.boot_files(node.host, good.fingerprint).kernel).unlink()
     with pytest.raises(BootStoreError):
         run(node.host, trial, PinKnownGood(good))
     assert reached(node) == KNOWN_GOOD
@@ -179,7 +184,7 @@ def test_failed_pin_leaves_known_good_as_default(node):
 def test_repair_recovers_firmware_tree_left_under_temp_name_by_power_cut(armed):
     """It may hold the only copy of the known-good's firmware."""
     node, trial = armed
-    tree = parts.kept_firmware_and_modules_folder(node.host, trial.known_good.fingerprint)
+    tree = kept_parts.kept_firmware_and_modules_folder(node.host, trial.known_good.fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     (node.node.root / "lib/firmware/nic/fw.bin").unlink()
     run(node.host, trial, Repair(trial.known_good))

@@ -11,7 +11,7 @@ from tests.unit.workers.fleet_host import armed_node
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Probation
+from trialboot.core.trial.state_types import Probation
 from trialboot.loaders.menu_files import read_menu
 from trialboot.records import trial_records
 from trialboot.workers import take_turn, uninstall

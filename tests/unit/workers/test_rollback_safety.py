@@ -10,11 +10,11 @@ from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.workers.firmware_option import set_boot_next
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.lost_partition import lose_boot_partition
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.trial.state import Trial
 from trialboot.loaders.grub import Grub
 from trialboot.snapshot import rollback_safety
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 
 
 @pytest.mark.parametrize("trial", [None, Unknown("not JSON"), Trial()])
@@ -27,7 +27,7 @@ def test_known_good_is_not_reported_as_damaged_if_only_previous_boot_set_is(node
     kept = {"known_good": node.boot_set("6.12.117-amd64"), "previous": node.boot_set()}
     for boot_set in kept.values():
         boot_sets.keep_boot_set(node.host, boot_set, node.sources(boot_set.release))
-    node.write(parts.boot_files(node.host, kept[damaged].fingerprint).kernel, "damaged")
+    node.write(kept_parts.boot_files(node.host, kept[damaged].fingerprint).kernel, "damaged")
     why = rollback_safety.why_known_good_damaged(node.host, flat_trial(**kept))
     assert bool(why) is (damaged == "known_good")
 
@@ -60,7 +60,7 @@ def test_fallback_counts_as_intact_only_if_known_good_is_in_boot_store_and_is_de
         )
         is None
     )
-    (parts.kept_boot_files_folder(node.host, good.fingerprint) / "manifest.json").unlink()
+    (kept_parts.kept_boot_files_folder(node.host, good.fingerprint) / "manifest.json").unlink()
     assert rollback_safety.fallback_fingerprint_if_intact(node.host, menu, good) is None
 
 

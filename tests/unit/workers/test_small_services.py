@@ -12,8 +12,8 @@ import pytest
 from tests.fakes.folder import write
 from trialboot.cli import kured
 from trialboot.core.trial import state
-from trialboot.features.load_test.object_store import FOLDER
-from trialboot.records import node_records, package_records
+from trialboot.features.load_test.bpf_object_store import FOLDER
+from trialboot.records import node_object_records, package_records
 from trialboot.workers import prove, reach, verify, view_cluster
 
 AGENT = Path(__file__).parents[3] / "agent"
@@ -34,7 +34,7 @@ def test_worker_of_a_verification_loads_no_heavy_library_at_its_start(worker: Mo
     assert not {"asyncio", "dbus", "psutil", "pyroute2", "ssl", "yaml"} & {*loaded}
 
 
-@pytest.mark.parametrize("module", [package_records, node_records, state])
+@pytest.mark.parametrize("module", [package_records, node_object_records, state])
 def test_sentinel_does_not_load_what_it_seldom_or_never_reads(module: ModuleType) -> None:
     code = f"import sys, {kured.__name__}; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", code], cwd=AGENT, text=True).split()

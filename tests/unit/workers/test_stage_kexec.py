@@ -11,13 +11,13 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.efi_host import Firmware
 from tests.unit.loaders.host_folder import SIMPLE, Node, PowerCutError, power_for, reached
 from tests.unit.loaders.kexec_host import BLOCK, raid_alone
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.facts import EntryId
 from trialboot.core.menus.grub import parse_environment
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.host.host import Host
 from trialboot.loaders.one_shots.kexec import KNOWN_BY, KexecCarrier
 from trialboot.records import trial_records
@@ -82,7 +82,7 @@ class Down:
 def down(tmp_path: Path) -> Down:
     node, grub = raid_alone(tmp_path)
     good, new = node.boot_set(), node.boot_set(KERNEL)
-    candidate = BootTarget(entry=EntryId(SIMPLE), boot_set=new)
+    candidate = BootSetWithEntry(entry=EntryId(SIMPLE), boot_set=new)
     trial = flat_trial(phase=Phase.ARMED, known_good=good, pinned=True, candidate=candidate)
     trial_records.save_decision(node.host, Decision(trial=trial))
     grub.boot_once(EntryId(SIMPLE))

@@ -9,7 +9,7 @@ import pytest
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node
 from tests.unit.workers.standing import stand
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd, line_of
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.workers import late_start, standstill

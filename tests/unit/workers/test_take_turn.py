@@ -9,27 +9,32 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, PowerCutError, power_for
 from tests.unit.workers.fleet_host import GO, WAIT, armed_node
 from tests.unit.workers.standing import stand
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.facts import BootId, EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.rollout.board import BoardMembership, BoardUpdate, ClaimedTurn, WaitingOneShot
-from trialboot.core.shared_terms import Phase
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardUpdate,
+    LastTakenTurn,
+    OneShotAwaitingTurn,
+)
+from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce
-from trialboot.core.trial.queries.boot_marks import PredictedBoot
+from trialboot.core.trial.queries.boot_marker_evidence import PredictedBoot
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Hold
+from trialboot.core.trial.state_types import Hold
 from trialboot.host import records
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.records import fleet_records, trial_records
-from trialboot.records.boot_mark_records import FORETOLD
-from trialboot.snapshot.boot_marks import (
+from trialboot.records.expected_boot_records import FORETOLD
+from trialboot.snapshot.boot_marker_files import (
     MARKS,
     read_predicted_boot_entry,
     save_predicted_boot_entry,
 )
-from trialboot.snapshot.waiting_update import is_candidate_waiting
+from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting
 from trialboot.workers import take_turn
 
 IDLE = "trialboot: this reboot boots the known-good 6.1.0-56-amd64, and 6.12.117-amd64 waits: "
@@ -55,7 +60,7 @@ def test_denied_permission_boots_known_good_and_prints_reason(node, capsys):
     node.is_told(WAIT)
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
-    assert isinstance(node.waiting(), WaitingOneShot)
+    assert isinstance(node.waiting(), OneShotAwaitingTurn)
     assert capsys.readouterr().out == f"{IDLE}worker-1 tries it first\n"
 
 
@@ -74,7 +79,7 @@ def test_one_shot_set_before_joining_fleet_is_cleared_if_permission_is_denied(tm
     node.is_told(WAIT)
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
-    assert isinstance(node.waiting(), WaitingOneShot)
+    assert isinstance(node.waiting(), OneShotAwaitingTurn)
     assert is_candidate_waiting(node.host, trial)
 
 
@@ -104,7 +109,7 @@ def test_one_shot_not_set_by_trialboot_is_preserved(node, capsys):
         node.is_told(permission)
         take_turn.work(node.host)
         assert node.boots() == OLD
-        assert isinstance(node.waiting(), WaitingOneShot)
+        assert isinstance(node.waiting(), OneShotAwaitingTurn)
         assert "as somebody has set it, and 6.12.117-amd64 waits" in capsys.readouterr().out
 
 
@@ -174,7 +179,7 @@ def test_known_good_boots_if_boot_partition_is_full_or_read_only(node, code):
     ):
         take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
-    assert isinstance(node.waiting(), WaitingOneShot)
+    assert isinstance(node.waiting(), OneShotAwaitingTurn)
 
 
 def test_known_good_boots_if_record_of_waiting_candidate_cannot_be_deleted(node):
@@ -199,10 +204,10 @@ def test_power_cut_during_shutdown_never_loses_the_candidate(tmp_path, seen, per
         records.save(
             node.host,
             fleet_records.WAITING,
-            WaitingOneShot(entry=EntryId(SIMPLE), fingerprint=fingerprint),
+            OneShotAwaitingTurn(entry=EntryId(SIMPLE), fingerprint=fingerprint),
         )
         candidate = BoardUpdate(parts=("kernel",), like="")
-        claim = ClaimedTurn(fingerprint=fingerprint, candidate=candidate, at="t")
+        claim = LastTakenTurn(fingerprint=fingerprint, candidate=candidate, at="t")
     records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True, claim=claim))
     node.is_told(permission)
     for cut in range(40):

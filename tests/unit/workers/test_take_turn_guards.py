@@ -8,19 +8,19 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import SIMPLE, refused_below
 from tests.unit.workers.firmware_option import set_boot_next
 from tests.unit.workers.fleet_host import GO, armed_node
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.errors import HostError
-from trialboot.core.facts import BootId, EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Unpin
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Probation
+from trialboot.core.trial.state_types import Probation
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.records import fleet_records, trial_records
-from trialboot.records.boot_mark_records import FORETOLD
-from trialboot.snapshot.boot_marks import MARKS, read_predicted_boot_entry
+from trialboot.records.expected_boot_records import FORETOLD
+from trialboot.snapshot.boot_marker_files import MARKS, read_predicted_boot_entry
 from trialboot.workers import take_turn
 
 

@@ -10,17 +10,17 @@ from tests.fakes.initrds import LZOP, lz4
 from tests.unit.scenarios.node import GPU, ICE, NEW, OLD
 from tests.unit.scenarios.whole_nodes import REQUIREMENTS
 from tests.unit.workers.server import GOOD_ICE, make_server
-from trialboot.core.formats.newc import build_archive
+from trialboot.core.formats.cpio_archive import build_archive
 from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.state import Decision
-from trialboot.core.update.change import Kind
+from trialboot.core.update.next_boot_change import ChangeKind
 from trialboot.host.hashes import file_sha256
 from trialboot.readers.initrd_firmware import read_firmware_files
 from trialboot.records import trial_records
 from trialboot.workers import pin
-from trialboot.writers.boot_store import manifest, parts
+from trialboot.writers.boot_store import kept_parts, manifest
 
 pytestmark = REQUIREMENTS
 
@@ -51,7 +51,7 @@ def test_changed_file_is_added_and_stays_without_another_trial(tmp_path, pack):
     seen = server.settle()
     assert (server.next_entry.id, added(server)) == (CANDIDATE, {ICE: b"newer"})
     assert any("in the initrd" in each for each in seen.not_seen) is (pack is lzop)
-    assert [x.after for x in seen.changes if x.kind is Kind.INITRD_REBUILT] == [
+    assert [x.after for x in seen.changes if x.kind is ChangeKind.INITRD_REBUILT] == [
         "with other firmware"
     ]
     server.restart(OLD)
@@ -93,14 +93,14 @@ def test_update_waits_for_a_newer_initrd_if_no_file_can_be_added(tmp_path):
 def test_kept_initrds_after_lz4_begin_with_zeros_and_an_older_one_is_repaired(tmp_path):
     server = make(tmp_path, lz4)
     good = server.trial.known_good.fingerprint
-    folder = parts.kept_boot_files_folder(server.host, good)
-    second = folder / parts.SECOND
+    folder = kept_parts.kept_boot_files_folder(server.host, good)
+    second = folder / kept_parts.SECOND
     whole = second.read_bytes()
     assert (whole[:4], gzip.decompress(whole[4:])[:6]) == (bytes(4), b"070701")
     second.write_bytes(whole[4:])
-    kept = replace(parts.read_manifest(server.host, good), second=file_sha256(second))
+    kept = replace(kept_parts.read_manifest(server.host, good), second=file_sha256(second))
     manifest.write(folder, kept, server.host.now())
-    assert server.look().damage == (f"the kernel does not find the kept {parts.SECOND}",)
+    assert server.look().damage == (f"the kernel does not find the kept {kept_parts.SECOND}",)
     trial = server.trial
     trial_records.save_decision(
         server.host, Decision(trial=trial, todo=(Repair(trial.known_good),))

@@ -5,7 +5,7 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.records import fleet_records
-from trialboot.snapshot.waiting_update import needs_fleet_permission
+from trialboot.snapshot.update_awaiting_turn import needs_fleet_permission
 
 
 @pytest.mark.parametrize(

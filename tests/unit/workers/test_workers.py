@@ -14,17 +14,17 @@ import pytest
 from tests.unit.privileges import require_sys_admin
 from tests.unit.report.states import state, trial
 from tests.unit.workers.debian_host import BOOT, NEXT_BOOT, OLD, Debian, debian
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.update.snapshot import Snapshot
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.update.host_snapshot import Snapshot
 from trialboot.core.verdict import Verdict
 from trialboot.features.load_test.load_test import MANIFEST, RESULT
-from trialboot.features.load_test.rules.result import LoadTest, Manifest
+from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadTestResults
 from trialboot.host import records
-from trialboot.records import boot_records, node_records, verdict_records
+from trialboot.records import next_and_past_boot_records, node_object_records, verdict_records
 from trialboot.records.snapshot_records import SNAPSHOT
 from trialboot.report import state_file
 from trialboot.workers import boot_check, keep_objects, load_test, node, render, snapshot
@@ -39,7 +39,7 @@ AT = "2026-01-01T00:00:00Z"
 def test_snapshot_worker_stores_next_boot_and_full_snapshot(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     snapshot.work(host)
-    next_boot = records.load(host, boot_records.NEXT_BOOT, NextBoot)
+    next_boot = records.load(host, next_and_past_boot_records.NEXT_BOOT, NextBoot)
     assert isinstance(next_boot, NextBoot)
     assert next_boot.boot == BOOT
     assert (tmp_path / "run/trialboot/outlook.json").stat().st_mode & 0o777 == 0o600
@@ -56,7 +56,7 @@ def test_next_boot_is_stored_even_if_state_directory_is_unwritable(
     for name in ("ran", "packages-seen", "snapshot", "content-cache"):
         (tmp_path / f"var/lib/trialboot/.{name}.json.draft").mkdir(parents=True)
     snapshot.work(host)
-    next_boot = records.load(host, boot_records.NEXT_BOOT, NextBoot)
+    next_boot = records.load(host, next_and_past_boot_records.NEXT_BOOT, NextBoot)
     assert isinstance(next_boot, NextBoot)
     assert not isinstance(next_boot.running, Unknown)
     assert isinstance(next_boot.packages, Unknown)
@@ -69,7 +69,9 @@ def test_snapshot_worker_leaves_corrupt_decision_record_untouched(tmp_path: Path
     place = host.write("/var/lib/trialboot/decision.json", "{")
     snapshot.work(host.host)
     assert place.read_text() == "{"
-    assert isinstance(records.load(host.host, boot_records.NEXT_BOOT, NextBoot), NextBoot)
+    assert isinstance(
+        records.load(host.host, next_and_past_boot_records.NEXT_BOOT, NextBoot), NextBoot
+    )
 
 
 def test_snapshot_worker_does_not_modify_boot_files(tmp_path: Path) -> None:
@@ -107,7 +109,7 @@ def test_snapshot_worker_saves_hash_cache_on_sigterm(tmp_path: Path) -> None:
         os.close(writer)  # a signal that comes just before a read does not interrupt it
         assert worker.wait(timeout=60) == 1
     assert hash_cache.load(machine.host)
-    assert records.load(machine.host, boot_records.NEXT_BOOT, NextBoot) is None
+    assert records.load(machine.host, next_and_past_boot_records.NEXT_BOOT, NextBoot) is None
 
 
 # --- render -------------------------------------------------------------------------------------
@@ -138,12 +140,12 @@ def test_node_worker_without_desired_state_does_nothing(tmp_path: Path) -> None:
 
 def test_node_worker_moves_corrupt_desired_state_aside(tmp_path: Path) -> None:
     host = debian(tmp_path)
-    host.write(node_records.DESIRED, "{")
+    host.write(node_object_records.DESIRED, "{")
     with pytest.raises(StoreError, match=r"set aside as .*; the next verdict makes a new one"):
         node.work(host.host)
     left = [path.name for path in (tmp_path / "var/lib/trialboot").iterdir()]
     assert left == ["wish.json.unreadable-20260102T123015Z"]
-    assert node_records.load_desired_state(host.host) is None
+    assert node_object_records.load_desired_state(host.host) is None
 
 
 # --- the gate of boot-complete.target -----------------------------------------------------------
@@ -235,8 +237,8 @@ def test_sound_boot_writes_bpf_object_manifest_even_if_empty(tmp_path: Path) -> 
     judge(made, Outcome.SOUND)
     host = made.host
     keep_objects.work(host)
-    found = records.load(host, MANIFEST, Manifest)
-    assert isinstance(found, Manifest)
+    found = records.load(host, MANIFEST, KeptObjectsManifest)
+    assert isinstance(found, KeptObjectsManifest)
     assert (found.release, found.objects) == (OLD, ())
     assert (tmp_path / "var/lib/trialboot/objects.json").stat().st_mode & 0o777 == 0o600
 
@@ -248,7 +250,7 @@ def test_no_bpf_objects_are_kept_on_worse_or_unsure_verdict(
     host = debian(tmp_path)
     judge(host, outcome)
     keep_objects.work(host.host)
-    assert records.load(host.host, MANIFEST, Manifest) is None
+    assert records.load(host.host, MANIFEST, KeptObjectsManifest) is None
 
 
 def test_no_bpf_objects_are_kept_without_verdict_on_current_boot(tmp_path: Path) -> None:
@@ -256,14 +258,14 @@ def test_no_bpf_objects_are_kept_without_verdict_on_current_boot(tmp_path: Path)
     keep_objects.work(host.host)
     judge(host, Outcome.SOUND, "another boot")
     keep_objects.work(host.host)
-    assert records.load(host.host, MANIFEST, Manifest) is None
+    assert records.load(host.host, MANIFEST, KeptObjectsManifest) is None
 
 
 def test_load_test_worker_writes_world_readable_result(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     load_test.work(host)
-    found = records.load(host, RESULT, LoadTest)
-    assert isinstance(found, LoadTest)
+    found = records.load(host, RESULT, LoadTestResults)
+    assert isinstance(found, LoadTestResults)
     assert (found.boot, found.release) == (BOOT, OLD)
     assert found.not_needed == "no compiled programs of a CNI are kept"
     assert (tmp_path / "run/trialboot/load-test.json").stat().st_mode & 0o777 == 0o644

@@ -5,18 +5,18 @@ from dataclasses import replace
 from tests.unit.answers import known
 from trialboot.core.file_tree import hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
-from trialboot.writers.boot_store import boot_sets, manifest, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts, manifest
 
 RELEASE = "6.1.0-56-amd64"
 TREE = f"/lib/modules/{RELEASE}"
 
 
 def folder_of(node, boot_set):
-    return parts.kept_boot_files_folder(node.host, boot_set.fingerprint)
+    return kept_parts.kept_boot_files_folder(node.host, boot_set.fingerprint)
 
 
 def change_manifest(node, boot_set, **changes):
-    present = known(parts.read_manifest(node.host, boot_set.fingerprint))
+    present = known(kept_parts.read_manifest(node.host, boot_set.fingerprint))
     manifest.write(folder_of(node, boot_set), replace(present, **changes), node.host.now())
 
 

@@ -23,20 +23,20 @@ from tests.unit.loaders.host_folder import (
     power_for,
     refuse_links,
 )
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
-from trialboot.core.command_line import normalize_command_line
 from trialboot.core.errors import BootStoreError, BootStoreFullError
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, hash_file_tree
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
+from trialboot.core.kernel_command_line import normalize_command_line
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.writers.boot_store import (
     boot_sets,
+    file_layout,
     free_space,
     initrd_hard_links,
     intact_parts,
-    layout,
+    kept_parts,
     module_trees,
-    parts,
 )
 from trialboot.writers.boot_store.boot_sets import BootSetSources
 
@@ -60,7 +60,7 @@ def test_boot_set_is_stored_as_hard_links_and_loads_back(node: Node) -> None:
     assert (folder / "vmlinuz").samefile(node.root / "boot/vmlinuz-6.1.0-56-amd64")
     assert (folder / "initrd.img").samefile(node.root / "boot/initrd.img-6.1.0-56-amd64")
     assert gzip.decompress((folder / "firmware.cpio").read_bytes()).startswith(b"070701")
-    firmware = node.root / layout.kept_firmware_path(fingerprint).lstrip("/")
+    firmware = node.root / file_layout.kept_firmware_path(fingerprint).lstrip("/")
     assert (firmware / "nic/fw.bin").samefile(node.root / "lib/firmware/nic/fw.bin")
     assert str((firmware / "nic/link.bin").readlink()) == "fw.bin"
     assert boot_sets.list_kept_fingerprints(node.host) == (fingerprint,)
@@ -184,12 +184,14 @@ def test_boot_set_without_initrd_or_firmware_can_be_stored_and_verified(node: No
 
 
 def test_empty_firmware_tree_is_stored_and_named_on_kernel_command_line(node: Node) -> None:
-    none = replace(node.boot_set(), firmware=hash_file_tree(Tree(files=(), newest_change=0)))
+    none = replace(
+        node.boot_set(), firmware=hash_file_tree(HashedFileTree(files=(), newest_change=0))
+    )
     shutil.rmtree(node.root / "lib/firmware")
     boot_sets.keep_boot_set(node.host, none, node.sources())
     boot_sets.verify_kept_boot_set(node.host, none.fingerprint)
-    files = parts.boot_files(node.host, none.fingerprint)
-    assert f"trialboot.firmware={layout.kept_firmware_path(none.fingerprint)}" in files.words
+    files = kept_parts.boot_files(node.host, none.fingerprint)
+    assert f"trialboot.firmware={file_layout.kept_firmware_path(none.fingerprint)}" in files.words
 
 
 @pytest.mark.parametrize(
@@ -244,7 +246,7 @@ def test_transient_io_error_is_not_treated_as_damage(node: Node) -> None:
     while not failed or failed[-1]:
         with failing_once(node.root, seen) as failure:
             boot_sets.verify_kept_boot_set(node.host, fingerprint)
-            parts.boot_files(node.host, fingerprint)
+            kept_parts.boot_files(node.host, fingerprint)
         failed.append(failure.what)
     assert {Path(what).name for what in failed} >= {"manifest.json", "vmlinuz", "fw.bin"}
 
@@ -343,7 +345,7 @@ def with_modules(node: Node) -> tuple[BootSet, BootSetSources]:
 def kept_with_modules(node: Node) -> tuple[BootSet, Path]:
     boot_set, sources = with_modules(node)
     boot_sets.keep_boot_set(node.host, boot_set, sources)
-    return boot_set, node.root / layout.kept_modules_path(boot_set).lstrip("/")
+    return boot_set, node.root / file_layout.kept_modules_path(boot_set).lstrip("/")
 
 
 def content_of(tree: Path) -> dict[str, str]:
@@ -388,7 +390,7 @@ def test_kept_module_folders_preserve_permissions(node: Node) -> None:
         boot_sets.keep_boot_set(node.host, boot_set, sources)
     finally:
         os.umask(before)
-    kept_tree = node.root / layout.kept_modules_path(boot_set).lstrip("/")
+    kept_tree = node.root / file_layout.kept_modules_path(boot_set).lstrip("/")
     assert (kept_tree / "kernel").stat().st_mode & 0o777 == 0o755
 
 
@@ -432,11 +434,11 @@ def test_boot_set_without_firmware_still_gets_kernel_argument_for_kept_modules(n
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, firmware="")
     boot_sets.keep_boot_set(node.host, boot_set, replace(sources, firmware=""))
-    found = parts.boot_files(node.host, boot_set.fingerprint)
+    found = kept_parts.boot_files(node.host, boot_set.fingerprint)
     assert [Path(path).name for path in found.initrds] == ["initrd.img", "firmware.cpio"]
     assert found.words == (
         f"trialboot.boot={boot_set.fingerprint}",
-        f"trialboot.modules={layout.kept_modules_path(boot_set)}",
+        f"trialboot.modules={file_layout.kept_modules_path(boot_set)}",
     )
     assert normalize_command_line(found.command_line) == boot_set.command_line
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
@@ -446,7 +448,7 @@ def test_boot_set_without_initrd_gets_no_module_or_firmware_arguments(node: Node
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, initrd="")
     boot_sets.keep_boot_set(node.host, boot_set, replace(sources, initrds=()))
-    found = parts.boot_files(node.host, boot_set.fingerprint)
+    found = kept_parts.boot_files(node.host, boot_set.fingerprint)
     assert (found.initrds, found.words) == ((), (f"trialboot.boot={boot_set.fingerprint}",))
 
 
@@ -454,12 +456,12 @@ def test_legacy_manifest_without_initrds_key_still_verifies(node: Node) -> None:
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     now = json.loads(manifest.read_text())
-    words = parts.boot_files(node.host, fingerprint)
+    words = kept_parts.boot_files(node.host, fingerprint)
     manifest.write_text(
         json.dumps({key: now[key] for key in now if key not in {"initrds", "firmware"}})
     )
     boot_sets.verify_kept_boot_set(node.host, fingerprint)
-    assert parts.boot_files(node.host, fingerprint) == words
+    assert kept_parts.boot_files(node.host, fingerprint) == words
 
 
 @pytest.mark.parametrize("part", [0, 1])
@@ -545,7 +547,9 @@ def test_verify_detects_corruption_with_unchanged_size_and_mtime(node: Node) -> 
     """A disk that returns other bytes changes no time stamp."""
     boot_set, sources = with_modules(node)
     boot_sets.keep_boot_set(node.host, boot_set, sources, hashed(node))
-    kept_module = node.root / layout.kept_modules_path(boot_set).lstrip("/") / "kernel/net/toy.ko"
+    kept_module = (
+        node.root / file_layout.kept_modules_path(boot_set).lstrip("/") / "kernel/net/toy.ko"
+    )
     status = kept_module.stat()
     kept_module.write_text("m0dule toy")
     os.utime(kept_module, ns=(status.st_atime_ns, status.st_mtime_ns))

@@ -23,9 +23,9 @@ from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.boot_store import (
     boot_sets,
     initrd_hard_links,
+    kept_parts,
     linked_modules,
     module_trees,
-    parts,
 )
 
 
@@ -75,7 +75,7 @@ def test_boot_set_is_not_kept_if_its_sync_fails(node, monkeypatch):
 
 def test_repair_replaces_the_manifest_last(node, calls):
     kept(node)
-    (folder_of(node, node.boot_set()) / parts.SECOND).write_text("damaged")
+    (folder_of(node, node.boot_set()) / kept_parts.SECOND).write_text("damaged")
     kept(node)
     assert calls[-2:] == ["rename boot/ID/manifest.json", "fsync boot/ID"]
 
@@ -89,7 +89,7 @@ def test_delete_removes_boot_files_before_module_and_firmware_trees(node, calls)
 
 def test_module_and_firmware_trees_are_synced_when_cleanup_recovers_them(node, calls):
     kept(node)
-    tree = parts.kept_firmware_and_modules_folder(node.host, node.boot_set().fingerprint)
+    tree = kept_parts.kept_firmware_and_modules_folder(node.host, node.boot_set().fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     boot_sets.clean_up_after_interruption(node.host)
     assert calls[-2:] == ["rename trees/ID", "fsync trees"]

@@ -28,10 +28,10 @@ from trialboot.writers.boot_store import (
     boot_sets,
     free_space,
     initrd_hard_links,
+    kept_parts,
     linked_modules,
     manifest,
     module_trees,
-    parts,
     second_initrd,
 )
 
@@ -70,18 +70,18 @@ def test_verification_fails_if_boot_store_lacks_hmac_that_host_has_for_same_kern
 
 def test_listing_boot_file_hashes_requires_complete_manifest(node):
     files, boot_set = kept(node), node.boot_set()
-    listed = dict(parts.read_expected_boot_file_hashes(node.host, boot_set.fingerprint))
+    listed = dict(kept_parts.read_expected_boot_file_hashes(node.host, boot_set.fingerprint))
     paths = (files.kernel, *files.initrds)
     assert listed == {path: file_sha256(node.host.path(path)) for path in paths}
-    assert parts.kept_initrd_paths(node.host, boot_set) == files.initrds[:1]
+    assert kept_parts.kept_initrd_paths(node.host, boot_set) == files.initrds[:1]
     file = folder_of(node, boot_set) / manifest.NAME
     file.write_text(json.dumps({"format": json.loads(file.read_text())["format"]}))
     assert "incomplete" in why_not(
-        parts.read_expected_boot_file_hashes(node.host, boot_set.fingerprint)
+        kept_parts.read_expected_boot_file_hashes(node.host, boot_set.fingerprint)
     )
-    assert "incomplete" in why_not(parts.kept_initrd_paths(node.host, boot_set))
+    assert "incomplete" in why_not(kept_parts.kept_initrd_paths(node.host, boot_set))
     with pytest.raises(BootStoreError, match="incomplete"):
-        parts.boot_files(node.host, boot_set.fingerprint)
+        kept_parts.boot_files(node.host, boot_set.fingerprint)
 
 
 def test_misaligned_uncompressed_second_initrd_is_compressed(node):
@@ -89,7 +89,7 @@ def test_misaligned_uncompressed_second_initrd_is_compressed(node):
     boot_set = node.boot_set()
     assert not second_initrd.is_second_initrd_misaligned(node.host, boot_set.fingerprint)
     kept(node)
-    second = folder_of(node, boot_set) / parts.SECOND
+    second = folder_of(node, boot_set) / kept_parts.SECOND
     plain = gzip.decompress(second.read_bytes())
     second.write_bytes(plain)
     change_manifest(node, boot_set, second=file_sha256(second))
@@ -102,7 +102,7 @@ def test_misaligned_uncompressed_second_initrd_is_compressed(node):
 def test_storing_boot_set_again_deletes_stray_files(node):
     kept(node)
     folder = folder_of(node, node.boot_set())
-    (folder / parts.SECOND).write_text("damaged")
+    (folder / kept_parts.SECOND).write_text("damaged")
     (folder / "initrd-2.img").touch()
     kept(node)
     assert not (folder / "initrd-2.img").exists()
@@ -111,7 +111,7 @@ def test_storing_boot_set_again_deletes_stray_files(node):
 def test_cleanup_restores_trees_after_interrupted_replacement(node):
     kept(node)
     fingerprint = node.boot_set().fingerprint
-    tree = parts.kept_firmware_and_modules_folder(node.host, fingerprint)
+    tree = kept_parts.kept_firmware_and_modules_folder(node.host, fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     boot_sets.clean_up_after_interruption(node.host)
     boot_sets.verify_kept_boot_set(node.host, fingerprint)
@@ -158,10 +158,10 @@ def test_module_restore_recreates_symlinks_and_is_remembered_after_boot_store_re
     assert module_trees.list_missing_module_files(node.host, boot_set, ("alias",)) == ("alias",)
     assert "2 files were gone" in module_trees.restore_missing_modules(node.host, boot_set)
     assert str(node.host.path(f"{TREE}/alias").readlink()) == "modules.dep"
-    (folder_of(node, boot_set) / parts.SECOND).write_text("damaged")
+    (folder_of(node, boot_set) / kept_parts.SECOND).write_text("damaged")
     boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
     assert (
-        parts.kept_firmware_and_modules_folder(node.host, boot_set.fingerprint)
+        kept_parts.kept_firmware_and_modules_folder(node.host, boot_set.fingerprint)
         / "modules-restored"
     ).exists()
 
@@ -233,7 +233,7 @@ def test_boot_entry_references_only_parts_stored_in_boot_store(node):
     files, boot_set = kept(node), node.boot_set()
     assert not any(word.startswith(MODULES_WORD) for word in files.words)
     change_manifest(node, boot_set, second="")
-    assert parts.boot_files(node.host, boot_set.fingerprint).initrds == files.initrds[:1]
+    assert kept_parts.boot_files(node.host, boot_set.fingerprint).initrds == files.initrds[:1]
 
 
 def test_boot_store_maintenance_skips_boot_set_without_manifest(node):
@@ -317,7 +317,7 @@ def test_free_space_for_missing_path_is_measured_on_existing_parent(node):
 
 def test_second_initrd_duplicates_only_dracut_hooks_under_var_lib(node):
     kept(node)
-    archive = gzip.decompress((folder_of(node, node.boot_set()) / parts.SECOND).read_bytes())
+    archive = gzip.decompress((folder_of(node, node.boot_set()) / kept_parts.SECOND).read_bytes())
     assert b"var/lib/dracut/hooks/pre-pivot/" in archive
     assert b"var/lib/dracut/hooks/scripts" not in archive
 
@@ -326,7 +326,7 @@ def test_second_initrd_duplicates_only_dracut_hooks_under_var_lib(node):
 def test_aligned_or_absent_second_initrd_passes_alignment_check(node, initrd, has_second):
     node.write(f"/boot/initrd.img-{RELEASE}", initrd)
     kept(node)
-    second = folder_of(node, node.boot_set()) / parts.SECOND
+    second = folder_of(node, node.boot_set()) / kept_parts.SECOND
     second.write_bytes(gzip.decompress(second.read_bytes()))
     change_manifest(node, node.boot_set(), second=file_sha256(second) if has_second else "")
     assert not second_initrd.is_second_initrd_misaligned(node.host, node.boot_set().fingerprint)

@@ -6,11 +6,11 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.cluster.desired_states import PROVEN
-from trialboot.core.drain import Blocker, Drain
-from trialboot.records.node_records import DELIVERED, DeliveredNodeState, was_drain_given_up
+from trialboot.core.drain_blockers import Drain, DrainBlocker
+from trialboot.records.node_object_records import DELIVERED, DeliveredNodeState, was_drain_given_up
 
 BLOCKED = DeliveredNodeState(
-    desired=PROVEN, cordoned=False, foreign=False, drain=Drain(blockers=(Blocker(pod="web"),))
+    desired=PROVEN, cordoned=False, foreign=False, drain=Drain(blockers=(DrainBlocker(pod="web"),))
 )
 
 

@@ -11,7 +11,7 @@ from trialboot.core.errors import BootStoreError, StoreError
 from trialboot.host.hashes import Links, file_cache_key, file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.writers import hash_cache
-from trialboot.writers.boot_store import boot_sets, parts
+from trialboot.writers.boot_store import boot_sets, kept_parts
 
 FILE = "var/lib/trialboot/content-cache.json"
 
@@ -77,7 +77,9 @@ def test_boot_store_verification_ignores_cached_hashes(tmp_path: Path) -> None:
     """A bad sector changes the content of a file, but not the inode by which it is cached."""
     node = make_node(tmp_path)
     fingerprint = kept(node).boot_set.fingerprint
-    file = parts.kept_firmware_and_modules_folder(node.host, fingerprint) / "firmware/nic/fw.bin"
+    file = (
+        kept_parts.kept_firmware_and_modules_folder(node.host, fingerprint) / "firmware/nic/fw.bin"
+    )
     intact = file_sha256(file)
     file.write_text("bad firmware")
     hash_cache.save(node.host, {file_cache_key(file.stat()): intact})

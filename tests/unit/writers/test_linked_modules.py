@@ -13,13 +13,13 @@ from tests.unit.file_systems import other_file_system
 from tests.unit.loaders.host_folder import Node, PowerCutError, make_node, power_for
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.file_tree import Tree, hash_file_tree
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
-from trialboot.host.module_links import resolve_symlinks_leaving_module_tree
+from trialboot.host.module_symlinks import resolve_symlinks_leaving_module_tree
 from trialboot.writers.boot_store import (
     boot_sets,
+    file_layout,
     intact_parts,
-    layout,
     linked_modules,
     module_trees,
 )
@@ -38,7 +38,7 @@ class Host:
     node: Node
     module: Path
 
-    def read(self) -> tuple[Tree, Tree]:
+    def read(self) -> tuple[HashedFileTree, HashedFileTree]:
         """Return the module tree as it is on disk, and with the modules behind its links."""
         tree = hash_tree(self.node.root / TREE.lstrip("/"), endings=MODULE_ENDINGS)
         return tree, resolve_symlinks_leaving_module_tree(self.node.host, TREE, tree, {})
@@ -54,7 +54,7 @@ class Host:
         return replace(self.node.sources(), modules=TREE)
 
     def kept(self, boot_set: BootSet, name: str = NIC) -> Path:
-        return self.node.root / layout.kept_modules_path(boot_set).lstrip("/") / name
+        return self.node.root / file_layout.kept_modules_path(boot_set).lstrip("/") / name
 
     def replace_module(self, content: str) -> None:
         """Do as a package manager does with a file."""
@@ -140,18 +140,18 @@ def test_restoring_purged_tree_also_restores_symlinked_module(host: Host) -> Non
     assert host.boot_set() == boot_set
 
 
-@pytest.mark.parametrize("lost", ["the vault's", "the host's"])
+@pytest.mark.parametrize("lost", ["the boot store's", "the host's"])
 def test_repair_uses_intact_module_tree_from_host_or_boot_store(host: Host, lost: str) -> None:
     boot_set = host.boot_set()
     boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
-    if lost == "the vault's":
+    if lost == "the boot store's":
         host.kept(boot_set).unlink()
     else:
         host.replace_module("module nic 2")
     places = (intact_parts.locate_kept_boot_set_parts(host.node.host, boot_set), host.sources())
     sources = intact_parts.find_intact_copy_of_each_part(host.node.host, boot_set, places, {})
     assert isinstance(sources, BootSetSources)
-    assert (sources.modules == TREE) == (lost == "the vault's")
+    assert (sources.modules == TREE) == (lost == "the boot store's")
 
 
 # --- what earlier releases have kept ------------------------------------------------------------

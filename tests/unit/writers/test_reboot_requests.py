@@ -2,7 +2,7 @@
 
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import HostError
-from trialboot.writers.power import (
+from trialboot.writers.reboot import (
     list_shutdown_inhibitors,
     reboot_without_logind,
     request_reboot_from_logind,

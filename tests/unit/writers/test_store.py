@@ -18,39 +18,44 @@ from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import refused_below
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.checks.accepted_losses import Acceptance, LastLosses, Losses
+from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems, LostBaselineItems
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.rollout.board import BoardMembership, BoardUpdate, ClaimedTurn, WaitingOneShot
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardUpdate,
+    LastTakenTurn,
+    OneShotAwaitingTurn,
+)
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, UpdateNode
+from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.observe_mode import ObservedBoots
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import DesiredState, Notice
-from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait
+from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import (
-    boot_records,
+    accepted_loss_records,
+    duration_and_counter_records,
     fleet_records,
-    loss_records,
-    node_records,
-    status_records,
+    next_and_past_boot_records,
+    node_object_records,
     trial_records,
 )
-from trialboot.records.node_records import DeliveredNodeState
+from trialboot.records.node_object_records import DeliveredNodeState
 
 AT: Final = "2026-01-01T00:00:00Z"
 DECISION: Final = "var/lib/trialboot/decision.json"
 
 
-def wish_of(*keys: str, reason: str = "TrialFailed") -> DesiredState:
-    return DesiredState(
+def wish_of(*keys: str, reason: str = "TrialFailed") -> DesiredNodeState:
+    return DesiredNodeState(
         cordoned=True,
         reason=reason,
         message="eBPF is missing",
@@ -61,11 +66,11 @@ def wish_of(*keys: str, reason: str = "TrialFailed") -> DesiredState:
     )
 
 
-def notice(key: str, message: str = "told") -> Notice:
-    return Notice(key=key, kind="Warning", reason="TrialFailed", message=message, at=AT)
+def notice(key: str, message: str = "told") -> NodeEvent:
+    return NodeEvent(key=key, kind="Warning", reason="TrialFailed", message=message, at=AT)
 
 
-def delivered(desired: DesiredState, *keys: str) -> DeliveredNodeState:
+def delivered(desired: DesiredNodeState, *keys: str) -> DeliveredNodeState:
     return DeliveredNodeState(desired=desired, cordoned=True, foreign=False, notices=keys)
 
 
@@ -82,18 +87,18 @@ FULL: Final = Decision(
 
 def test_decision_desired_state_and_delivered_state_survive_save_and_load(host: Host) -> None:
     trial_records.save_decision(host, FULL)
-    node_records.save_desired_state(host, wish_of("a", "b"))
-    node_records.save_delivered_state(host, delivered(wish_of("a", "b"), "a", "b"))
+    node_object_records.save_desired_state(host, wish_of("a", "b"))
+    node_object_records.save_delivered_state(host, delivered(wish_of("a", "b"), "a", "b"))
     assert trial_records.load_or_recover_decision(host) == FULL
-    assert node_records.load_desired_state(host) == wish_of("a", "b")
-    assert node_records.load_delivered_state(host) == delivered(wish_of("a", "b"), "a", "b")
+    assert node_object_records.load_desired_state(host) == wish_of("a", "b")
+    assert node_object_records.load_delivered_state(host) == delivered(wish_of("a", "b"), "a", "b")
 
 
 def test_empty_store_loads_defaults_without_writing(host: Host) -> None:
     assert trial_records.load_or_recover_decision(host) == Decision(trial=Trial())
-    assert node_records.load_desired_state(host) is None
-    assert node_records.load_delivered_state(host) is None
-    assert node_records.is_desired_state_delivered(host)
+    assert node_object_records.load_desired_state(host) is None
+    assert node_object_records.load_delivered_state(host) is None
+    assert node_object_records.is_desired_state_delivered(host)
     assert list(host.root.iterdir()) == []
 
 
@@ -192,7 +197,7 @@ def test_worse_verdict_causes_no_action_after_unreadable_decision(
     trial = trial_records.load_or_recover_decision(host).trial
     verdict = Verdict(outcome=Outcome.WORSE, reasons=("gone",))
     event = Judgement(at=AT, boot=trial.boot, verdict=verdict)
-    assert step(trial, event, Policy(armed=True)).todo == ()
+    assert step(trial, event, TrialSettings(armed=True)).todo == ()
 
 
 def test_unreadable_decision_is_moved_aside_even_on_full_disk(
@@ -236,16 +241,16 @@ def test_reason_for_report_only_mode_survives_next_save(host: Host) -> None:
 
 def test_failure_to_move_record_aside_raises_error_with_file_name(host: Host) -> None:
     with pytest.raises(StoreError, match=r"/var/lib/trialboot/wish\.json cannot be set aside: No"):
-        records.set_aside(host, node_records.DESIRED)
+        records.move_unreadable_file_aside(host, node_object_records.DESIRED)
 
 
 def test_desired_state_is_unknown_only_if_file_and_copy_are_unreadable(host: Host) -> None:
-    node_records.save_desired_state(host, wish_of("a"))
-    file = host.root / node_records.DESIRED.lstrip("/")
+    node_object_records.save_desired_state(host, wish_of("a"))
+    file = host.root / node_object_records.DESIRED.lstrip("/")
     file.write_text("{", encoding="utf-8")
-    assert node_records.load_desired_state(host) == wish_of("a"), "its copy can be read"
+    assert node_object_records.load_desired_state(host) == wish_of("a"), "its copy can be read"
     (file.parent / "copies/wish.json").write_text("{", encoding="utf-8")
-    found = node_records.load_desired_state(host)
+    found = node_object_records.load_desired_state(host)
     assert isinstance(found, Unknown)
     assert found.why.startswith("/var/lib/trialboot/wish.json: ")
     assert file.read_text(encoding="utf-8") == "{"
@@ -253,7 +258,7 @@ def test_desired_state_is_unknown_only_if_file_and_copy_are_unreadable(host: Hos
 
 def test_directory_in_place_of_record_gives_unknown(host: Host) -> None:
     (host.root / "var/lib/trialboot/wish.json").mkdir(parents=True)
-    assert isinstance(node_records.load_desired_state(host), Unknown)
+    assert isinstance(node_object_records.load_desired_state(host), Unknown)
 
 
 # --- a decision that was lost, or that an older release could not read --------------------------
@@ -354,63 +359,63 @@ def test_error_from_failed_save_says_that_no_action_was_taken(host: Host) -> Non
 
 
 def keys(host: Host) -> list[str]:
-    return [pending.key for pending in node_records.load_undelivered_notices(host)]
+    return [pending.key for pending in node_object_records.load_undelivered_notices(host)]
 
 
 def test_events_carry_over_to_next_desired_state_until_delivered(host: Host) -> None:
-    node_records.save_desired_state(host, wish_of("a"))
-    node_records.save_desired_state(host, wish_of(reason="Quiet"))
-    node_records.save_desired_state(host, wish_of("b"))
+    node_object_records.save_desired_state(host, wish_of("a"))
+    node_object_records.save_desired_state(host, wish_of(reason="Quiet"))
+    node_object_records.save_desired_state(host, wish_of("b"))
     assert keys(host) == ["a", "b"]
-    node_records.save_delivered_state(host, delivered(wish_of("a", "b"), "a"))
+    node_object_records.save_delivered_state(host, delivered(wish_of("a", "b"), "a"))
     assert keys(host) == ["b"]
-    node_records.save_desired_state(host, wish_of("c"))
+    node_object_records.save_desired_state(host, wish_of("c"))
     assert keys(host) == ["b", "c"]
-    found = node_records.load_desired_state(host)
-    assert isinstance(found, DesiredState)
+    found = node_object_records.load_desired_state(host)
+    assert isinstance(found, DesiredNodeState)
     assert [told.key for told in found.notices] == ["b", "c"]
 
 
 def test_duplicate_event_is_stored_once_with_newer_message(
     host: Host,
 ) -> None:
-    node_records.save_desired_state(host, wish_of("a", "b"))
+    node_object_records.save_desired_state(host, wish_of("a", "b"))
     newer = replace(wish_of(), notices=(notice("a", "told anew"),))
-    node_records.save_desired_state(host, newer)
-    assert [(n.key, n.message) for n in node_records.load_undelivered_notices(host)] == [
+    node_object_records.save_desired_state(host, newer)
+    assert [(n.key, n.message) for n in node_object_records.load_undelivered_notices(host)] == [
         ("a", "told anew"),
         ("b", "told"),
     ]
 
 
 def test_desired_state_counts_as_delivered_only_if_it_and_all_events_were_sent(host: Host) -> None:
-    node_records.save_desired_state(host, wish_of("a"))
-    assert not node_records.is_desired_state_delivered(host)
-    node_records.save_delivered_state(host, delivered(wish_of(reason="BootProven"), "a"))
-    assert not node_records.is_desired_state_delivered(host)
-    node_records.save_delivered_state(host, delivered(wish_of("a"), "a"))
-    assert node_records.is_desired_state_delivered(host)
+    node_object_records.save_desired_state(host, wish_of("a"))
+    assert not node_object_records.is_desired_state_delivered(host)
+    node_object_records.save_delivered_state(host, delivered(wish_of(reason="BootProven"), "a"))
+    assert not node_object_records.is_desired_state_delivered(host)
+    node_object_records.save_delivered_state(host, delivered(wish_of("a"), "a"))
+    assert node_object_records.is_desired_state_delivered(host)
 
 
 def test_events_can_be_marked_as_sent_before_desired_state_is_delivered(host: Host) -> None:
     old = wish_of(reason="BootProven")
-    node_records.save_delivered_state(host, delivered(old))
-    node_records.save_desired_state(host, wish_of("a", "b"))
-    node_records.save_delivered_notices(host, ("a",))
+    node_object_records.save_delivered_state(host, delivered(old))
+    node_object_records.save_desired_state(host, wish_of("a", "b"))
+    node_object_records.save_delivered_notices(host, ("a",))
     assert keys(host) == ["b"]
-    assert not node_records.is_desired_state_delivered(host)
-    found = node_records.load_delivered_state(host)
+    assert not node_object_records.is_desired_state_delivered(host)
+    found = node_object_records.load_delivered_state(host)
     assert isinstance(found, DeliveredNodeState)
     assert found.desired == old
 
 
 def test_unreadable_delivery_record_causes_redelivery(host: Host) -> None:
-    node_records.save_desired_state(host, wish_of("a"))
-    node_records.save_delivered_state(host, delivered(wish_of("a"), "a"))
+    node_object_records.save_desired_state(host, wish_of("a"))
+    node_object_records.save_delivered_state(host, delivered(wish_of("a"), "a"))
     for name in ("delivered.json", "copies/delivered.json"):
         (host.root / "var/lib/trialboot" / name).write_text("?", encoding="utf-8")
     assert keys(host) == ["a"]
-    assert not node_records.is_desired_state_delivered(host)
+    assert not node_object_records.is_desired_state_delivered(host)
 
 
 some_keys = st.lists(st.sampled_from("abcdef"), max_size=4)
@@ -430,30 +435,32 @@ def test_no_sequence_of_store_operations_loses_or_duplicates_events(
     taken: set[str] = set()
     for what in steps:
         if what[0] == "wish":
-            node_records.save_desired_state(host, wish_of(*what[1]))
+            node_object_records.save_desired_state(host, wish_of(*what[1]))
             waiting |= set(what[1]) - taken
-        elif isinstance(found := node_records.load_desired_state(host), DesiredState):
+        elif isinstance(found := node_object_records.load_desired_state(host), DesiredNodeState):
             taken |= {told.key for told in found.notices}
             waiting.clear()
-            node_records.save_delivered_state(host, delivered(found, *sorted(taken)))
+            node_object_records.save_delivered_state(host, delivered(found, *sorted(taken)))
         assert sorted(keys(host)) == sorted(waiting)
 
 
 def test_non_utf8_string_is_stored_losslessly(host: Host) -> None:
     odd = b"Debi\xe1n".decode("utf-8", "surrogateescape")
-    records.save(host, boot_records.NEXT_BOOT, EntryId(odd))
-    raw = (host.root / boot_records.NEXT_BOOT.lstrip("/")).read_text(encoding="utf-8")
+    records.save(host, next_and_past_boot_records.NEXT_BOOT, EntryId(odd))
+    raw = (host.root / next_and_past_boot_records.NEXT_BOOT.lstrip("/")).read_text(
+        encoding="utf-8"
+    )
     assert json.loads(raw)["value"] == odd
 
 
 # --- the fleet, and the one-shot that waits -----------------------------------------------------
 
-CLAIM = ClaimedTurn(
+CLAIM = LastTakenTurn(
     fingerprint=Fingerprint("f"),
     candidate=BoardUpdate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae"),
     at="2026-01-01T00:00:00Z",
 )
-WAITING = WaitingOneShot(entry=EntryId("new"), fingerprint=Fingerprint("f"))
+WAITING = OneShotAwaitingTurn(entry=EntryId("new"), fingerprint=Fingerprint("f"))
 
 
 def test_fleet_membership_round_trips(host: Host) -> None:
@@ -486,47 +493,52 @@ def test_remove_ignores_missing_record_and_raises_on_read_only_disk(host: Host) 
     records.save(host, fleet_records.WAITING, WAITING)
     with refused_below(host.root, 30), pytest.raises(StoreError, match="Read-only file system"):
         records.remove(host, fleet_records.WAITING)
-    assert records.load(host, fleet_records.WAITING, WaitingOneShot) == WAITING
+    assert records.load(host, fleet_records.WAITING, OneShotAwaitingTurn) == WAITING
     for _ in range(2):
         records.remove(host, fleet_records.WAITING)
-        assert records.load(host, fleet_records.WAITING, WaitingOneShot) is None
+        assert records.load(host, fleet_records.WAITING, OneShotAwaitingTurn) is None
 
 
 def test_damaged_records_of_losses_accept_and_show_nothing(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     host.path(daemon_paths.STATE).mkdir(parents=True)
-    for record in (loss_records.ACCEPTED, loss_records.LOSSES):
+    for record in (accepted_loss_records.ACCEPTED, accepted_loss_records.LOSSES):
         host.path(record).write_text("{")
-    assert (loss_records.load_acceptances(host), loss_records.load_last_losses(host)) == (
+    assert (
+        accepted_loss_records.load_accepted_losses(host),
+        accepted_loss_records.load_last_losses(host),
+    ) == (
         (),
-        LastLosses(),
+        LastLostItems(),
     )
 
 
 def test_damaged_record_of_waiting_update_reads_as_none(host: Host) -> None:
     host.path(daemon_paths.STATE).mkdir(parents=True, exist_ok=True)
-    host.path(status_records.BEHIND).write_text("{")
-    assert status_records.load_pending_update(host) is None
+    host.path(duration_and_counter_records.BEHIND).write_text("{")
+    assert duration_and_counter_records.load_pending_update(host) is None
 
 
 def test_record_of_waiting_update_is_read_back(host: Host) -> None:
-    behind = PendingUpdate(since=AT, release="7.2.0", reason=Wait.REBOOT, why="waits")
-    status_records.BEHIND.save(host, behind)
-    assert status_records.load_pending_update(host) == behind
+    behind = PendingUpdate(
+        since=AT, release="7.2.0", reason=PendingUpdateReason.REBOOT, why="waits"
+    )
+    duration_and_counter_records.BEHIND.save(host, behind)
+    assert duration_and_counter_records.load_pending_update(host) == behind
 
 
 def test_records_of_losses_are_read_back(host: Host) -> None:
-    accepted = (Acceptance(subject="link: eth1", at=AT),)
-    last = LastLosses(trial=Losses(at=AT, subjects=("link: eth2",)))
-    loss_records.ACCEPTED.save(host, accepted)
-    loss_records.LOSSES.save(host, last)
-    assert loss_records.load_acceptances(host) == accepted
-    assert loss_records.load_last_losses(host) == last
+    accepted = (AcceptedLoss(subject="link: eth1", at=AT),)
+    last = LastLostItems(trial=LostBaselineItems(at=AT, subjects=("link: eth2",)))
+    accepted_loss_records.ACCEPTED.save(host, accepted)
+    accepted_loss_records.LOSSES.save(host, last)
+    assert accepted_loss_records.load_accepted_losses(host) == accepted
+    assert accepted_loss_records.load_last_losses(host) == last
 
 
 def test_observed_boots_are_read_back_unless_their_record_is_damaged(host: Host) -> None:
     observed = ObservedBoots(entry="Linux 6.1", unproven=BootId("boot-1"))
-    status_records.OBSERVED.save(host, observed)
-    assert status_records.load_observed(host) == observed
-    host.path(status_records.OBSERVED).write_text("{")
-    assert status_records.load_observed(host) == ObservedBoots()
+    duration_and_counter_records.OBSERVED.save(host, observed)
+    assert duration_and_counter_records.load_observed_boots(host) == observed
+    host.path(duration_and_counter_records.OBSERVED).write_text("{")
+    assert duration_and_counter_records.load_observed_boots(host) == ObservedBoots()

@@ -5,15 +5,15 @@ from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.disk import Disk
 from trialboot.core import daemon_paths
-from trialboot.core.trial.boot_end import BootEnds
+from trialboot.core.trial.how_boots_ended import BootEnds
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.records import (
-    boot_records,
-    node_records,
+    duration_and_counter_records,
+    next_and_past_boot_records,
+    node_object_records,
     package_records,
-    status_records,
     trial_records,
     verdict_records,
 )
@@ -21,18 +21,20 @@ from trialboot.records.worker_trouble import clear_worker_trouble, worker_troubl
 
 
 def test_corrupt_record_of_how_boots_ended_loads_as_none(host):
-    boot_records.ENDS.save(host, BootEnds(boot="a"))
-    assert boot_records.load_boot_ends(host) == BootEnds(boot="a")
-    write(host.root, boot_records.ENDS, "half")
-    assert boot_records.load_boot_ends(host) is None
+    next_and_past_boot_records.ENDS.save(host, BootEnds(boot="a"))
+    assert next_and_past_boot_records.load_boot_ends(host) == BootEnds(boot="a")
+    write(host.root, next_and_past_boot_records.ENDS, "half")
+    assert next_and_past_boot_records.load_boot_ends(host) is None
 
 
 def test_downtime_is_returned_only_for_matching_boot_id(host):
-    assert status_records.load_downtime_seconds(host, "a") is None
-    status_records.ABSENCE.save(host, Downtime(boot="a", since=host.timestamp(), seconds=90.0))
+    assert duration_and_counter_records.load_downtime_seconds(host, "a") is None
+    duration_and_counter_records.ABSENCE.save(
+        host, Downtime(boot="a", since=host.timestamp(), seconds=90.0)
+    )
     assert (
-        status_records.load_downtime_seconds(host, "a"),
-        status_records.load_downtime_seconds(host, "b"),
+        duration_and_counter_records.load_downtime_seconds(host, "a"),
+        duration_and_counter_records.load_downtime_seconds(host, "b"),
     ) == (
         90.0,
         None,
@@ -69,8 +71,8 @@ def test_deleting_trouble_and_judgement_records_is_idempotent(host):
 
 
 def test_events_are_not_marked_as_sent_if_no_desired_state_was_ever_delivered(host):
-    node_records.save_delivered_notices(host, ("a",))
-    assert node_records.load_delivered_state(host) is None
+    node_object_records.save_delivered_notices(host, ("a",))
+    assert node_object_records.load_delivered_state(host) is None
 
 
 def test_report_only_decision_loads_unchanged_if_no_file_was_moved_aside(host):

@@ -15,15 +15,15 @@ from tests.vm.image import Image
 from tests.vm.rehearsal import first_process
 from tests.vm.rehearsing import kernel_of
 from trialboot.core.record_codec import parse_record
-from trialboot.features.rehearsal.guest.files import InitramfsBuilder
-from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
+from trialboot.features.rehearsal.guest.initramfs_files import InitramfsBuilder
+from trialboot.features.rehearsal.guest.initramfs_image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
 from trialboot.features.rehearsal.guest.python import add_python_program
-from trialboot.features.rehearsal.rules.guest import (
-    Guest,
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    GuestResults,
+    GuestTestPlan,
     NetworkNeeds,
-    Plan,
-    Report,
+    VirtualMachineBoot,
     build_qemu_command,
     parse_guest_report,
 )
@@ -56,7 +56,7 @@ class Kernel:
     def run(self, folder: Path, image: Path) -> str:
         """Boot it with an initramfs; give what came out of the second serial port."""
         host = Host()
-        guest = Guest(kernel=str(self.file), initrd=str(image))
+        guest = VirtualMachineBoot(kernel=str(self.file), initrd=str(image))
         command = build_qemu_command(guest, str(folder), host.architecture)
         host.run_check(command, seconds=_SECONDS, most_bytes=4096, environment={})
         return (folder / "result").read_text() or (folder / "console").read_text()[-2000:]
@@ -112,14 +112,16 @@ def read_node(kernel: Kernel, folder: Path, tools: dict[str, bytes]) -> NetworkN
     return parse_record(NetworkNeeds, needs)
 
 
-def replay(kernel: Kernel, folder: Path, tools: dict[str, bytes], needs: NetworkNeeds) -> Report:
+def replay(
+    kernel: Kernel, folder: Path, tools: dict[str, bytes], needs: NetworkNeeds
+) -> GuestResults:
     """Make a node's network again under a kernel."""
     image = folder / "guest.cpio"
-    plan = Plan(nonce="7", seconds=60, modules=needs.modules, steps=needs.steps)
+    plan = GuestTestPlan(nonce="7", seconds=60, modules=needs.modules, steps=needs.steps)
     tree = GuestModules(release=kernel.release, folder=str(kernel.modules))
     contents = GuestContents(plan=plan, files=tools, taken=needs.programs, modules=tree)
     write_initramfs(Host(), str(image), contents)
     said = kernel.run(folder, image)
     report = parse_guest_report(said, plan.nonce)
-    assert isinstance(report, Report), said
+    assert isinstance(report, GuestResults), said
     return report

@@ -11,16 +11,16 @@ from fnmatch import fnmatchcase
 from typing import Any, ClassVar, Final
 
 from trialboot.core.baseline.cluster_items import (
+    BaselineWorkload,
+    ExtendedResource,
     NodeReady,
-    Resource,
     RunningPods,
-    Workload,
     learn_cluster_baseline,
 )
 from trialboot.core.baseline.host_items import (
+    AbsentKernelFault,
     DeviceDriver,
     HostMount,
-    KernelHealth,
     RaidMembers,
     group_devices_by_model,
     learn_baseline_devices,
@@ -32,35 +32,35 @@ from trialboot.core.baseline.network_items import (
     BaselineItem,
     BaselineSysctl,
     LinkGateway,
-    MacOrigins,
     Neighbours,
+    NodeBpfProgram,
     NodeLink,
     NodeRoute,
     NodeRule,
-    PodPorts,
-    PodRole,
+    PodBpfProgram,
+    PodBridgePorts,
+    PodMacAssignment,
     PodRoutes,
     PodRules,
     PolicyEnforcer,
     RemoteRoutes,
-    Role,
     Tunnels,
 )
 from trialboot.core.baseline.network_summary import NetworkSummary, summarize_network
-from trialboot.core.baseline.services import learn_services
 from trialboot.core.baseline.static_routes import find_static_destinations, with_static_protocol
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import (
+from trialboot.core.baseline.systemd_services import learn_services
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.sample.devices_and_mounts import HostState
+from trialboot.core.sample.network_facts import (
     INET,
     INET6,
     Cni,
     CniConfiguration,
     Network,
-    Observation,
+    NodeSample,
     empty_if_unknown,
 )
-from trialboot.core.sample.host_facts import HostState
 from trialboot.core.timestamp import Timestamp
 
 FORMAT: Final = 2
@@ -111,16 +111,16 @@ class Baseline:
     learned_at: Timestamp
     boot: str
     kernel: str
-    roles: tuple[Role, ...]
+    roles: tuple[NodeBpfProgram, ...]
     pods: tuple[tuple[str, int], ...]
     """The number of interfaces, by class of pod. Not an item, only the total for `carried`."""
-    pod_roles: tuple[PodRole, ...]
+    pod_roles: tuple[PodBpfProgram, ...]
     links: tuple[NodeLink, ...]
     routes: tuple[NodeRoute, ...]
     remote_routes: tuple[RemoteRoutes, ...]
     rules: tuple[NodeRule, ...]
     ways: tuple[tuple[str, str], ...] = ()
-    mac_origins: tuple[MacOrigins, ...] = ()
+    mac_origins: tuple[PodMacAssignment, ...] = ()
     pod_routes: tuple[PodRoutes, ...] = ()
     pod_rules: tuple[PodRules, ...] = ()
     neighbours: tuple[Neighbours, ...] = ()
@@ -128,19 +128,19 @@ class Baseline:
     modules: tuple[str, ...] = ()
     """Loaded network modules. They are shown with a failure, but never judged."""
     cni: BaselineCni = NO_CNI
-    pod_ports: tuple[PodPorts, ...] = ()
+    pod_ports: tuple[PodBridgePorts, ...] = ()
     tunnels: tuple[Tunnels, ...] = ()
     gateways: tuple[LinkGateway, ...] = ()
     addresses: tuple[str, ...] = ()
     """The node's own addresses. A change only produces a note."""
     node_ready: tuple[NodeReady, ...] = ()
-    workloads: tuple[Workload, ...] = ()
+    workloads: tuple[BaselineWorkload, ...] = ()
     running_pods: tuple[RunningPods, ...] = ()
-    resources: tuple[Resource, ...] = ()
+    resources: tuple[ExtendedResource, ...] = ()
     devices: tuple[DeviceDriver, ...] = ()
     mounts: tuple[HostMount, ...] = ()
     raids: tuple[RaidMembers, ...] = ()
-    kernel_health: tuple[KernelHealth, ...] = ()
+    kernel_health: tuple[AbsentKernelFault, ...] = ()
     policies: tuple[PolicyEnforcer, ...] = ()
     static_routes: tuple[NodeRoute, ...] = ()
     """Compared like `routes`. Among those, 0.5.0 and older would find them gone."""
@@ -153,15 +153,16 @@ class Baseline:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Amendments:
+class BaselineAmendments:
     """The operator's file: lines or patterns of lines."""
 
+    STORED_AS: ClassVar[str] = "Amendments"
     pin: tuple[str, ...] = ()
     ignore: tuple[str, ...] = ()
     add: tuple[str, ...] = ()
 
 
-NO_AMENDMENTS: Final = Amendments()
+NO_AMENDMENTS: Final = BaselineAmendments()
 
 _PARTS: Final = tuple(part for check in CheckName for part in check.parts)
 """The fields of a baseline whose items are printed as lines."""
@@ -206,7 +207,7 @@ def learn_baseline(
 _PART_LABELS: Final = {"roles": "eBPF attachments", "pods": "links"}
 
 
-def with_non_network_items(fresh: Baseline, seen: Observation, old: Baseline | None) -> Baseline:
+def with_non_network_items(fresh: Baseline, seen: NodeSample, old: Baseline | None) -> Baseline:
     """Return the baseline with the items beyond the node's network.
 
     A part that cannot be read, as while the API server is away, keeps its lines from `old`.
@@ -237,7 +238,7 @@ def _list_cards_without_driver(host: HostState) -> Iterator[NodeLink]:
                 yield NodeLink(name=device.address, kind="", bus=device.address)
 
 
-def baseline_cni_if_agents_stable(cni: Cni) -> BaselineCni | Unknown:
+def identify_cni_if_agents_stable(cni: Cni) -> BaselineCni | Unknown:
     """Return which CNI runs; Unknown while an agent is too young for a baseline to be learned.
 
     A young agent may be about to change what it attached.
@@ -249,10 +250,10 @@ def baseline_cni_if_agents_stable(cni: Cni) -> BaselineCni | Unknown:
         minutes = f"{STABLE_SECONDS / 60:.0f} minutes"
         verb = "has" if len(fresh) == 1 else "have"
         return Unknown(f"{', '.join(sorted(fresh))} {verb} run for less than {minutes}")
-    return current_baseline_cni(cni)
+    return identify_running_cni(cni)
 
 
-def current_baseline_cni(cni: Cni) -> BaselineCni:
+def identify_running_cni(cni: Cni) -> BaselineCni:
     """Return which CNI runs. Fields that are not known are left empty."""
     agents = empty_if_unknown(cni.agents)
     item = BaselineCni(
@@ -330,13 +331,13 @@ def line_matches_any_pattern(line: str, patterns: tuple[str, ...]) -> bool:
 
 
 def find_unmatched_patterns(
-    baseline: Baseline, amendments: Amendments, others: Iterable[str] = ()
+    baseline: Baseline, amendments: BaselineAmendments, others: Iterable[str] = ()
 ) -> list[tuple[str, str]]:
     """Return key and pattern of each `ignore` or `pin` that matches nothing, nor `others`.
 
     Applications move between nodes, so a pattern that ignores one is never returned.
     """
-    whole = apply_amendments(baseline, Amendments(add=amendments.add))
+    whole = apply_amendments(baseline, BaselineAmendments(add=amendments.add))
     subjects = [*(subject for subject, _ in baseline_lines_with_subjects(whole)), *others]
     return [
         (key, pattern)
@@ -348,7 +349,7 @@ def find_unmatched_patterns(
     ]
 
 
-def apply_amendments(baseline: Baseline, amendments: Amendments) -> Baseline:
+def apply_amendments(baseline: Baseline, amendments: BaselineAmendments) -> Baseline:
     """Return the baseline without what the operator ignores, and with what the operator added.
 
     Raises `ValueError`, naming the line that cannot be parsed.
@@ -378,7 +379,7 @@ def apply_amendments(baseline: Baseline, amendments: Amendments) -> Baseline:
 
 
 _PART_OF: Final = {
-    Role: "roles",
+    NodeBpfProgram: "roles",
     NodeLink: "links",
     NodeRoute: "routes",
     BaselineSysctl: "sysctls",
@@ -389,14 +390,14 @@ _FORMS: Final = (
 )
 
 
-def parse_baseline_line(line: str) -> Role | NodeLink | NodeRoute | BaselineSysctl:
+def parse_baseline_line(line: str) -> NodeBpfProgram | NodeLink | NodeRoute | BaselineSysctl:
     """Parse a line of the operator's `add`. Raises `ValueError`, listing the valid forms."""
     kind, _, rest = line.partition(": ")
     words = rest.split()
     match kind:
         case "role" if rest.count("|") == 3:  # noqa: PLR2004  place, hook, direction, program
             place, hook, direction, program = rest.split("|")
-            return Role(place=place, hook=hook, direction=direction, program=program)
+            return NodeBpfProgram(place=place, hook=hook, direction=direction, program=program)
         case "link" if len(words) == 1:
             return NodeLink(name=rest.strip(), kind="")
         case "route" if words:

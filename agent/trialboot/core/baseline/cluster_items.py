@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import ClassVar, Final
 
 from trialboot.core.baseline.network_items import BaselineItem
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 
 STEADY_SECONDS: Final = 30.0
@@ -26,9 +26,10 @@ class NodeReady(BaselineItem):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class Workload(BaselineItem):
+class BaselineWorkload(BaselineItem):
     """A DaemonSet's pod or a static pod that was ready."""
 
+    STORED_AS: ClassVar[str] = "Workload"
     SKIPS_UNKNOWN: ClassVar[bool] = True
     SUBJECT: ClassVar[str] = "workload: {0.name}"
 
@@ -47,9 +48,10 @@ class RunningPods(BaselineItem):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class Resource(BaselineItem):
+class ExtendedResource(BaselineItem):
     """An extended resource that was allocatable, such as GPUs."""
 
+    STORED_AS: ClassVar[str] = "Resource"
     SKIPS_UNKNOWN: ClassVar[bool] = True
     SUBJECT: ClassVar[str] = "resource: {0.name}"
     VALUE: ClassVar[str] = ": {0.amount}"
@@ -73,7 +75,7 @@ def learn_cluster_baseline(
         if is_pod_up(pod) and not is_crash_looping(pod) and not has_recently_started_container(pod)
     ]
     workloads = {
-        pod.workload: Workload(name=pod.workload, revision=pod.revision)
+        pod.workload: BaselineWorkload(name=pod.workload, revision=pod.revision)
         for pod in steady
         if pod.workload
     }
@@ -83,7 +85,7 @@ def learn_cluster_baseline(
         "workloads": tuple(sorted(workloads.values())),
         "running_pods": (RunningPods(uids=uids),) if uids else (),
         "resources": tuple(
-            Resource(name=n, amount=amount) for n, amount in view.resources if amount
+            ExtendedResource(name=n, amount=amount) for n, amount in view.resources if amount
         ),
     }
 

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple
 
 from trialboot.core.baseline.network_items import BaselineItem
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.host_facts import BusDevice, HostState, MountedFileSystem
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.devices_and_mounts import BusDevice, HostState, MountedFileSystem
 
 # --- devices ------------------------------------------------------------------------------------
 
@@ -216,7 +216,7 @@ def learn_baseline_raids(state: HostState) -> tuple[RaidMembers, ...] | Unknown:
 # --- the kernel ---------------------------------------------------------------------------------
 
 
-class KernelEvent(NamedTuple):
+class KernelFaultKind(NamedTuple):
     """A kind of fault, and the traces that it leaves until the next boot."""
 
     name: str
@@ -234,32 +234,33 @@ class KernelEvent(NamedTuple):
 
 
 KERNEL_FAULTS: Final = (
-    KernelEvent("bad page", 5),
-    KernelEvent("lockup", 14, ("softlockup_count", "hardlockup_count")),
-    KernelEvent("oops", 7, ("oops_count",)),
+    KernelFaultKind("bad page", 5),
+    KernelFaultKind("lockup", 14, ("softlockup_count", "hardlockup_count")),
+    KernelFaultKind("oops", 7, ("oops_count",)),
 )
 KERNEL_WARNINGS: Final = (
-    KernelEvent("warning", 9, ("warn_count",)),
-    KernelEvent("machine check", 4),
-    KernelEvent("RCU stall", None, ("rcu_stall_count",)),
+    KernelFaultKind("warning", 9, ("warn_count",)),
+    KernelFaultKind("machine check", 4),
+    KernelFaultKind("RCU stall", None, ("rcu_stall_count",)),
 )
 """Healthy kernels have these too, or the hardware is the cause: they are never learned."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class KernelHealth(BaselineItem):
+class AbsentKernelFault(BaselineItem):
     """A kind of fault that the kernel did not have."""
 
+    STORED_AS: ClassVar[str] = "KernelHealth"
     SKIPS_UNKNOWN: ClassVar[bool] = True
     SUBJECT: ClassVar[str] = "kernel: no {0.fault}"
 
     fault: str
 
 
-def learn_baseline_kernel_health(state: HostState) -> tuple[KernelHealth, ...] | Unknown:
+def learn_baseline_kernel_health(state: HostState) -> tuple[AbsentKernelFault, ...] | Unknown:
     """Return an item for each kind of fault that this boot's kernel has not had."""
     values = state.kernel
     if isinstance(values, Unknown):
         return values
     absent = (fault for fault in KERNEL_FAULTS if values and not fault.find_evidence(values))
-    return tuple(KernelHealth(fault=fault.name) for fault in absent)
+    return tuple(AbsentKernelFault(fault=fault.name) for fault in absent)

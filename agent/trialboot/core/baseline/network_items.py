@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.sample.facts import INET
+from trialboot.core.sample.network_facts import INET
 
 NOT_LEARNED: Final = ("not learned",)
 """Replaces the extra attributes of a route or rule: 0.2.0 and older did not read them."""
@@ -51,9 +51,10 @@ def address_family_name(family: int) -> str:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class Role(BaselineItem):
+class NodeBpfProgram(BaselineItem):
     """One eBPF program at its place: `dev:eth0|skb|ingress|cil_from_netdev`."""
 
+    STORED_AS: ClassVar[str] = "Role"
     SUBJECT: ClassVar[str] = "role: {0}"
 
     place: str
@@ -67,14 +68,15 @@ class Role(BaselineItem):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class PodRole(BaselineItem):
+class PodBpfProgram(BaselineItem):
     """One program on the interfaces of a class of pods: how many of those present carried it."""
 
+    STORED_AS: ClassVar[str] = "PodRole"
     SUBJECT: ClassVar[str] = "pods: {0.pods}|{0.role.hook}|{0.role.direction}|{0.role.program}"
     VALUE: ClassVar[str] = ": on {0.carried}"
 
     pods: str
-    role: Role
+    role: NodeBpfProgram
     carried: int
 
 
@@ -99,9 +101,10 @@ class NodeLink(BaselineItem):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class PodPorts(BaselineItem):
+class PodBridgePorts(BaselineItem):
     """How many interfaces of a class of pods were up, on a bridge that is up."""
 
+    STORED_AS: ClassVar[str] = "PodPorts"
     SUBJECT: ClassVar[str] = "pod bridges: {0.pods}"
     VALUE: ClassVar[str] = ": on {0.carried}"
 
@@ -110,9 +113,10 @@ class PodPorts(BaselineItem):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class MacOrigins(BaselineItem):
+class PodMacAssignment(BaselineItem):
     """How the MACs of a class of pods were assigned: random, set ... (addr_assign_type)."""
 
+    STORED_AS: ClassVar[str] = "MacOrigins"
     SUBJECT: ClassVar[str] = "pod macs: {0.pods}"
 
     pods: str

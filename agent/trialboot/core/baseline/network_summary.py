@@ -13,29 +13,29 @@ from trialboot.core.baseline import route_summary
 from trialboot.core.baseline.network_items import (
     BaselineSysctl,
     LinkGateway,
-    MacOrigins,
     Neighbours,
+    NodeBpfProgram,
     NodeLink,
     NodeRoute,
     NodeRule,
-    PodPorts,
-    PodRole,
+    PodBpfProgram,
+    PodBridgePorts,
+    PodMacAssignment,
     PodRoutes,
     PodRules,
     RemoteRoutes,
-    Role,
     Tunnels,
 )
 from trialboot.core.baseline.sysctls import learn_baseline_sysctls
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.cni_profiles import (
     PodClass,
     bpf_program_owner,
     canonical_program_name,
     classify_pod_link,
     is_temporary_link,
 )
-from trialboot.core.sample.facts import Attachment, Link, Network, empty_if_unknown
+from trialboot.core.sample.network_facts import AttachedBpfProgram, Link, Network, empty_if_unknown
 
 TUNNEL: Final = "tun"
 """tun and tap devices: they exist as long as a VPN or a virtual machine runs."""
@@ -57,14 +57,14 @@ _F = TypeVar("_F")
 class NetworkSummary:
     """One sample in the terms of a baseline."""
 
-    roles: tuple[Role, ...] | Unknown
+    roles: tuple[NodeBpfProgram, ...] | Unknown
     ways: tuple[tuple[str, str], ...]
     """How each role is attached (tc, tcx, netkit ...): a note, never judged."""
-    pod_roles: tuple[PodRole, ...] | Unknown
+    pod_roles: tuple[PodBpfProgram, ...] | Unknown
     pods: tuple[tuple[str, int], ...] | Unknown
     """The number of interfaces, by class of pod."""
     links: tuple[NodeLink, ...] | Unknown
-    mac_origins: tuple[MacOrigins, ...]
+    mac_origins: tuple[PodMacAssignment, ...]
     routes: tuple[NodeRoute, ...] | Unknown
     remote_routes: tuple[RemoteRoutes, ...]
     pod_routes: tuple[PodRoutes, ...]
@@ -74,7 +74,7 @@ class NetworkSummary:
     sysctls: tuple[BaselineSysctl, ...] | Unknown
     tunnels: tuple[Tunnels, ...] | Unknown
     gateways: tuple[LinkGateway, ...] | Unknown
-    pod_ports: tuple[PodPorts, ...]
+    pod_ports: tuple[PodBridgePorts, ...]
     addresses: tuple[str, ...]
     """The node's own addresses: those on the links that its default routes use."""
     cards: tuple[NodeLink, ...]
@@ -165,8 +165,8 @@ def _count_entries_per_link(kind: Callable[..., _T], links: Iterable[str]) -> tu
 
 
 def _classify_attachments(
-    attachments: Iterable[Attachment], class_of: PodClass
-) -> Iterator[tuple[str | None, Role, Attachment]]:
+    attachments: Iterable[AttachedBpfProgram], class_of: PodClass
+) -> Iterator[tuple[str | None, NodeBpfProgram, AttachedBpfProgram]]:
     """Yield each attachment with its class of pods (None for the node) and its role.
 
     Transient programs are left out: those of systemd, of tools, and the probes of a starting CNI.
@@ -181,7 +181,7 @@ def _classify_attachments(
         if is_temporary_link(device):
             continue
         pods = class_of(device)
-        role = Role(
+        role = NodeBpfProgram(
             place=f"pod:{pods}" if pods else one.place,
             hook=one.hook,
             direction=one.direction,
@@ -191,14 +191,14 @@ def _classify_attachments(
 
 
 def _summarize_node_roles(
-    attachments: tuple[Attachment, ...], class_of: PodClass
-) -> tuple[Role, ...]:
+    attachments: tuple[AttachedBpfProgram, ...], class_of: PodClass
+) -> tuple[NodeBpfProgram, ...]:
     placed = _classify_attachments(attachments, class_of)
     return tuple(sorted({role for pods, role, _ in placed if pods is None}))
 
 
 def _attachment_types_by_role(
-    attachments: tuple[Attachment, ...], class_of: PodClass
+    attachments: tuple[AttachedBpfProgram, ...], class_of: PodClass
 ) -> tuple[tuple[str, str], ...]:
     ways: dict[str, set[str]] = {}
     for _, role, one in _classify_attachments(attachments, class_of):
@@ -207,14 +207,16 @@ def _attachment_types_by_role(
 
 
 def _summarize_pod_roles(
-    attachments: tuple[Attachment, ...], class_of: PodClass
-) -> tuple[PodRole, ...]:
+    attachments: tuple[AttachedBpfProgram, ...], class_of: PodClass
+) -> tuple[PodBpfProgram, ...]:
     placed = {
         (one.place, pods, role) for pods, role, one in _classify_attachments(attachments, class_of)
     }
     carried = Counter((pods, role) for _, pods, role in placed if pods)
     return tuple(
-        sorted(PodRole(pods=pods, role=role, carried=n) for (pods, role), n in carried.items())
+        sorted(
+            PodBpfProgram(pods=pods, role=role, carried=n) for (pods, role), n in carried.items()
+        )
     )
 
 
@@ -284,7 +286,9 @@ def _is_persistent_link(link: Link, bridges: set[str], plain: set[str]) -> bool:
     return link.kind not in _PROCESS_OWNED_KINDS
 
 
-def _count_pod_bridge_ports(links: tuple[Link, ...], class_of: PodClass) -> tuple[PodPorts, ...]:
+def _count_pod_bridge_ports(
+    links: tuple[Link, ...], class_of: PodClass
+) -> tuple[PodBridgePorts, ...]:
     """Count the pods' interfaces on bridges, for the classes that are on bridges at all."""
     down = {link.name for link in links if link.kind == "bridge" and not link.up}
     carried = Counter(
@@ -294,12 +298,14 @@ def _count_pod_bridge_ports(links: tuple[Link, ...], class_of: PodClass) -> tupl
         if link.master not in {"", *down}
         if (pods := class_of(link.name))
     )
-    return tuple(PodPorts(pods=pods, carried=count) for pods, count in sorted(carried.items()))
+    return tuple(
+        PodBridgePorts(pods=pods, carried=count) for pods, count in sorted(carried.items())
+    )
 
 
 def _summarize_pod_mac_origins(
     links: tuple[Link, ...], class_of: PodClass
-) -> tuple[MacOrigins, ...]:
+) -> tuple[PodMacAssignment, ...]:
     origins: dict[str, set[str]] = {}
     for link in links:
         pods = class_of(link.name)
@@ -307,5 +313,7 @@ def _summarize_pod_mac_origins(
         if pods and link.mac_origin and (link.kind != "netkit" or link.mac.strip("0:")):
             origins.setdefault(pods, set()).add(link.mac_origin)
     return tuple(
-        sorted(MacOrigins(pods=pods, origins=tuple(sorted(o))) for pods, o in origins.items())
+        sorted(
+            PodMacAssignment(pods=pods, origins=tuple(sorted(o))) for pods, o in origins.items()
+        )
     )

@@ -16,9 +16,9 @@ from trialboot.core.baseline.network_items import (
     PodRules,
     RemoteRoutes,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import PodClass
-from trialboot.core.sample.facts import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.cni_profiles import PodClass
+from trialboot.core.sample.network_facts import (
     INET,
     INET6,
     MAIN,
@@ -26,7 +26,7 @@ from trialboot.core.sample.facts import (
     Gateway,
     Network,
     Route,
-    Rule,
+    RoutingRule,
     empty_if_unknown,
 )
 
@@ -139,7 +139,9 @@ def _link_subnets(addresses: Iterable[Address]) -> set[tuple[str, str]]:
     return {(one.link, _network_cidr(*one.address.split("/"))) for one in addresses}
 
 
-def _unparsed_attributes_shared_by_all(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:
+def _unparsed_attributes_shared_by_all(
+    facts: Iterable[Route | RoutingRule],
+) -> Mapping[int, set[str]]:
     """Return, by family, the unknown attributes that all routes or rules have in common.
 
     They reflect how this kernel reports routes, and say nothing about any particular route.
@@ -151,7 +153,9 @@ def _unparsed_attributes_shared_by_all(facts: Iterable[Route | Rule]) -> Mapping
     return shared
 
 
-def _drop_common_attributes(usual: Mapping[int, set[str]], one: Route | Rule) -> tuple[str, ...]:
+def _drop_common_attributes(
+    usual: Mapping[int, set[str]], one: Route | RoutingRule
+) -> tuple[str, ...]:
     return tuple(words for words in one.more if words not in usual[one.family])
 
 
@@ -259,7 +263,7 @@ def summarize_node_rules(network: Network, class_of: PodClass) -> tuple[NodeRule
     return tuple(sorted(found))
 
 
-def links_in_rule(rule: Rule | NodeRule) -> tuple[str, ...]:
+def links_in_rule(rule: RoutingRule | NodeRule) -> tuple[str, ...]:
     """Return the incoming and outgoing links that a rule names."""
     leaving = (words.removeprefix(OUTPUT) for words in rule.more if words.startswith(OUTPUT))
     return (rule.input_link, *leaving)

@@ -1,7 +1,7 @@
 """Tells the routes of «ip route add … via» from a CNI's routes to other nodes' pods.
 
-Both have a gateway and the protocol «boot». In doubt a route leads to another node, so that a node
-which leaves the cluster raises no alarm.
+Both have a gateway and the protocol «boot». If unsure, a route leads to another node, so that a
+node which leaves the cluster raises no alarm.
 """
 
 from collections.abc import Collection
@@ -9,7 +9,7 @@ from dataclasses import replace
 from ipaddress import ip_network
 from typing import Final
 
-from trialboot.core.sample.facts import MAIN, Network, Route, empty_if_unknown
+from trialboot.core.sample.network_facts import MAIN, Network, Route, empty_if_unknown
 
 _KERNEL, _BOOT, _STATIC = 2, 3, 4  # rtnetlink.h
 _CALICO: Final = frozenset({12, 80})

@@ -4,8 +4,8 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from trialboot.core.baseline.network_items import BaselineSysctl
-from trialboot.core.sample.cni import PodClass
-from trialboot.core.sample.facts import Sysctl
+from trialboot.core.sample.cni_profiles import PodClass
+from trialboot.core.sample.network_facts import Sysctl
 
 _STRICT: Final = ("1",)
 """Strict rp_filter: a reply must arrive on the link by which the request left."""

@@ -30,21 +30,23 @@ _WITH_STEADY_VALUE: Final = (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Acceptance:
+class AcceptedLoss:
     """The operator's word that one line of the baseline may be lost."""
 
+    STORED_AS: ClassVar[str] = "Acceptance"
     SKIPS_UNKNOWN: ClassVar[bool] = True
 
     subject: str
     at: Timestamp
     lines: tuple[str, ...] = ()
-    """What the baseline had of it at that time, by `covered_lines`."""
+    """What the baseline had of it at that time, by `baseline_lines_covered_by_loss`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Losses:
+class LostBaselineItems:
     """What a worse verdict found broken."""
 
+    STORED_AS: ClassVar[str] = "Losses"
     SKIPS_UNKNOWN: ClassVar[bool] = True
 
     at: Timestamp
@@ -55,16 +57,17 @@ class Losses:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LastLosses:
+class LastLostItems:
     """The losses of the last verdict, and those of the last failed trial."""
 
+    STORED_AS: ClassVar[str] = "LastLosses"
     SKIPS_UNKNOWN: ClassVar[bool] = True
 
-    now: Losses | None = None
-    trial: Losses | None = None
+    now: LostBaselineItems | None = None
+    trial: LostBaselineItems | None = None
 
 
-def patterns_for_subjects(subjects: Iterable[str]) -> tuple[str, ...]:
+def ignore_patterns_for_losses(subjects: Iterable[str]) -> tuple[str, ...]:
     """Return patterns for exactly these subjects, and for what goes with a link among them."""
     patterns = []
     for subject in subjects:
@@ -75,21 +78,23 @@ def patterns_for_subjects(subjects: Iterable[str]) -> tuple[str, ...]:
     return tuple(patterns)
 
 
-def uncovered_subjects(subjects: Iterable[str], accepted: Iterable[str]) -> list[str]:
+def list_losses_not_accepted(subjects: Iterable[str], accepted: Iterable[str]) -> list[str]:
     """Return the subjects that still count if others are accepted."""
-    patterns = patterns_for_subjects(accepted)
+    patterns = ignore_patterns_for_losses(accepted)
     return [one for one in subjects if not any(fnmatchcase(one, each) for each in patterns)]
 
 
-def without_subjects_of_lost_links(subjects: Collection[str]) -> tuple[str, ...]:
+def without_items_of_lost_links(subjects: Collection[str]) -> tuple[str, ...]:
     """Return the subjects without those that go with a link among them."""
     links = [one for one in subjects if one.startswith(_LINK)]
-    return tuple(sorted((*links, *uncovered_subjects(subjects, links))))
+    return tuple(sorted((*links, *list_losses_not_accepted(subjects, links))))
 
 
-def covered_lines(subject: str, baseline: Sequence[tuple[str, str]]) -> tuple[str, ...]:
+def baseline_lines_covered_by_loss(
+    subject: str, baseline: Sequence[tuple[str, str]]
+) -> tuple[str, ...]:
     """Return what a subject covers of a baseline, which is given as subjects with their lines."""
-    others = set(uncovered_subjects((each for each, _ in baseline), [subject]))
+    others = set(list_losses_not_accepted((each for each, _ in baseline), [subject]))
     return tuple(
         line if each.startswith(_WITH_STEADY_VALUE) else each
         for each, line in baseline
@@ -97,23 +102,25 @@ def covered_lines(subject: str, baseline: Sequence[tuple[str, str]]) -> tuple[st
     )
 
 
-def has_acceptance_ended(
-    accepted: Acceptance,
+def has_accepted_loss_expired(
+    accepted: AcceptedLoss,
     baseline: Sequence[tuple[str, str]],
     now: Timestamp,
     *,
     awaits_trial: bool,
 ) -> bool:
     """Return whether a new baseline has learned the loss, or the loss has not come for long."""
-    left = covered_lines(accepted.subject, baseline)
+    left = baseline_lines_covered_by_loss(accepted.subject, baseline)
     if accepted.lines and set(accepted.lines).isdisjoint(left):
         return True
     return not awaits_trial and abs(seconds_between(accepted.at, now)) >= UNUSED_DAYS * 86400
 
 
-def frees_failed_trial(last: LastLosses, failed_at: str, accepted: Iterable[str]) -> bool:
+def has_failed_only_by_accepted_losses(
+    last: LastLostItems, failed_at: str, accepted: Iterable[str]
+) -> bool:
     """Return whether nothing but accepted losses has failed the trial that ended at a time."""
     lost = last.trial
     if lost is None or lost.at != failed_at:
         return False
-    return not uncovered_subjects(lost.subjects, accepted)
+    return not list_losses_not_accepted(lost.subjects, accepted)

@@ -5,14 +5,14 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.known_workloads import (
+from trialboot.core.remembered_pods import (
     Application,
     KnownWorkloads,
     ReadyWorkload,
     UsualApplicationHealth,
     list_application_results,
 )
-from trialboot.core.sample.cluster_view import ClusterView, Crash, NodePod
+from trialboot.core.sample.cluster_view import ClusterView, ContainerCrash, NodePod
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
 START_SECONDS: Final = 300.0
@@ -157,7 +157,7 @@ def count_recent_crashes(pod: NodePod, now: Timestamp, booted: Timestamp) -> int
     return 2 if crash.restarts > 1 and earlier_runs >= 2 * START_SECONDS else 1
 
 
-def _find_crash_in_this_boot(pod: NodePod, booted: Timestamp) -> Crash | None:
+def _find_crash_in_this_boot(pod: NodePod, booted: Timestamp) -> ContainerCrash | None:
     """Return a pod's last crash. A shutdown also ends containers with an error."""
     return pod.crash if pod.crash and pod.crash.at > booted else None
 

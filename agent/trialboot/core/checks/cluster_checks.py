@@ -13,25 +13,25 @@ from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline, item_matches_any_pattern
 from trialboot.core.baseline.cluster_items import (
+    BaselineWorkload,
+    ExtendedResource,
     NodeReady,
-    Resource,
     RunningPods,
-    Workload,
     has_recently_started_container,
     is_crash_looping,
     is_pod_up,
 )
 from trialboot.core.baseline.network_items import BaselineItem
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.failure_cause import describe_resource_shortfall
 from trialboot.core.sample.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.core.verdict import (
     NOT_IN_BASELINE,
     NOT_TRIED,
+    BrokenItemFinding,
     Check,
     CheckAnswer,
-    Finding,
     make_check,
 )
 
@@ -145,17 +145,17 @@ def _check_node_ready(baseline: Baseline, view: ClusterView) -> Check:
     if not baseline.node_ready:
         return make_check(CheckName.NODE, idle=NOT_IN_BASELINE)
     why = view.unready or ("" if view.is_of_this_boot else _STALE)
-    lost = Finding(NodeReady().subject, f"the Node is not Ready, it was before: {why}")
+    lost = BrokenItemFinding(NodeReady().subject, f"the Node is not Ready, it was before: {why}")
     return make_check(CheckName.NODE, [lost] if why else [])
 
 
 def _split_into_failures_and_notes(
     losses: Sequence[tuple[BaselineItem, str]], strict: tuple[str, ...]
-) -> tuple[list[Finding], list[str]]:
+) -> tuple[list[BrokenItemFinding], list[str]]:
     """Split losses into failures, for the lines that `strict` names, and notes."""
     return (
         [
-            Finding(one.subject, words)
+            BrokenItemFinding(one.subject, words)
             for one, words in losses
             if item_matches_any_pattern(one, strict)
         ],
@@ -168,7 +168,7 @@ def _split_into_failures_and_notes(
 
 
 def find_resource_shortfalls(
-    items: Sequence[Resource], view: ClusterView
+    items: Sequence[ExtendedResource], view: ClusterView
 ) -> list[tuple[BaselineItem, str]]:
     """Return the resources of which fewer are allocatable than expected, each with a sentence."""
     now = Counter(dict(view.resources))
@@ -246,7 +246,7 @@ def _check_workloads(
     )
 
 
-def _awaits_controller(expected: Workload, view: ClusterView) -> bool:
+def _awaits_controller(expected: BaselineWorkload, view: ClusterView) -> bool:
     """Return whether a DaemonSet has only pods that a graceful shutdown has ended.
 
     Its controller replaces them after a pause, which doubles with each one, up to 15 minutes.
@@ -292,7 +292,7 @@ def _is_pod_blocked_until_verdict(pod: NodePod) -> bool:
     return any(one.is_gate and one.age is not None for one in pod.containers)
 
 
-def why_workload_excused(expected: Workload, pods: Sequence[NodePod]) -> str:
+def why_workload_excused(expected: BaselineWorkload, pods: Sequence[NodePod]) -> str:
     """Return why it is not this boot's fault that a workload is not up; empty if it may be."""
     if not pods:
         return "has no pod on this node any more"
@@ -375,7 +375,7 @@ def _is_refused(pod: NodePod) -> bool:
 # --- what the cordon causes ---------------------------------------------------------------------
 
 
-def update_workloads_left_to_soak(view: ClusterView, *, is_control: bool) -> tuple[str, ...]:
+def update_pods_checked_only_in_soak(view: ClusterView, *, is_control: bool) -> tuple[str, ...]:
     """Return the workloads that trials leave to the soak, after a verdict under the cordon.
 
     A pod may need one that was drained and cannot return. The known-good's boot after a rollback

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from trialboot.core.sample.cni import PROFILES
+from trialboot.core.sample.cni_profiles import PROFILES
 
 _SPELLINGS: Final = {"aws": "the Amazon VPC CNI", "ovn-kubernetes": "OVN-Kubernetes"}
 _LOWER_CASE: Final = frozenset({"flannel", "kube-router"})

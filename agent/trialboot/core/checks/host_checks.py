@@ -14,19 +14,19 @@ from trialboot.core.baseline.baseline import Baseline, item_matches_any_pattern
 from trialboot.core.baseline.host_items import (
     KERNEL_FAULTS,
     KERNEL_WARNINGS,
+    AbsentKernelFault,
     DeviceDriver,
     HostMount,
-    KernelHealth,
     RaidMembers,
     group_devices_by_model,
     index_by_mount_point,
     zfs_pool_name,
 )
 from trialboot.core.baseline.network_items import BaselineItem
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.host_facts import HostState
-from trialboot.core.verdict import NOT_IN_BASELINE, Check, Finding, make_check
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.sample.devices_and_mounts import HostState
+from trialboot.core.verdict import NOT_IN_BASELINE, BrokenItemFinding, Check, make_check
 
 _P = TypeVar("_P", bound=BaselineItem)
 _NO_SUBSTITUTE: Final = "nouveau"
@@ -99,7 +99,7 @@ def _check_items(
     for item, weight, words, is_proof in differences:
         is_pinned = weight is not _Severity.HARMLESS and item_matches_any_pattern(item, pinned)
         if is_pinned or (name in strict and _fails_trial(weight)):
-            failed.append(Finding(item.subject, words))
+            failed.append(BrokenItemFinding(item.subject, words))
             has_proof |= is_proof
             if weight is _Severity.LOST:
                 clear.append(item.subject)
@@ -232,7 +232,7 @@ def _compare_raids(items: Sequence[RaidMembers], state: HostState) -> list[_Diff
 # --- the kernel ---------------------------------------------------------------------------------
 
 
-def _check_kernel_health(items: Sequence[KernelHealth], state: HostState) -> Check:
+def _check_kernel_health(items: Sequence[AbsentKernelFault], state: HostState) -> Check:
     """Fail on a fault that the last good boot did not have, in a trial or not.
 
     A paused virtual machine has a soft lockup too, and goes on unharmed. So that is no proof, and
@@ -252,7 +252,7 @@ def _check_kernel_health(items: Sequence[KernelHealth], state: HostState) -> Che
             is_soft = event.name == "lockup" and not dict(state.kernel).get("hardlockup_count")
             if event.name in expected and not (is_soft and state.is_up_for_a_day):
                 has_proof |= not is_soft
-                failed.append(Finding(expected[event.name].subject, words))
+                failed.append(BrokenItemFinding(expected[event.name].subject, words))
             else:
                 notes.append(words)
     check = make_check(CheckName.KERNEL, failed, notes, conclusive=bool(failed))

@@ -9,25 +9,32 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.host_items import group_devices_by_model
-from trialboot.core.check_name import CheckName
-from trialboot.core.checks.compare import find_missing_network_modules
-from trialboot.core.checks.dead_devices import find_dead_devices, with_dead_devices
-from trialboot.core.checks.firmware_failures import classify_firmware_fault
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.checks.compare_with_baseline import find_missing_network_modules
+from trialboot.core.checks.failed_device_firmware import (
+    find_devices_with_failed_firmware,
+    with_failed_device_firmware,
+)
+from trialboot.core.checks.firmware_errors_in_log import classify_firmware_fault
 from trialboot.core.checks.network.running_agents import find_unreported_refusals
-from trialboot.core.checks.usual_kernel_errors import error_kind, error_source, select_new_errors
-from trialboot.core.facts import Unknown
+from trialboot.core.checks.usual_kernel_errors import (
+    error_source,
+    normalize_kernel_error,
+    select_new_errors,
+)
 from trialboot.core.failure_cause import KERNEL_REPORTS, KERNEL_WROTE, quotes_verifier
-from trialboot.core.sample.cni import SPLAT
-from trialboot.core.sample.facts import Observation, empty_if_unknown
-from trialboot.core.sample.refusals import MAX_QUOTES, refusal_kind
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.sample.cni_profiles import SPLAT
+from trialboot.core.sample.kernel_refusals import MAX_QUOTES, strip_refusal_details
+from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.status_enums import Outcome
 from trialboot.core.suspects import is_new_kernel, mentions_change, mentions_module, mentions_word
-from trialboot.core.update.change import Change
-from trialboot.core.verdict import Verdict, broken_subjects
+from trialboot.core.update.next_boot_change import Change
+from trialboot.core.verdict import Verdict, names_of_broken_items
 
 _MAX_OTHERS: Final = 5
 _RESOURCE_VENDORS: Final = {
@@ -41,9 +48,10 @@ _NO_PROOF: Final = re.compile(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class KernelEvidence:
+class BootKernelErrors:
     """The kernel's errors in a boot, and what tells which of them matter."""
 
+    STORED_AS: ClassVar[str] = "KernelEvidence"
     errors: tuple[str, ...] | Unknown = ()
     """The oldest first."""
     usual: tuple[str, ...] | None = None
@@ -56,11 +64,11 @@ class KernelEvidence:
     """After a rollback: the lines that counted against the candidate."""
 
 
-def explain_verdict(
+def add_log_errors_to_verdict(
     verdict: Verdict,
     baseline: Baseline | None,
-    seen: Observation,
-    kernel: KernelEvidence,
+    seen: NodeSample,
+    kernel: BootKernelErrors,
     *,
     is_candidate: bool,
 ) -> Verdict:
@@ -74,8 +82,10 @@ def explain_verdict(
     devices = set(_name_lost_devices(verdict, baseline, seen)) - {""} if baseline else set()
     if baseline and is_candidate and kernel.usual is not None:
         present = empty_if_unknown(seen.host.devices)
-        dead = list(find_dead_devices(baseline.devices, present, new, kernel.usual))
-        verdict = with_dead_devices(verdict, dead)
+        dead = list(
+            find_devices_with_failed_firmware(baseline.devices, present, new, kernel.usual)
+        )
+        verdict = with_failed_device_firmware(verdict, dead)
         devices.update(one.address for one in dead)
     if verdict.outcome is Outcome.SOUND:
         return verdict
@@ -110,7 +120,7 @@ def explain_verdict(
 
 
 def _select_causes(
-    new: Sequence[str], kernel: KernelEvidence, devices: set[str], modules: Sequence[str]
+    new: Sequence[str], kernel: BootKernelErrors, devices: set[str], modules: Sequence[str]
 ) -> tuple[str, ...]:
     """Return the new errors that name a change, or one of these lost devices and modules."""
     reworded = _find_sources_that_may_reword(kernel)
@@ -126,11 +136,11 @@ def _select_causes(
             ranks[line] = (not is_changed, not is_lost, not fault, not SPLAT.search(line))
     kinds: dict[str, str] = {}
     for line in sorted(ranks, key=ranks.__getitem__):
-        kinds.setdefault(error_kind(line), line)
+        kinds.setdefault(normalize_kernel_error(line), line)
     return tuple(kinds.values())[:MAX_QUOTES]
 
 
-def _find_sources_that_may_reword(kernel: KernelEvidence) -> set[str]:
+def _find_sources_that_may_reword(kernel: BootKernelErrors) -> set[str]:
     """Return the drivers of a new kernel that no longer log one of their usual errors."""
     if not any(map(is_new_kernel, kernel.changes)):
         return set()
@@ -148,9 +158,9 @@ def _select_others(lines: Sequence[str]) -> list[str]:
     return sorted(turns, key=turns.__getitem__)[:_MAX_OTHERS]
 
 
-def _name_lost_devices(verdict: Verdict, baseline: Baseline, seen: Observation) -> Iterator[str]:
+def _name_lost_devices(verdict: Verdict, baseline: Baseline, seen: NodeSample) -> Iterator[str]:
     """Yield the names and bus addresses by which the kernel knows the devices that failed."""
-    broken = broken_subjects(verdict.checks)
+    broken = names_of_broken_items(verdict.checks)
     silent = {one.link for one in baseline.gateways if one.subject in broken}
     for link in baseline.links:
         if link.subject in broken or not silent.isdisjoint({link.name, link.master}):
@@ -169,14 +179,14 @@ def _name_lost_devices(verdict: Verdict, baseline: Baseline, seen: Observation) 
 
 
 def _quote_agents(
-    verdict: Verdict, baseline: Baseline | None, seen: Observation
+    verdict: Verdict, baseline: Baseline | None, seen: NodeSample
 ) -> tuple[list[str], list[str]]:
     """Return the agents' refusals: the new ones that explain lost packets, and the others."""
     pings = (why for one in verdict.checks if one.name == CheckName.PROOF for why in one.reasons)
     usual = baseline.cni.refusals if baseline and verdict.reasons[0] in pings else None
     causes, others = [], []
     for agent, quote in find_unreported_refusals(seen.cni, verdict.reasons):
-        kind = refusal_kind(quote)
+        kind = strip_refusal_details(quote)
         if kind and usual is not None and (agent, kind) not in usual:
             causes.append(f"the kernel refused {agent}: {quote}")
         else:

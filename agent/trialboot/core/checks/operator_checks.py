@@ -7,17 +7,17 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.safe_text import shorten
+from trialboot.core.safe_text import shorten_text
 from trialboot.core.verdict import Check, CheckAnswer, make_check, truncate_reasons
 
 _ANSWERS: Final = {0: CheckAnswer.PASS, 2: CheckAnswer.FAIL}
 _MAX_LINE_LENGTH: Final = 200
 
 
-class CheckLevel(TextEnum):
+class OperatorCheckLevel(TextEnum):
     """How much a check counts: the name of its folder, without `.d`."""
 
     REQUIRED = "required"
@@ -30,7 +30,7 @@ class OperatorCheck:
 
     name: str
     """Its folder and file, such as `required.d/10-gateway`, made printable."""
-    level: CheckLevel
+    level: OperatorCheckLevel
     answer: CheckAnswer
     why: str = ""
     """The reason for the answer; empty if it passed."""
@@ -40,7 +40,7 @@ class OperatorCheck:
 
 
 def judge_operator_check_exit(
-    name: str, level: CheckLevel, *, code: int | None, output: bytes, seconds: float
+    name: str, level: OperatorCheckLevel, *, code: int | None, output: bytes, seconds: float
 ) -> OperatorCheck:
     """Return the result of a check that has run; `code` is None if it timed out.
 
@@ -60,7 +60,9 @@ def judge_operator_check_exit(
     )
 
 
-def make_result_for_unrunnable_check(name: str, level: CheckLevel, why: str) -> OperatorCheck:
+def make_result_for_unrunnable_check(
+    name: str, level: OperatorCheckLevel, why: str
+) -> OperatorCheck:
     """Return the result of a check that could not be run: no verdict."""
     return OperatorCheck(
         name=name, level=level, answer=CheckAnswer.NO_VERDICT, why=f"was not run: {why}"
@@ -83,7 +85,7 @@ def combine_operator_checks(results: tuple[OperatorCheck, ...] | Unknown | None)
         why = f"the checks of your own have no result: {results.why}"
         return make_check(CheckName.OPERATOR, undecided=[why])
     results = results or ()
-    required = [check for check in results if check.level is CheckLevel.REQUIRED]
+    required = [check for check in results if check.level is OperatorCheckLevel.REQUIRED]
     answers = {check.answer for check in required}
     worst_first = (CheckAnswer.FAIL, CheckAnswer.NO_VERDICT)
     answer = next((answer for answer in worst_first if answer in answers), CheckAnswer.PASS)
@@ -104,7 +106,7 @@ def _describe_results(checks: Iterable[OperatorCheck]) -> tuple[str, ...]:
 
 def _quote_last_line(text: str) -> str:
     last = next((line.strip() for line in reversed(text.splitlines()) if line.strip()), "")
-    cut = shorten(last, _MAX_LINE_LENGTH)
+    cut = shorten_text(last, _MAX_LINE_LENGTH)
     return f"«{cut}»" if cut else "nothing"
 
 

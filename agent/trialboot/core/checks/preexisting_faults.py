@@ -10,13 +10,15 @@ from typing import ClassVar, Final
 
 from trialboot.core.baseline.baseline import line_matches_any_pattern
 from trialboot.core.checks.network.active_proof import TARGETS
-from trialboot.core.checks.network.comparison import ComparisonContext
-from trialboot.core.checks.network.pings import Group, subjects_for_ping_groups
-from trialboot.core.checks.optional_items import extra_network_subjects
-from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, broken_subjects
+from trialboot.core.checks.network.baseline_comparison import ComparisonContext
+from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
+from trialboot.core.checks.optional_baseline_items import list_optional_network_items
+from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, names_of_broken_items
 
 _BROKEN_BEFORE: Final = "it was broken before the reboot"
-_FILTERED: Final = subjects_for_ping_groups(*(one for one in Group if one is not Group.API))
+_FILTERED: Final = baseline_names_of_ping_groups(
+    *(one for one in PingGroup if one is not PingGroup.API)
+)
 """Pings that a firewall or a policy may drop while applications work."""
 
 
@@ -38,13 +40,13 @@ def find_preexisting_faults(verdict: Verdict, case: ComparisonContext) -> frozen
     ends with its boot, and the operator's targets are left out one by one.
     """
     filtered = (one for one in _FILTERED if not line_matches_any_pattern(one, case.pinned))
-    spare = extra_network_subjects(case).union(filtered)
-    broken = broken_subjects(verdict.checks) - {TARGETS}
+    spare = list_optional_network_items(case).union(filtered)
+    broken = names_of_broken_items(verdict.checks) - {TARGETS}
     broken -= {one.subject for one in case.baseline.kernel_health}
     return None if broken - spare else frozenset(broken)
 
 
-def mark_subjects_as_not_tried(check: Check, subjects: Collection[str], why: str = "") -> Check:
+def mark_items_as_not_tested(check: Check, subjects: Collection[str], why: str = "") -> Check:
     """Return the check with these subjects as not tried. It passes if no other one is broken."""
     left_out = [subject for subject in check.broken if subject in subjects]
     if not left_out:

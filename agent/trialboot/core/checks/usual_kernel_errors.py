@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from typing import Final, NamedTuple
 
-from trialboot.core.checks.firmware_failures import FirmwareFault, classify_firmware_fault
+from trialboot.core.checks.firmware_errors_in_log import FirmwareFault, classify_firmware_fault
 
 MAX_ERRORS: Final = 256
 _MAX_OF_A_KIND: Final = 8
@@ -30,17 +30,17 @@ class _Message(NamedTuple):
     words: frozenset[str]
 
 
-def error_kind(line: str) -> str:
+def normalize_kernel_error(line: str) -> str:
     """Return a line without the numbers and addresses that differ from boot to boot."""
     return _NUMBER.sub("#", line)
 
 
 def error_source(line: str) -> str:
     """Return the first word of a line, which usually names a driver or a subsystem."""
-    return re.split(r"[: ]", error_kind(line).lower(), maxsplit=1)[0]
+    return re.split(r"[: ]", normalize_kernel_error(line).lower(), maxsplit=1)[0]
 
 
-def limit_errors(lines: Iterable[str]) -> tuple[str, ...]:
+def limit_kernel_error_lines(lines: Iterable[str]) -> tuple[str, ...]:
     """Return at most `MAX_ERRORS` different lines, in their order.
 
     Repetitions of one kind are dropped first, and lines about firmware last.
@@ -48,7 +48,7 @@ def limit_errors(lines: Iterable[str]) -> tuple[str, ...]:
     counts: Counter[str] = Counter()
     ranks = {}
     for line in dict.fromkeys(lines):
-        kind = error_kind(line)
+        kind = normalize_kernel_error(line)
         counts[kind] += 1
         if line and counts[kind] <= _MAX_OF_A_KIND:
             ranks[line] = (-classify_firmware_fault(line), counts[kind])
@@ -77,7 +77,7 @@ def _list_failed_devices(lines: Iterable[str]) -> set[str]:
 
 
 def _parse_message(line: str) -> _Message:
-    source, text = error_source(line), error_kind(line).lower()
+    source, text = error_source(line), normalize_kernel_error(line).lower()
     words = frozenset(_WORD.findall(_FILE.sub("", text))) - _FILLERS - {source}
     return _Message(source, frozenset(_FILE.findall(text)), classify_firmware_fault(line), words)
 

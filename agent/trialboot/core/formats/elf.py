@@ -4,7 +4,7 @@ import struct
 from collections.abc import Callable, Collection, Mapping
 from typing import Final, TypeAlias
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 
 Piece: TypeAlias = Callable[[int, int], bytes]
 """Reads bytes from a file: `piece(length, offset)`, like pread(2)."""

@@ -8,7 +8,7 @@ zboot). Either may be a section of a UEFI stub.
 import re
 from typing import Final, NamedTuple
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.pe import parse_headers
 
 HEAD: Final = 0x20000

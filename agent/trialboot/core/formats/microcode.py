@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 
 FOLDER: Final = "kernel/x86/microcode/"
 """Where the kernel looks in an initrd (Documentation/arch/x86/microcode.rst)."""

@@ -8,7 +8,7 @@ import struct
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package, Unknown
 
 _COUNTS: Final = struct.Struct(">II")
 _ENTRY: Final = struct.Struct(">IIII")

@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import Any, Final, TypeAlias
 
 from trialboot.core.errors import ConfigError
-from trialboot.core.formats.suggestions import suggest_corrected_lines
+from trialboot.core.formats.typo_suggestions import suggest_corrected_lines
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -45,7 +45,7 @@ _INVALID_BYTE: Final = re.compile("[\udc80-\udcff]")
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Mistake:
+class ConfigMistake:
     """A mistake, and what to write instead, in one line."""
 
     line: int
@@ -69,11 +69,11 @@ class _Statement:
 
 
 @dataclass(frozen=True)
-class Document:
+class TomlDocument:
     """A parsed file, without the lines that are not valid TOML."""
 
     table: Mapping[str, Any] = field(default_factory=dict)
-    mistakes: tuple[Mistake, ...] = ()
+    mistakes: tuple[ConfigMistake, ...] = ()
     text: str = ""
 
     def find_line_number(self, key: Key, item: str | None = None) -> int:
@@ -120,7 +120,7 @@ def encode_with_original_bom_and_eol(text: str, before: bytes) -> bytes:
     return mark + text.encode("utf-8", "surrogateescape")
 
 
-def raise_first_config_error(path: str, mistakes: Sequence[Mistake]) -> None:
+def raise_first_config_error(path: str, mistakes: Sequence[ConfigMistake]) -> None:
     """Raise `ConfigError` with the first mistake of a file, if it has one."""
     if mistakes:
         more = len(mistakes) - 1
@@ -128,23 +128,23 @@ def raise_first_config_error(path: str, mistakes: Sequence[Mistake]) -> None:
         raise ConfigError(f"{mistakes[0].format_with_path(path)}{others}")
 
 
-def parse_document(raw: bytes) -> Document:
+def parse_document(raw: bytes) -> TomlDocument:
     """Parse a file. The result is valid only if it has no mistakes."""
     if raw.startswith(_UTF_16) or b"\0" in raw:
         why = "this file is in UTF-16, or damaged: save it as UTF-8"
-        return Document(mistakes=(Mistake(1, why),))
+        return TomlDocument(mistakes=(ConfigMistake(1, why),))
     if len(raw) > _MAX_BYTES:
         why = f"this file has more than {_MAX_BYTES >> 10} KiB: too large for a configuration"
-        return Document(mistakes=(Mistake(1, why),))
+        return TomlDocument(mistakes=(ConfigMistake(1, why),))
     text = decode_toml_bytes(raw)
-    mistakes: list[Mistake] = []
+    mistakes: list[ConfigMistake] = []
     while len(mistakes) < _MAX_MISTAKES:
         table = _try_parse_toml(text)
         if not isinstance(table, str):
-            return Document(table, (*mistakes, *_iter_encoding_errors(text)), text)
+            return TomlDocument(table, (*mistakes, *_iter_encoding_errors(text)), text)
         mistake, text = _extract_first_syntax_error(text, table)
         mistakes.append(mistake)
-    return Document(mistakes=tuple(mistakes))
+    return TomlDocument(mistakes=tuple(mistakes))
 
 
 def _try_parse_toml(text: str) -> dict[str, Any] | str:
@@ -156,7 +156,7 @@ def _try_parse_toml(text: str) -> dict[str, Any] | str:
     return table
 
 
-def _extract_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
+def _extract_first_syntax_error(text: str, error: str) -> tuple[ConfigMistake, str]:
     """Return the first mistake of a text, and the text without it."""
     statements = list(_split_statements(text))
     at = _first_invalid_statement_index(statements)
@@ -183,7 +183,7 @@ def _extract_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
             end += 1
     gap = "\n".join(statement.text for statement in statements[at:end]).count("\n")
     kept = [statement.text for statement in statements]
-    return Mistake(line, what), "\n".join([*kept[:at], instead + "\n" * gap, *kept[end:]])
+    return ConfigMistake(line, what), "\n".join([*kept[:at], instead + "\n" * gap, *kept[end:]])
 
 
 def _first_invalid_statement_index(statements: Sequence[_Statement]) -> int:
@@ -199,11 +199,11 @@ def _is_invalid_toml(text: str) -> bool:
     return isinstance(_try_parse_toml(text), str)
 
 
-def _iter_encoding_errors(text: str) -> Iterator[Mistake]:
+def _iter_encoding_errors(text: str) -> Iterator[ConfigMistake]:
     if _INVALID_BYTE.search(text):
         for statement in _split_statements(text):
             if _has_invalid_utf8(statement.text):
-                yield Mistake(statement.line, _not_utf8_message("a value is misread"))
+                yield ConfigMistake(statement.line, _not_utf8_message("a value is misread"))
 
 
 def _not_utf8_message(what: str) -> str:

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from functools import cmp_to_key, partial
 from typing import Final
 
-from trialboot.core.facts import Unknown
-from trialboot.core.formats.quotes import strip_quotes
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.formats.quoted_values import strip_quotes
 from trialboot.core.menus.uki import UnifiedImage
 
 FILE_LIMIT: Final = 64 * 1024

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from itertools import groupby
 from typing import Final
 
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.menus.bls import EntryFile
 from trialboot.core.menus.grub_lexer import VARIABLE, split_commands, to_kernel_command_line
 from trialboot.core.menus.menu import MenuEntry

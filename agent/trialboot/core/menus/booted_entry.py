@@ -3,8 +3,8 @@
 import re
 from typing import Final
 
-from trialboot.core.command_line import get_argument_value
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.basic_host_facts import EntryId, Unknown
+from trialboot.core.kernel_command_line import get_argument_value
 from trialboot.core.menus.menu import (
     BOOT_WORD,
     CANDIDATE,
@@ -39,7 +39,7 @@ def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...
         if kept == menu.known_good:
             return (KNOWN_GOOD,)
         return Unknown(f"no entry boots the kept boot set {kept} any more")
-    if find_booted_kept_candidate(command_line, menu.booted):
+    if find_booted_candidate_fingerprint(command_line, menu.booted):
         return (CANDIDATE,)
     if menu.loader == SYSTEMD_BOOT:
         booted = _match_systemd_boot_entry(menu, command_line)
@@ -60,7 +60,7 @@ def was_booted_from_known_good_entry(command_line: str, selected: str) -> bool |
     return _was_booted_from(KNOWN_GOOD, BOOT_WORD, command_line, selected)
 
 
-def find_booted_kept_candidate(command_line: str, selected: str) -> str:
+def find_booted_candidate_fingerprint(command_line: str, selected: str) -> str:
     """Return the fingerprint that our entry for a candidate has started; empty if it has not."""
     is_ours = _was_booted_from(CANDIDATE, CANDIDATE_WORD, command_line, selected) is True
     return str(get_argument_value(command_line, CANDIDATE_WORD)) if is_ours else ""

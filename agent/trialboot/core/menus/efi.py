@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 from uuid import UUID
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 
 ACTIVE: Final = 1
 """LOAD_OPTION_ACTIVE: the firmware may start it."""

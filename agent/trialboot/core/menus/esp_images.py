@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.architecture import Architecture
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import TRIAL_FOLDER, LoadOption, Partition, is_trialboot_load_option
 
 _LOADERS: Final = ("shim", "grub", "boot")

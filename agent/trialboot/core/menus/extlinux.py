@@ -8,7 +8,7 @@ import posixpath
 from collections.abc import Iterator
 from typing import Final
 
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.menus.menu import Menu, MenuEntry
 
 EXTLINUX: Final = "U-Boot or EXTLINUX (extlinux.conf)"

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from typing import Final, NamedTuple
 
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.menus.bls import EntryFile
 from trialboot.core.menus.grub_commands import COMMANDS
 from trialboot.core.menus.grub_conditions import is_word_known_before_boot
@@ -22,6 +22,7 @@ from trialboot.core.menus.grub_entries import (
 )
 from trialboot.core.menus.grub_interpreter import ParsedScript, ScriptRun, initial_script_state
 from trialboot.core.menus.grub_lexer import split_commands
+from trialboot.core.menus.grub_saved_default import ONCE, with_one_shot
 from trialboot.core.menus.grub_script import parse_script
 from trialboot.core.menus.menu import (
     ADMIN_SAVED,
@@ -32,11 +33,10 @@ from trialboot.core.menus.menu import (
     OWN_BLOCK,
     RAID_MEMBER,
     SAVED,
-    Carrier,
     Menu,
+    OneShotCarrier,
     known_good_fingerprint,
 )
-from trialboot.core.menus.saved_entry import ONCE, with_one_shot
 
 BLOCK_SIZE: Final = 1024
 """The size of an environment block, in bytes.
@@ -59,7 +59,7 @@ _MENU_FOLDER: Final = re.compile(r"^\$\{?(?:prefix|config_directory)\}?/")
 
 
 @dataclass(frozen=True, slots=True)
-class Script:
+class GrubScriptFile:
     """A file that GRUB reads as a script."""
 
     name: str
@@ -112,7 +112,7 @@ def list_sourced_files(text: str) -> tuple[str, ...]:
 
 
 def parse_menu(
-    text: str | Sequence[Script],
+    text: str | Sequence[GrubScriptFile],
     environment: Mapping[str, str],
     boot_entries: Sequence[EntryFile] | None = None,
     *,
@@ -124,14 +124,14 @@ def parse_menu(
     Unknown. `platform` is GRUB's name for the firmware, if it is known. The reason names the file
     and line that was not understood.
     """
-    files = (Script("grub.cfg", text),) if isinstance(text, str) else tuple(text)
+    files = (GrubScriptFile("grub.cfg", text),) if isinstance(text, str) else tuple(text)
     entries = None if boot_entries is None else tuple(boot_entries)
     return _parse_menu_cached(files, tuple(environment.items()), entries, platform)
 
 
 @lru_cache(maxsize=8)  # every snapshot has the same menu until a file changes
 def _parse_menu_cached(
-    files: tuple[Script, ...],
+    files: tuple[GrubScriptFile, ...],
     block: tuple[tuple[str, str], ...],
     boot_entries: tuple[EntryFile, ...] | None,
     platform: str,
@@ -182,7 +182,7 @@ def _parse_menu_cached(
     return replace(menu, entries=flag_entries_altered_by_one_shot(menu.entries, once.entries))
 
 
-def _parse_script_file(file: Script) -> ParsedScript:
+def _parse_script_file(file: GrubScriptFile) -> ParsedScript:
     try:
         return ParsedScript(file.name, parse_script(file.text))
     except LoaderError as error:
@@ -267,12 +267,12 @@ def _describe_unresolved_settings(now: ScriptRun, later: ScriptRun) -> Iterator[
         yield f"{later.places[_CARRIER]}: what carries its one-shots is not known: «{value}»"
 
 
-def _parse_one_shot_carrier(run: ScriptRun) -> Carrier | None:
+def _parse_one_shot_carrier(run: ScriptRun) -> OneShotCarrier | None:
     kind, _, folder = run.state.variables.get(_CARRIER, "").partition(":")
     is_known = (
         folder.startswith("/") if kind in _FOLDER_CARRIERS else kind == RAID_MEMBER and folder
     )
-    return Carrier(kind, folder) if is_known else None
+    return OneShotCarrier(kind, folder) if is_known else None
 
 
 def _why_menu_waits_for_key(timeouts: Sequence[str]) -> str:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.menus.bls import EntryFile
 from trialboot.core.menus.blscfg import build_blscfg_entries
 from trialboot.core.menus.grub_commands import (

@@ -6,15 +6,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.grub import (
     BLOCK_SIZE,
     format_environment,
     format_variable,
     parse_environment,
 )
-from trialboot.core.menus.menu import ADMIN_SAVED, KNOWN_GOOD
-from trialboot.core.menus.saved_entry import (
+from trialboot.core.menus.grub_saved_default import (
     FAILED,
     FALLBACK,
     ONCE,
@@ -23,6 +22,7 @@ from trialboot.core.menus.saved_entry import (
     SAVED,
     without_trialboot_settings,
 )
+from trialboot.core.menus.menu import ADMIN_SAVED, KNOWN_GOOD
 
 SECOND_BLOCK: Final = "env_block"
 """The variable of grubenv that gives the location of GRUB's second block."""

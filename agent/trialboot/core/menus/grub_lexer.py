@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 
 Command = tuple[str, ...]
 """The words of one command. A brace is a command of its own; a variable stays `${name}`."""

@@ -10,13 +10,13 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from typing import Final
 
-from trialboot.core import shared_terms
+from trialboot.core import status_enums
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.command_line import get_argument_value
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.kernel_command_line import get_argument_value
 from trialboot.core.menus.uki import UnifiedImage
 
-KNOWN_GOOD: Final = EntryId(shared_terms.KNOWN_GOOD)
+KNOWN_GOOD: Final = EntryId(status_enums.KNOWN_GOOD)
 """Our entry. It is the first of the menu: GRUB boots it when it has lost all settings."""
 CANDIDATE: Final = EntryId("trialboot-candidate")
 """Our entry for a candidate that no entry of the host loads. Only a one-shot leads to it."""
@@ -122,7 +122,7 @@ class MenuEntry:
 
 
 @dataclass(frozen=True, slots=True)
-class Carrier:
+class OneShotCarrier:
     """A place for one-shots other than GRUB's own environment block."""
 
     kind: str
@@ -162,7 +162,7 @@ class Menu:
     """The loader adds words of its own to the arguments of its entries."""
     booted: str = ""
     """The entry of the current boot, as reported by systemd-boot or by a board's files."""
-    carrier: Carrier | None = None
+    carrier: OneShotCarrier | None = None
     """Where this menu reads the one-shot; None for GRUB's environment block."""
     asks_password: bool = False
     """GRUB has superusers: an entry that is not unrestricted waits for a password."""

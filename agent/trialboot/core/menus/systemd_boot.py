@@ -12,7 +12,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import Final
 
 from trialboot.core.architecture import X86_64
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.menus.bls import (
     BootEntry,
     EntryFile,
@@ -22,7 +22,7 @@ from trialboot.core.menus.bls import (
     sort_entries,
     strip_boot_counters,
 )
-from trialboot.core.menus.id_patterns import escape_glob, matches_pattern, parse_glob_pattern
+from trialboot.core.menus.entry_id_patterns import escape_glob, matches_pattern, parse_glob_pattern
 from trialboot.core.menus.menu import (
     KNOWN_GOOD,
     OUR_ENTRIES,

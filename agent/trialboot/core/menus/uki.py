@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from trialboot.core.architecture import Architecture
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.pe import SectionHeader, parse_headers
-from trialboot.core.formats.quotes import strip_quotes
+from trialboot.core.formats.quoted_values import strip_quotes
 
 TEXT_LIMIT: Final = 64 * 1024
 """The maximum size of a text section, in bytes."""

@@ -9,7 +9,7 @@ from trialboot.core.timestamp import NEVER, Timestamp
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PackageRunLeader:
+class PackageManagerProcess:
     """The process from which all cycles of a transaction descend."""
 
     STORED_AS: ClassVar[str] = "Leader"
@@ -20,7 +20,7 @@ class PackageRunLeader:
     """The comm of the process: 15 characters at most."""
 
 
-NOBODY: Final = PackageRunLeader(pid=0, name="")
+NOBODY: Final = PackageManagerProcess(pid=0, name="")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,7 +39,7 @@ class HookNote:
     """When it was written: RFC 3339, UTC."""
     pid: int = 0
     """The process id of the hook."""
-    chain: tuple[PackageRunLeader, ...] = ()
+    chain: tuple[PackageManagerProcess, ...] = ()
     """The ancestors of the hook, its parent first."""
     action: str = ""
     """DPKG_HOOK_ACTION; or `trigger`, or `kernel:HOOK:RELEASE`."""
@@ -73,7 +73,7 @@ _MANAGERS: Final[Mapping[str, str]] = {
 _SHELLS: Final = frozenset({"sh", "dash", "bash", "busybox"})
 
 
-def find_package_manager_process(note: HookNote) -> PackageRunLeader:
+def find_package_manager_process(note: HookNote) -> PackageManagerProcess:
     """Return the leader of the run that a note belongs to.
 
     It is the topmost ancestor with the name of a package manager. A program that uses a package

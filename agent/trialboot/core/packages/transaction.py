@@ -3,18 +3,18 @@
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.hook_note import NOBODY, PackageRunLeader
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.packages.hook_note import NOBODY, PackageManagerProcess
+from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.safe_text import shorten
+from trialboot.core.safe_text import shorten_text
 from trialboot.core.timestamp import NEVER, Timestamp
 
 NO_REPORT: Final = "not told"
 """The manager of a change without notes."""
 
 
-class RunState(TextEnum):
+class PackageRunState(TextEnum):
     """The states of a transaction."""
 
     OPEN = "open"
@@ -25,18 +25,20 @@ class RunState(TextEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class HalfDone:
+class HalfInstalledPackage:
     """One package that is neither installed nor removed, with dpkg's name for its state."""
 
+    STORED_AS: ClassVar[str] = "HalfDone"
     name: str
     architecture: str
     state: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class HistoryRecord:
+class AptHistoryRecord:
     """The last record of /var/log/apt/history.log. Fields that it does not have are empty."""
 
+    STORED_AS: ClassVar[str] = "HistoryRecord"
     start: Timestamp
     """RFC 3339, UTC."""
     end: str
@@ -53,10 +55,10 @@ class PackageDatabaseState:
 
     STORED_AS: ClassVar[str] = "Condition"
 
-    half_done: tuple[HalfDone, ...] | Unknown = ()
+    half_done: tuple[HalfInstalledPackage, ...] | Unknown = ()
     updates: tuple[str, ...] | Unknown = ()
     """Files that dpkg has left in its update journal, /var/lib/dpkg/updates."""
-    history: HistoryRecord | Unknown | None = None
+    history: AptHistoryRecord | Unknown | None = None
     """None if apt has written none."""
     unfinished: tuple[str, ...] | Unknown = ()
     """One sentence for each run in dnf's histories that began and never ended."""
@@ -84,14 +86,14 @@ class Transaction:
     """Unique in the journal, and never used again."""
     manager: str
     boot: str
-    leader: PackageRunLeader = NOBODY
+    leader: PackageManagerProcess = NOBODY
     opened_at: float
     """Seconds since the kernel of `boot` started."""
     closed_at: float | None = None
     """Seconds since that start, at the last end that a note reported."""
     time: Timestamp = NEVER
     """When it opened: RFC 3339, UTC."""
-    state: RunState = RunState.OPEN
+    state: PackageRunState = PackageRunState.OPEN
     why: str = ""
     command: str = ""
     user: str = ""
@@ -116,7 +118,7 @@ Journal = tuple[Transaction, ...]
 
 def find_open_transaction(journal: Journal) -> Transaction | None:
     """Return the open transaction, if there is one."""
-    return next((each for each in journal if each.state is RunState.OPEN), None)
+    return next((each for each in journal if each.state is PackageRunState.OPEN), None)
 
 
 def count_changed_packages(transaction: Transaction) -> int | None:
@@ -134,7 +136,7 @@ _MAX_COMMAND_LENGTH: Final = 120
 
 def describe_transaction(transaction: Transaction) -> str:
     """Return one line: manager, command, user, number of packages, how it ended and why."""
-    command, user = shorten(transaction.command, _MAX_COMMAND_LENGTH + 1), transaction.user
+    command, user = shorten_text(transaction.command, _MAX_COMMAND_LENGTH + 1), transaction.user
     origin = ", ".join(part for part in (command, f"by {user}" if user else "") if part)
     manager = f"{transaction.manager} ({origin})" if origin else transaction.manager
     why = f": {transaction.why}" if transaction.why else ""
@@ -146,7 +148,7 @@ def _describe_package_count(transaction: Transaction) -> str:
     changes = transaction.changes
     if isinstance(changes, Unknown):
         return f"what it changed is not known ({changes.why})"
-    if transaction.state is RunState.OPEN:
+    if transaction.state is PackageRunState.OPEN:
         return f"{_format_package_count(len(transaction.planned))} planned"
     return f"{_format_package_count(count_changed_packages(transaction) or 0)} changed"
 

@@ -1,33 +1,38 @@
 """Determines which candidate is armed on this node, and whether the fleet lets a reboot try it."""
 
-from trialboot.core.facts import Unknown
-from trialboot.core.rollout.board import BoardMembership, BoardUpdate, LastAnswer, WaitingOneShot
-from trialboot.core.shared_terms import FleetRefusal, Phase
-from trialboot.core.trial.machine.second_trial import first_inconclusive_failure
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardUpdate,
+    LastBoardAnswer,
+    OneShotAwaitingTurn,
+)
+from trialboot.core.status_enums import FleetRefusal, Phase
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.part import PartKind, parse_part, select_parts
-from trialboot.core.update.update import Dependency
+from trialboot.core.update.update import FailureDependency
 
 
-def armed_candidate_if_pinned(decision: Decision) -> BootTarget | None:
+def armed_candidate_if_pinned(decision: Decision) -> BootSetWithEntry | None:
     """Return the armed candidate; None if none is, or if the known-good is not pinned."""
     trial = decision.trial
     return trial.candidate if trial.phase is Phase.ARMED and trial.pinned else None
 
 
-def wanted_boot_set_as_fleet_candidate(next_boot: NextBoot) -> BoardUpdate | None:
+def wanted_update_as_named_on_board(next_boot: NextBoot) -> BoardUpdate | None:
     """Return `NextBoot.wanted` as named in the fleet; None if nothing changes, or if not known."""
     parts = next_boot.parts
     if not parts:
         return None
-    update = next_boot.wanted.update if isinstance(next_boot.wanted, BootTarget) else None
+    update = next_boot.wanted.update if isinstance(next_boot.wanted, BootSetWithEntry) else None
     is_merged = any(parse_part(part).merged for part in parts)
     return BoardUpdate(
         parts=parts,
         like=next_boot.like,
-        cni=Dependency.CNI.select(update.dependencies) if update else (),
+        cni=FailureDependency.CNI.select(update.dependencies) if update else (),
         unmerged=tuple(x for x in update.parts if x not in parts) if update and is_merged else (),
         loads_firmware=bool(select_parts(parts, PartKind.FIRMWARE)),
     )
@@ -35,17 +40,17 @@ def wanted_boot_set_as_fleet_candidate(next_boot: NextBoot) -> BoardUpdate | Non
 
 def is_awaiting_permission(
     trial: Trial,
-    waiting: WaitingOneShot | Unknown | None,
+    waiting: OneShotAwaitingTurn | Unknown | None,
     membership: BoardMembership,
     *,
     asks: bool,
 ) -> bool:
     """Return whether the armed candidate waits for a reboot with permission.
 
-    It also waits if the `WaitingOneShot` record is lost, provided that this node asks the fleet
-    and never had permission for it: no reboot can have tried it, so it must not count as failed.
-    The same holds if the record is damaged, because it is deleted when the boot loader gets the
-    one-shot.
+    It also waits if the `OneShotAwaitingTurn` record is lost, provided that this node asks the
+    fleet and never had permission for it: no reboot can have tried it, so it must not count as
+    failed. The same holds if the record is damaged, because it is deleted when the boot loader
+    gets the one-shot.
     """
     if trial.phase is not Phase.ARMED or trial.candidate is None:
         return False
@@ -60,13 +65,13 @@ def is_awaiting_permission(
     return asks and (claim is None or claim.fingerprint != fingerprint)
 
 
-def candidate_if_armed(trial: Trial) -> BootTarget | None:
+def candidate_if_armed(trial: Trial) -> BootSetWithEntry | None:
     """Return the candidate that waits for a reboot; None if none does."""
     return trial.candidate if trial.phase is Phase.ARMED else None
 
 
 def find_fleet_refusal(
-    trial: Trial, asked: LastAnswer | None, *, seen: bool
+    trial: Trial, asked: LastBoardAnswer | None, *, seen: bool
 ) -> FleetRefusal | None:
     """Return why a reboot would not try the armed candidate; None if it would, or none is armed.
 
@@ -83,12 +88,14 @@ def find_fleet_refusal(
     return asked.permission.refusal
 
 
-def _find_refusal_of_reboot(asked: LastAnswer | None) -> FleetRefusal | None:
+def _find_refusal_of_reboot(asked: LastBoardAnswer | None) -> FleetRefusal | None:
     if asked is None or asked.return_turn is None:
         return FleetRefusal("the board has not been asked yet whose turn it is to reboot")
     return asked.return_turn.refusal
 
 
-def has_fleet_answer_for_candidate(candidate: BootTarget, asked: LastAnswer | None) -> bool:
+def has_fleet_answer_for_candidate(
+    candidate: BootSetWithEntry, asked: LastBoardAnswer | None
+) -> bool:
     """Return whether the last answer is about this candidate."""
     return asked is not None and asked.fingerprint == candidate.boot_set.fingerprint

@@ -10,13 +10,13 @@ from dataclasses import dataclass, field, replace
 from math import ceil
 from typing import ClassVar, Final
 
-from trialboot.core.board_update import BoardUpdate as BoardUpdate  # noqa: PLC0414  one place for all types
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.rollout.entries import Entry, Soaking
-from trialboot.core.shared_terms import Answer, FleetRefusal
+from trialboot.core.rollout.board_entries import Entry, Soaking
+from trialboot.core.status_enums import BoardAnswer, FleetRefusal
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.update_on_board import BoardUpdate as BoardUpdate  # noqa: PLC0414  one place for all types
 
 ENOUGH: Final = 16
 """The number of successes of one node group that stay on the board."""
@@ -49,9 +49,10 @@ class Budget:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rules:
+class BoardSettings:
     """The operator's settings on the board."""
 
+    STORED_AS: ClassVar[str] = "Rules"
     gate: Gate | Unknown = Gate.ASKS
     """While the gate is unknown, no node gets permission."""
     soak: float = 1800.0
@@ -69,7 +70,7 @@ class Rules:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NodeFacts:
+class NodeObjectFacts:
     """What the Node objects show. They are read only when an answer needs them."""
 
     servers: frozenset[str] | Unknown = frozenset()
@@ -86,14 +87,14 @@ class NodeFacts:
     """This node holds the control plane's turn, and is cordoned."""
 
 
-NO_NODE_FACTS: Final = NodeFacts()
+NO_NODE_FACTS: Final = NodeObjectFacts()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Board:
     """The fleet's whole state."""
 
-    rules: Rules
+    rules: BoardSettings
     entries: tuple[Entry, ...]
     version: str
     """The `resourceVersion` that was read. A write names it, and fails if it is outdated."""
@@ -101,7 +102,7 @@ class Board:
     """One sentence for each value that could not be read and was interpreted conservatively."""
     size: int = 0
     """The total size of all values, in bytes. A ConfigMap holds at most 1 MiB."""
-    nodes: NodeFacts = NO_NODE_FACTS
+    nodes: NodeObjectFacts = NO_NODE_FACTS
 
     def entry_for_node(self, node: str) -> Entry | None:
         """Return a node's entry; None if it has none."""
@@ -134,7 +135,7 @@ class Permission:
     STORED_AS: ClassVar[str] = "Leave"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued", "is_for_broken_nodes"})
 
-    answer: Answer
+    answer: BoardAnswer
     why: str
     claims: bool = False
     """This node must write its own `trying` entry before it may proceed."""
@@ -146,7 +147,7 @@ class Permission:
     @property
     def is_granted(self) -> bool:
         """Whether this node may try its candidate now."""
-        return self.answer in {Answer.GO, Answer.OFF}
+        return self.answer in {BoardAnswer.GO, BoardAnswer.OFF}
 
     @property
     def refusal(self) -> FleetRefusal | None:
@@ -158,7 +159,7 @@ class Permission:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ClaimedTurn:
+class LastTakenTurn:
     """The last candidate for which this node had permission. It must report the result."""
 
     STORED_AS: ClassVar[str] = "Claim"
@@ -177,13 +178,13 @@ class BoardMembership:
     seen: bool = False
     """The board existed at the last poll. From then on, a missing answer counts as a refusal."""
     looked_at: Timestamp = NEVER
-    claim: ClaimedTurn | None = None
+    claim: LastTakenTurn | None = None
     has_policies: bool | None = None
     """Whether the API server can stop a node from writing others' entries; None if not asked."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class WaitingOneShot:
+class OneShotAwaitingTurn:
     """A one-shot that waits for a reboot with permission. Until then the boot loader has none."""
 
     STORED_AS: ClassVar[str] = "Waiting"
@@ -207,7 +208,7 @@ class Recall:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LastAnswer:
+class LastBoardAnswer:
     """The last answer, for people and metrics."""
 
     STORED_AS: ClassVar[str] = "Asked"
@@ -239,7 +240,7 @@ class LastAnswer:
     entries: tuple[Entry, ...] = ()
     """The fleet's reports on this candidate."""
     soak: float = 0.0
-    """As in `Rules`."""
+    """As in `BoardSettings`."""
     mistakes: tuple[str, ...] = ()
     """As `Board.unread`."""
     recall: Recall | None = None

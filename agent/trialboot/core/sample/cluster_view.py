@@ -7,9 +7,10 @@ from trialboot.core.timestamp import NEVER, Timestamp
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class Backend:
+class ServiceEndpoint:
     """One ready endpoint of a Service."""
 
+    STORED_AS: ClassVar[str] = "Backend"
     address: str
     node: str = ""
     """The node that it runs on; empty if the cluster does not say, as for the API server."""
@@ -22,7 +23,7 @@ class Service:
     name: str = ""
     address: str
     port: int
-    backends: tuple[Backend, ...] = ()
+    backends: tuple[ServiceEndpoint, ...] = ()
     version: str = ""
     """The UID of its Endpoints. It changes when the Service is created again."""
 
@@ -60,9 +61,10 @@ class PodContainer:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class Crash:
+class ContainerCrash:
     """The abnormal end of a container that had run for a while."""
 
+    STORED_AS: ClassVar[str] = "Crash"
     at: Timestamp
     after_seconds: float
     restarts: int
@@ -98,7 +100,7 @@ class NodePod:
     """`NAMESPACE/NAME` of the Helm release or the like that has deployed it; empty if none."""
     restarted_at: Timestamp = NEVER
     """The last abnormal end of a short run, in a container with more than one restart."""
-    crash: Crash | None = None
+    crash: ContainerCrash | None = None
     ran_until: Timestamp = NEVER
     """The last end, with any exit code, of a container that had run for some minutes."""
     is_dns: bool = False

@@ -3,9 +3,9 @@
 from dataclasses import dataclass
 from typing import ClassVar, TypeAlias
 
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import BootId, EntryId
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +82,7 @@ class UpdateNode:
     STORED_AS: ClassVar[str] = "Tell"
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
 
-    desired: DesiredState
+    desired: DesiredNodeState
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,15 +8,15 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
-from trialboot.core.check_name import CheckName, Layer, traits_of
-from trialboot.core.checks.firmware_failures import is_missing_file
+from trialboot.core.check_table import CheckName, CniDependence, traits_of
+from trialboot.core.checks.firmware_errors_in_log import is_file_not_found_message
 from trialboot.core.failure_cause import KERNEL_REPORTS
-from trialboot.core.suspects import mentions_word, select_panic_parts
-from trialboot.core.trial.values import Blame, BootTarget, Failure
+from trialboot.core.suspects import mentions_word, select_parts_about_panic_handling
+from trialboot.core.trial.state_types import Blame, BootSetWithEntry, Failure
 from trialboot.core.update.firmware_parts import group_by_content, select_firmware_parts
 from trialboot.core.update.part import PartKind, select_parts
 from trialboot.core.update.update import (
-    Dependency,
+    FailureDependency,
     FirmwareRequest,
     Update,
     find_changed_dependency,
@@ -77,7 +77,9 @@ def _find_lines(name: str, lines: Iterable[str]) -> list[str]:
 
 def _is_missing_from_initrd(request: FirmwareRequest, errors: Iterable[str]) -> bool:
     """Return whether the kernel has not found an installed file, and so never saw its content."""
-    return request.is_installed and any(map(is_missing_file, _find_lines(request.name, errors)))
+    return request.is_installed and any(
+        map(is_file_not_found_message, _find_lines(request.name, errors))
+    )
 
 
 def _select_dependencies(
@@ -90,14 +92,16 @@ def _select_dependencies(
     # A panic has no reasons, and a soak begins only after the CNI has passed its checks.
     is_by_verdict = bool(failed.reasons) and not failed.recalled
     if _was_refused_by_verifier(failed) or (
-        is_by_verdict and Layer.HOST not in layers and layers != {Layer.BESIDE}
+        is_by_verdict and CniDependence.HOST not in layers and layers != {CniDependence.BESIDE}
     ):
-        yield from Dependency.CNI.select(present)
-    yield from (f"{Dependency.PROGRAMS} {each}" for each in failed.programs)
-    yield from Dependency.KERNEL.select(present)
-    yield from Dependency.INITRD.select(present)
+        yield from FailureDependency.CNI.select(present)
+    yield from (f"{FailureDependency.PROGRAMS} {each}" for each in failed.programs)
+    yield from FailureDependency.KERNEL.select(present)
+    yield from FailureDependency.INITRD.select(present)
     lines = (*errors, *faults.get(CheckName.DEVICES, ()))
-    yield from (x for x in Dependency.DRIVER.select(present) if _find_lines(x.split()[1], lines))
+    yield from (
+        x for x in FailureDependency.DRIVER.select(present) if _find_lines(x.split()[1], lines)
+    )
 
 
 # --- what it stops ------------------------------------------------------------------------------
@@ -120,26 +124,28 @@ def list_suspects(failed: Failure, others: Iterable[Failure] = ()) -> frozenset[
     )
     parts = frozenset(blame.parts)
     # panic= makes no check fail and no kernel panic. It only resets a boot that has stopped.
-    others_than_panic = parts - select_panic_parts(parts)
+    others_than_panic = parts - select_parts_about_panic_handling(parts)
     parts = others_than_panic if others_than_panic or failed.reasons else parts
     causes = (list_suspects(each) for each in others if each != failed and each.is_conclusive)
     explained = next((each for each in causes if each and each < parts), None)
     return named.difference(blame.cleared) or explained or parts.difference(blame.cleared)
 
 
-def list_suspect_contents(failed: Failure, suspects: Collection[str]) -> tuple[str, ...]:
+def list_content_hashes_of_suspects(failed: Failure, suspects: Collection[str]) -> tuple[str, ...]:
     """Return the digests by which some suspects are recognised after they were repacked."""
     return tuple(
         sorted(group_by_content(suspects, failed.blame.plain_names if failed.blame else ()))
     )
 
 
-def find_failure(failures: Sequence[Failure], target: BootTarget) -> Failure | None:
+def find_stopping_failure(failures: Sequence[Failure], target: BootSetWithEntry) -> Failure | None:
     """Return the newest of these failures that stops a boot set; None if none does."""
-    return next((each for each in reversed(failures) if does_failure_stop(each, target)), None)
+    return next(
+        (each for each in reversed(failures) if does_failure_stop_boot_set(each, target)), None
+    )
 
 
-def does_failure_stop(failed: Failure, target: BootTarget) -> bool:
+def does_failure_stop_boot_set(failed: Failure, target: BootSetWithEntry) -> bool:
     """Return whether a failure stops a boot set. An inconclusive one stops only its own update."""
     if failed.fingerprint == target.boot_set.fingerprint:
         return True
@@ -148,28 +154,30 @@ def does_failure_stop(failed: Failure, target: BootTarget) -> bool:
     if not failed.is_conclusive:
         return failed.blame.parts == target.update.parts
     present = group_by_content(target.update.parts, target.update.plain_names)
-    is_repacked = present.keys() >= {*list_suspect_contents(failed, suspects)}
+    is_repacked = present.keys() >= {*list_content_hashes_of_suspects(failed, suspects)}
     return is_repacked or suspects.issubset(target.update.parts)
 
 
 # --- when it ends -------------------------------------------------------------------------------
 
 
-def list_dependencies(failed: Failure, others: Sequence[Failure] = ()) -> tuple[str, ...]:
+def list_dependencies_of_failure(
+    failed: Failure, others: Sequence[Failure] = ()
+) -> tuple[str, ...]:
     """Return what a failure depends on, by its present suspects and the kernel's lines."""
     if failed.blame is None:
         return ()
     tried, errors = failed.blame.depends_on, list_kernel_errors(failed)
     found: list[str] = []
     if not _is_firmware_to_blame(failed, others):
-        found += (*Dependency.CNI.select(tried), *Dependency.PROGRAMS.select(tried))
+        found += (*FailureDependency.CNI.select(tried), *FailureDependency.PROGRAMS.select(tried))
     if select_parts(list_suspects(failed, others), *_CODE):
-        drivers = Dependency.DRIVER.select(tried)
-        found += Dependency.KERNEL.select(tried)
+        drivers = FailureDependency.DRIVER.select(tried)
+        found += FailureDependency.KERNEL.select(tried)
         found += (each for each in drivers if _find_lines(each.split()[1], failed.reasons))
     lacks_file = any(_is_missing_from_initrd(each, errors) for each in failed.blame.named)
     if lacks_file or _UNUSABLE_INITRD.search(failed.why):
-        found += Dependency.INITRD.select(tried)
+        found += FailureDependency.INITRD.select(tried)
     return tuple(found)
 
 
@@ -179,26 +187,26 @@ def _is_firmware_to_blame(failed: Failure, others: Iterable[Failure]) -> bool:
 
 
 def find_dependency_that_ends_failure(
-    failed: Failure, others: Sequence[Failure], wanted: BootTarget
+    failed: Failure, others: Sequence[Failure], wanted: BootSetWithEntry
 ) -> str:
     """Return the changed dependency that ends a failure; empty while it stands.
 
     All but the CNI belong to a boot set: the files of a later kernel end no failure of this one.
     """
     present = wanted.update.dependencies if wanted.update else ()
-    if not (does_failure_stop(failed, wanted) or _is_firmware_to_blame(failed, others)):
-        present = Dependency.CNI.select(present)
-    return find_changed_dependency(list_dependencies(failed, others), present)
+    if not (does_failure_stop_boot_set(failed, wanted) or _is_firmware_to_blame(failed, others)):
+        present = FailureDependency.CNI.select(present)
+    return find_changed_dependency(list_dependencies_of_failure(failed, others), present)
 
 
-def describe_new_version(dependency: str) -> str:
+def describe_new_dependency_version(dependency: str) -> str:
     """Return what another version of a dependency is called on screens."""
     kind, name, *_ = *dependency.split(), ""
     words: dict[str, str] = {
-        Dependency.CNI: f"another image of {name}",
-        Dependency.PROGRAMS: "other eBPF programs of the CNI that pass a rehearsal",
-        Dependency.KERNEL: "other files of this kernel or its modules",
-        Dependency.INITRD: "a rebuilt initrd",
-        Dependency.DRIVER: f"other firmware for {name}",
+        FailureDependency.CNI: f"another image of {name}",
+        FailureDependency.PROGRAMS: "other eBPF programs of the CNI that pass a rehearsal",
+        FailureDependency.KERNEL: "other files of this kernel or its modules",
+        FailureDependency.INITRD: "a rebuilt initrd",
+        FailureDependency.DRIVER: f"other firmware for {name}",
     }
     return words.get(kind, f"another {kind}")

@@ -3,12 +3,12 @@
 from dataclasses import dataclass
 from typing import ClassVar, Final, TypeAlias
 
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.boot_end import BootEnd
-from trialboot.core.trial.values import BootTarget, DrillFault
+from trialboot.core.trial.how_boots_ended import BootEnd
+from trialboot.core.trial.state_types import BootSetWithEntry, DrillFault
 from trialboot.core.verdict import Verdict
 
 NOT_LOOKED_AT: Final = Unknown("not looked at")
@@ -25,10 +25,10 @@ class Booted:
 
     at: Timestamp
     boot: BootId
-    running: BootTarget | Unknown
+    running: BootSetWithEntry | Unknown
     once_pending: bool
     """The boot loader still holds a one-shot."""
-    once: BootTarget | Unknown | None = NOT_LOOKED_AT
+    once: BootSetWithEntry | Unknown | None = NOT_LOOKED_AT
     """What this one-shot boots. If that is not known, the one-shot counts as ours."""
     instead: str = ""
     """Why the known-good was booted although a one-shot for a candidate was consumed.
@@ -59,8 +59,8 @@ class SnapshotTaken:
     """A snapshot has read what the host's own configuration would boot next."""
 
     at: Timestamp
-    wanted: BootTarget | Unknown
-    once: BootTarget | Unknown | None = NOT_LOOKED_AT
+    wanted: BootSetWithEntry | Unknown
+    once: BootSetWithEntry | Unknown | None = NOT_LOOKED_AT
     """What the boot loader's one-shot boots; None if there is no one-shot."""
     clock_is_right: bool = True
     """Whether `at` can be trusted to expire a hold: after a boot the clock may be years ahead."""
@@ -184,11 +184,11 @@ class DrillCalledOff:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class UnknownForLong:
+class NextBootUnknownForLong:
     """The wanted boot set has been unknown for a day."""
 
     at: Timestamp
-    once: BootTarget | Unknown | None = NOT_LOOKED_AT
+    once: BootSetWithEntry | Unknown | None = NOT_LOOKED_AT
     """As in `SnapshotTaken`."""
 
 
@@ -215,7 +215,7 @@ class BootPartitionFull:
 Event: TypeAlias = (
     Booted
     | SnapshotTaken
-    | UnknownForLong
+    | NextBootUnknownForLong
     | Judgement
     | KeepFailed
     | Recalled

@@ -9,15 +9,15 @@ from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.recalls import matches_recall
-from trialboot.core.trial.blame import list_suspect_contents, list_suspects
-from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
+from trialboot.core.recall_matching import matches_recall
+from trialboot.core.trial.blame import list_content_hashes_of_suspects, list_suspects
 from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
 from trialboot.core.update.firmware_parts import (
     group_by_content,
     has_other_version,
-    is_merged_part,
     select_firmware_parts,
+    stands_for_many_firmware_files,
 )
 from trialboot.core.update.part import GONE, PartKind, parse_part, select_parts
 from trialboot.core.update.update import PlainNames
@@ -64,7 +64,9 @@ class InstalledFirmware:
     node_group: str = ""
 
 
-def list_own_failures(trial: Trial, installed: Collection[str]) -> Iterator[FirmwareFailure]:
+def list_own_firmware_failures(
+    trial: Trial, installed: Collection[str]
+) -> Iterator[FirmwareFailure]:
     """Yield this node's failures that suspect firmware; `installed` are the update's parts."""
     for failed in dict.fromkeys((*trial.condemned, *open_inconclusive_failures(trial))):
         suspects = list_suspects(failed, trial.condemned)
@@ -76,13 +78,13 @@ def list_own_failures(trial: Trial, installed: Collection[str]) -> Iterator[Firm
                 parts=firmware,
                 is_proven=is_proven,
                 release=failed.release,
-                contents=list_suspect_contents(failed, firmware)
+                contents=list_content_hashes_of_suspects(failed, firmware)
                 if failed.blame.plain_names
                 else (),
             )
 
 
-def resolve_recalls(
+def expand_recalls_to_firmware_failures(
     failures: Iterable[FirmwareFailure], parts: Collection[str]
 ) -> Iterator[FirmwareFailure]:
     """Yield the failures, and in place of a recall one for each of these parts that it names."""
@@ -94,7 +96,7 @@ def resolve_recalls(
             yield failure
 
 
-def choose_parts_to_hold(
+def choose_firmware_to_hold_back(
     failures: Collection[FirmwareFailure],
     installed: InstalledFirmware,
     good: BootSet,
@@ -106,7 +108,9 @@ def choose_parts_to_hold(
     here = (each for each in failures if (each.node, each.release) == (THIS_NODE, own.release))
     tried = {part for each in here for part in each.parts}
     for failure in failures:
-        parts = _find_installed_parts(failure, installed) | find_moved_parts(failure, installed)
+        parts = _find_installed_parts(failure, installed) | find_renamed_or_repacked_suspects(
+            failure, installed
+        )
         parts = _with_whole_chains(parts, installed.chains) - installed.needed
         if not failure.is_proven:
             is_later = own.release not in {good.release, failure.release}
@@ -115,7 +119,9 @@ def choose_parts_to_hold(
     return dict(sorted(chosen.items()))
 
 
-def find_moved_parts(failure: FirmwareFailure, installed: InstalledFirmware) -> set[str]:
+def find_renamed_or_repacked_suspects(
+    failure: FirmwareFailure, installed: InstalledFirmware
+) -> set[str]:
     """Return the parts in use that are a suspect under another path, or all suspects repacked."""
     if installed.changed.issuperset(failure.parts) or _has_passed_in_node_group(
         failure, installed
@@ -148,6 +154,6 @@ def _find_installed_parts(failure: FirmwareFailure, installed: InstalledFirmware
     is_mended = has_other_version(installed.changed | installed.on_board, parts)
     if is_mended or _has_passed_in_node_group(failure, installed):
         return set()
-    if any(map(is_merged_part, parts & installed.on_board)):
+    if any(map(stands_for_many_firmware_files, parts & installed.on_board)):
         parts.update(select_parts(installed.used, PartKind.FIRMWARE))
     return parts & installed.used

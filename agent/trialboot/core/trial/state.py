@@ -5,25 +5,25 @@ from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.failure_cause import sort_cause_first
-from trialboot.core.shared_terms import ComparisonResult, Phase
+from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action
-from trialboot.core.trial.stored_trial import StoredTrial, TrialFields
-from trialboot.core.trial.values import (
+from trialboot.core.trial.state_types import (
     MAX_TIMELINE,
-    Armed,
-    BootTarget,
+    ArmedStage,
+    BootSetWithEntry,
     Drill,
     Failure,
     LostOneShots,
     Pinned,
     Probation,
     Stage,
-    Steady,
+    SteadyStage,
     TimelineEntry,
     Unpinned,
 )
+from trialboot.core.trial.stored_trial import StoredTrial, TrialFields
 from trialboot.core.verdict import Verdict
 
 
@@ -33,7 +33,7 @@ class Trial(TrialFields):
 
     STORED_FORM: ClassVar[type] = StoredTrial
 
-    stage: Stage = field(default_factory=Steady)
+    stage: Stage = field(default_factory=SteadyStage)
     pin: Pinned | Unpinned = field(default_factory=Unpinned)
     lost: LostOneShots | None = None
 
@@ -43,19 +43,19 @@ class Trial(TrialFields):
         return self.stage.phase
 
     @property
-    def candidate(self) -> BootTarget | None:
+    def candidate(self) -> BootSetWithEntry | None:
         """The boot set that is armed, on trial, or has just failed."""
-        return None if isinstance(self.stage, Steady) else self.stage.candidate
+        return None if isinstance(self.stage, SteadyStage) else self.stage.candidate
 
     @property
-    def replaced(self) -> BootTarget | None:
-        """As in `Armed`."""
-        return self.stage.replaced if isinstance(self.stage, Armed) else None
+    def replaced(self) -> BootSetWithEntry | None:
+        """As in `ArmedStage`."""
+        return self.stage.replaced if isinstance(self.stage, ArmedStage) else None
 
     @property
     def armed_at(self) -> Timestamp:
         """When the candidate that waits for its trial was armed; empty if none waits."""
-        return self.stage.since if isinstance(self.stage, Armed) else NEVER
+        return self.stage.since if isinstance(self.stage, ArmedStage) else NEVER
 
     @property
     def alone(self) -> Fingerprint | None:
@@ -65,8 +65,8 @@ class Trial(TrialFields):
 
     @property
     def drill(self) -> Drill | None:
-        """As in `Steady`."""
-        return self.stage.drill if isinstance(self.stage, Steady) else None
+        """As in `SteadyStage`."""
+        return self.stage.drill if isinstance(self.stage, SteadyStage) else None
 
     @property
     def pinned(self) -> bool:
@@ -118,22 +118,22 @@ class LoaderState:
 
     default: BootSet | None = None
     """The kept boot set in our menu entry; None if the default is the host's own."""
-    one_shot: BootTarget | None = None
+    one_shot: BootSetWithEntry | None = None
 
 
-def desired_loader(trial: Trial) -> LoaderState:
-    """Return the default and the one-shot that a state wants. `loader_plan` sets them."""
+def desired_loader_state(trial: Trial) -> LoaderState:
+    """Return the default and the one-shot that a state wants. `boot_loader_actions` sets them."""
     match trial.pin, trial.stage:
-        case Pinned(good), Armed(candidate):
+        case Pinned(good), ArmedStage(candidate):
             # The description of an update may change, as with the CNI, while its one-shot stays.
             return LoaderState(
                 good,
                 replace(candidate, update=None) if candidate and candidate.update else candidate,
             )
         case Pinned(good, BootSet() as previous, Probation(guard=entry)), _ if entry:
-            return LoaderState(previous, BootTarget(entry=entry, boot_set=good))
-        case Pinned(good), Steady(Drill(entry=entry, cut_off=None)) if entry:
-            return LoaderState(good, BootTarget(entry=entry, boot_set=good))
+            return LoaderState(previous, BootSetWithEntry(entry=entry, boot_set=good))
+        case Pinned(good), SteadyStage(Drill(entry=entry, cut_off=None)) if entry:
+            return LoaderState(good, BootSetWithEntry(entry=entry, boot_set=good))
         case Pinned(good), _:
             return LoaderState(good)
         case _:
@@ -145,14 +145,14 @@ def is_network_drill_active(trial: Trial) -> bool:
     return trial.drill is not None and trial.drill.cut_off == trial.boot
 
 
-def is_known_good(trial: Trial, running: BootTarget) -> bool:
+def is_known_good(trial: Trial, running: BootSetWithEntry) -> bool:
     """Return whether the running boot set is the known-good."""
     good = trial.known_good
     return good is not None and running.boot_set.fingerprint == good.fingerprint
 
 
 def is_failed_boot_set(trial: Trial, boot_set: BootSet) -> bool:
-    """Return whether this very boot set has failed. For an update, ask `blame.find_failure`."""
+    """Return whether this very boot set has failed. For an update, ask `blame`."""
     return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
 
 
@@ -161,7 +161,7 @@ def list_withdrawn_failures(trial: Trial) -> tuple[Failure, ...]:
     return tuple(each for each in trial.forgiven if not each.in_doubt)
 
 
-def is_permission_spent(trial: Trial, at: Timestamp) -> bool:
+def is_permission_for_withdrawn_failure(trial: Trial, at: Timestamp) -> bool:
     """Return whether a permission of that time was for a trial whose failure is withdrawn."""
     return at < trial.forgiven_at or any(at < each.at for each in list_withdrawn_failures(trial))
 
@@ -177,20 +177,20 @@ def is_previous_known_good_running(trial: Trial) -> bool:
     return trial.running is not None and trial.running.boot_set == trial.previous
 
 
-def one_shot_for_probation(trial: Trial) -> BootTarget | None:
+def one_shot_for_probation(trial: Trial) -> BootSetWithEntry | None:
     """Return the one-shot that boots a known-good on probation; None if the default boots it."""
-    desired = desired_loader(trial)
+    desired = desired_loader_state(trial)
     return desired.one_shot if desired.default != trial.known_good else None
 
 
-def is_same_entry_or_boot_set(one: BootTarget, other: BootTarget) -> bool:
+def is_same_entry_or_boot_set(one: BootSetWithEntry, other: BootSetWithEntry) -> bool:
     """Return whether entry or boot set are the same: a package run may change an entry's files."""
     return one.entry == other.entry or one.boot_set.fingerprint == other.boot_set.fingerprint
 
 
-def is_own_one_shot(trial: Trial, once: BootTarget) -> bool:
+def is_own_one_shot(trial: Trial, once: BootSetWithEntry) -> bool:
     """Return whether a one-shot is the desired one, or boots the candidate that was replaced."""
-    ours = filter(None, (desired_loader(trial).one_shot, trial.replaced))
+    ours = filter(None, (desired_loader_state(trial).one_shot, trial.replaced))
     if trial.phase is Phase.ARMED:
         return any(is_same_entry_or_boot_set(once, target) for target in ours)
     return any(once.entry == target.entry for target in ours)
@@ -198,7 +198,7 @@ def is_own_one_shot(trial: Trial, once: BootTarget) -> bool:
 
 def is_exempt_from_permission(trial: Trial) -> bool:
     """Return whether the operator has exempted the armed candidate from the fleet's permission."""
-    return isinstance(trial.stage, Armed) and trial.stage.alone
+    return isinstance(trial.stage, ArmedStage) and trial.stage.alone
 
 
 def last_failure_reason(trial: Trial) -> str:
@@ -211,32 +211,32 @@ def is_last_failure_a_shared_fault(trial: Trial) -> bool:
     return bool(trial.condemned) and trial.condemned[-1].is_shared
 
 
-def remaining_objections(trial: Trial, wanted: BootTarget) -> tuple[str, ...]:
+def pre_check_failures_not_overruled(trial: Trial, wanted: BootSetWithEntry) -> tuple[str, ...]:
     """Return the objections to a boot set that the operator has not overruled."""
     return () if wanted.boot_set.fingerprint in trial.allowed else wanted.objections
 
 
-def trial_obstacles(trial: Trial, wanted: BootTarget) -> tuple[str, ...]:
+def trial_obstacles(trial: Trial, wanted: BootSetWithEntry) -> tuple[str, ...]:
     """Return why this host cannot try a boot set, with evidence from its own boots first."""
     seen = (trial.misled, trial.loses_once) if trial.pinned else ()
     return (*(why for why in seen if why), *wanted.obstacles)
 
 
-def obstacles_and_objections(trial: Trial, wanted: BootTarget) -> tuple[str, ...]:
+def list_reasons_not_to_try(trial: Trial, wanted: BootSetWithEntry) -> tuple[str, ...]:
     """Return why a boot set is not tried: obstacles first. Empty if it can be tried."""
-    return (*trial_obstacles(trial, wanted), *remaining_objections(trial, wanted))
+    return (*trial_obstacles(trial, wanted), *pre_check_failures_not_overruled(trial, wanted))
 
 
 def end_trial(trial: Trial, stage: Stage) -> Trial:
     """Move to a stage after the trial. A fault not found on the known-good is the candidate's."""
-    pending = {ComparisonResult.PENDING, ComparisonResult.DOUBTED}
+    pending = {KnownGoodComparison.PENDING, KnownGoodComparison.DOUBTED}
     failed = (replace(c, comparison=None) if c.control in pending else c for c in trial.condemned)
     return replace(trial, stage=stage, condemned=tuple(failed))
 
 
 def without_candidate(trial: Trial) -> Trial:
     """Return the trial in phase steady, with nothing armed and no drill."""
-    return end_trial(trial, Steady())
+    return end_trial(trial, SteadyStage())
 
 
 def with_probation(trial: Trial, probation: Probation | None) -> Trial:
@@ -250,13 +250,13 @@ def with_previous_as_known_good(trial: Trial) -> Trial:
     return replace(trial, pin=Pinned(trial.previous) if trial.previous else Unpinned())
 
 
-def without_previous(trial: Trial) -> Trial:
+def without_previous_known_good(trial: Trial) -> Trial:
     """Return the trial without the previous known-good, and so without a guard."""
     trial = with_probation(trial, trial.probation and replace(trial.probation, guard=None))
     return replace(trial, pin=replace(trial.pin, previous=None))
 
 
-def unpinned(trial: Trial) -> Trial:
+def with_boot_loader_given_back(trial: Trial) -> Trial:
     """Return the trial of a host that has its boot loader back."""
     return replace(trial, pin=Unpinned(trial.known_good, trial.previous))
 

@@ -4,16 +4,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.facts import BootId
 from trialboot.core.record_codec import parse_record
-from trialboot.core.shared_terms import Phase, short_fingerprint
+from trialboot.core.status_enums import Phase, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.values import (
+from trialboot.core.trial.state_types import (
     NO_BOOT,
-    Armed,
-    BootStoreShortage,
-    BootTarget,
+    ArmedStage,
+    BootSetWithEntry,
     Drill,
     DrillResult,
     Failure,
@@ -21,20 +20,22 @@ from trialboot.core.trial.values import (
     LostOneShots,
     Pinned,
     Probation,
-    Refused,
+    RefusedUpdate,
     Stage,
-    Started,
-    Steady,
+    StartedStage,
+    SteadyStage,
     TimelineEntry,
     Unpinned,
+    UpdateWithoutSpace,
 )
 from trialboot.core.verdict import Verdict
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cure:
+class OlderReleaseCniRetry:
     """A boot set that an older release has tried again with other programs of the CNI."""
 
+    STORED_AS: ClassVar[str] = "Cure"
     fingerprint: Fingerprint
     programs: tuple[str, ...]
 
@@ -47,16 +48,16 @@ class TrialFields:
     """The last desired state for the Node object was to cordon it."""
     boot: BootId = NO_BOOT
     """The boot of the last `Booted` event."""
-    running: BootTarget | None = None
+    running: BootSetWithEntry | None = None
     """What this boot loaded; None while that is not known."""
     condemned: tuple[Failure, ...] = ()
     forgiven_at: Timestamp = NEVER
     """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
     forgiven: tuple[Failure, ...] = ()
     """Boot sets that have failed here, and may be tried again."""
-    cures: tuple[Cure, ...] = ()
+    cures: tuple[OlderReleaseCniRetry, ...] = ()
     """Only kept, so that the records of releases up to 0.6.0 open whole."""
-    refused: Refused | None = None
+    refused: RefusedUpdate | None = None
     """The wanted boot set, if it is not tried."""
     allowed: tuple[Fingerprint, ...] = ()
     """Boot sets that the operator wants to try although a pre-check failed."""
@@ -75,7 +76,7 @@ class TrialFields:
     drilled: DrillResult | None = None
     misled: str = ""
     """Evidence from this boot that the boot loader reads another menu; empty without any."""
-    lack: BootStoreShortage | None = None
+    lack: UpdateWithoutSpace | None = None
     """The last candidate that did not fit in the boot store; None once a candidate is armed."""
 
 
@@ -89,8 +90,8 @@ class StoredTrial(TrialFields):
     known_good: BootSet | None = None
     pinned: bool = False
     previous: BootSet | None = None
-    candidate: BootTarget | None = None
-    replaced: BootTarget | None = None
+    candidate: BootSetWithEntry | None = None
+    replaced: BootSetWithEntry | None = None
     alone: Fingerprint | None = None
     drill: Drill | None = None
     once_lost: bool = False
@@ -121,12 +122,12 @@ class StoredTrial(TrialFields):
     def stage(self) -> Stage:
         """The phase, with the fields that count in it."""
         if self.phase is Phase.STEADY:
-            return Steady(self.drill)
+            return SteadyStage(self.drill)
         if self.phase is Phase.ARMED:
             armed = self.candidate
             is_alone = armed is not None and self.alone == armed.boot_set.fingerprint
-            return Armed(armed, self.replaced, alone=is_alone, since=self.armed_at)
-        return Started(self.phase, self.candidate)
+            return ArmedStage(armed, self.replaced, alone=is_alone, since=self.armed_at)
+        return StartedStage(self.phase, self.candidate)
 
     @property
     def pin(self) -> Pinned | Unpinned:

@@ -3,15 +3,15 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.command_line import get_argument_value
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Risk
-from trialboot.core.update.change import Change, Kind, make_change
-from trialboot.core.update.facts import Module, ModuleTree
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.status_enums import ChangeRisk
+from trialboot.core.update.host_snapshot import BootSetDetails, FactsOutsideBootSet, Snapshot
 from trialboot.core.update.kernel_config import CGROUP_OPTIONS, CGROUP_V1_OPTIONS
+from trialboot.core.update.modules_and_devices import Module, ModuleTree
 from trialboot.core.update.network_modules import find_network_modules
+from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
 from trialboot.core.update.pre_checks import BLACKLISTED, SWITCHED_OFF
-from trialboot.core.update.snapshot import BootDetail, FactsOutsideBootSet, Snapshot
 from trialboot.core.update.used_modules import module_name_on_disk, module_names_in_use
 
 _NO: Final = ("0", "no", "false", "off")
@@ -34,7 +34,7 @@ def find_essential_drivers(taken: Snapshot, ahead: FactsOutsideBootSet) -> dict[
 
 
 def changes_for_blacklisted_modules(
-    before: BootDetail, after: BootDetail, taken: Snapshot, ahead: FactsOutsideBootSet
+    before: BootSetDetails, after: BootSetDetails, taken: Snapshot, ahead: FactsOutsideBootSet
 ) -> Iterator[Change]:
     """Yield the needed modules that a new blacklist keeps from loading.
 
@@ -52,7 +52,13 @@ def changes_for_blacklisted_modules(
         if stops and name in needed and not _can_do_without(name, after.modules):
             why = f"{needed[name]}; see {source}"
             yield make_change(
-                Kind.MODULE_MISSING, name, "loaded", BLACKLISTED, Risk.DANGER, why, name
+                ChangeKind.MODULE_MISSING,
+                name,
+                "loaded",
+                BLACKLISTED,
+                ChangeRisk.DANGER,
+                why,
+                name,
             )
 
 
@@ -69,7 +75,7 @@ def _find_needed_modules(
 
 
 def _find_new_blacklists(
-    before: BootDetail, after: BootDetail, taken: Snapshot, ahead: FactsOutsideBootSet
+    before: BootSetDetails, after: BootSetDetails, taken: Snapshot, ahead: FactsOutsideBootSet
 ) -> Mapping[str, tuple[str, bool]]:
     """Return where each module is newly blacklisted, and whether that stops all loading."""
     found: dict[str, tuple[str, bool]] = {}
@@ -89,13 +95,13 @@ def _find_new_blacklists(
     return found
 
 
-def _refused_by_kernel(boot: BootDetail) -> set[str]:
+def _refused_by_kernel(boot: BootSetDetails) -> set[str]:
     """Return the names in the last `module_blacklist=`: the kernel keeps only one list."""
     value = get_argument_value(boot.boot_set.command_line, "module_blacklist")
     return set() if isinstance(value, Unknown) else {*value.split(",")}
 
 
-def _listed(boot: BootDetail, key: str) -> set[str]:
+def _listed(boot: BootSetDetails, key: str) -> set[str]:
     """Return the values of an argument whose lists add up."""
     words = (word.partition("=") for word in boot.boot_set.command_line.split())
     return {item for name, _, value in words if name == key for item in value.split(",")}
@@ -109,7 +115,7 @@ def _can_do_without(name: str, tree: ModuleTree) -> bool:
 
 
 def changes_for_lost_controllers(
-    before: BootDetail, after: BootDetail, ahead: FactsOutsideBootSet
+    before: BootSetDetails, after: BootSetDetails, ahead: FactsOutsideBootSet
 ) -> Iterator[Change]:
     """Yield the cgroup controllers without which no pod starts, and that the next boot lacks."""
     for name in sorted(CGROUP_OPTIONS.keys() & ahead.pod_controllers):
@@ -117,10 +123,12 @@ def changes_for_lost_controllers(
             name, before
         ):
             subject = f"cgroup controller {name}"
-            yield make_change(Kind.OPTION_LOST, subject, "in use", SWITCHED_OFF, Risk.DANGER, why)
+            yield make_change(
+                ChangeKind.OPTION_LOST, subject, "in use", SWITCHED_OFF, ChangeRisk.DANGER, why
+            )
 
 
-def _why_controller_is_off(name: str, boot: BootDetail) -> str:
+def _why_controller_is_off(name: str, boot: BootSetDetails) -> str:
     # Raspberry Pi's kernels have cgroup_enable, which undoes cgroup_disable.
     if name in _listed(boot, "cgroup_disable") - _listed(boot, "cgroup_enable"):
         return "the argument cgroup_disable names it"

@@ -3,14 +3,14 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.command_line import get_argument_value
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Risk
-from trialboot.core.update.change import Change, Kind, make_change
-from trialboot.core.update.facts import Module
-from trialboot.core.update.firmware_files import FirmwareFiles, has_wildcard
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.status_enums import ChangeRisk
+from trialboot.core.update.firmware_lookup import FirmwareFiles, has_wildcard
+from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.kernel_config import firmware_suffixes
-from trialboot.core.update.snapshot import BootDetail
+from trialboot.core.update.modules_and_devices import Module
+from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
 from trialboot.core.update.used_modules import module_name_on_disk
 
 _PATH_OPTION: Final = "firmware_class.path"
@@ -22,7 +22,7 @@ _OFTEN_WITHOUT_FILE: Final = frozenset(
 
 
 def firmware_changes(
-    before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
+    before: BootSetDetails, after: BootSetDetails, loaded: tuple[Module, ...] | Unknown
 ) -> Iterator[Change]:
     """Yield the firmware files that differ, and whether this host uses them."""
     old, new = dict(before.firmware.files), dict(after.firmware.files)
@@ -37,7 +37,7 @@ def firmware_changes(
         why = "whether this host uses it is not known"
         for path in differing:
             yield make_change(
-                Kind.FIRMWARE_NOT_KNOWN,
+                ChangeKind.FIRMWARE_NOT_KNOWN,
                 path,
                 *_format_before_and_after(path, old, new, ""),
                 why=why,
@@ -52,14 +52,14 @@ def firmware_changes(
         instead = read_next[asked][-1] if asked in read_next and not has_wildcard(asked) else ""
         contents = _format_before_and_after(path, old, new, instead)
         if asked or path in used_next:
-            risk = Risk.DANGER if asked and asked not in read_next else Risk.CAUTION
-            yield make_change(Kind.FIRMWARE_USED, path, *contents, risk, "this host uses it")
+            risk = ChangeRisk.DANGER if asked and asked not in read_next else ChangeRisk.CAUTION
+            yield make_change(ChangeKind.FIRMWARE_USED, path, *contents, risk, "this host uses it")
         else:
-            yield make_change(Kind.FIRMWARE_UNUSED, path, *contents, Risk.NOTICE)
+            yield make_change(ChangeKind.FIRMWARE_UNUSED, path, *contents, ChangeRisk.NOTICE)
 
 
 def _with_next_drivers(
-    before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
+    before: BootSetDetails, after: BootSetDetails, loaded: tuple[Module, ...] | Unknown
 ) -> tuple[Module, ...] | Unknown:
     """Add the next kernel's versions of the loaded modules, and the drivers that replace them."""
     if isinstance(loaded, Unknown) or before.boot_set.modules == after.boot_set.modules:
@@ -69,8 +69,8 @@ def _with_next_drivers(
     return (*loaded, *(Module(name=file.name, firmware=file.firmware) for file in files))
 
 
-def list_requests_by_driver(
-    boot: BootDetail, loaded: tuple[Module, ...] | Unknown
+def list_firmware_names_by_driver(
+    boot: BootSetDetails, loaded: tuple[Module, ...] | Unknown
 ) -> dict[str, tuple[str, ...]]:
     """Return the firmware names that a boot set's version of each module in use may ask for."""
     asked = {each.name: each.firmware for each in (() if isinstance(loaded, Unknown) else loaded)}
@@ -79,8 +79,8 @@ def list_requests_by_driver(
 
 
 def changes_for_missing_firmware(
-    before: BootDetail,
-    after: BootDetail,
+    before: BootSetDetails,
+    after: BootSetDetails,
     loaded: tuple[Module, ...] | Unknown,
     essential: Mapping[str, str],
 ) -> Iterator[Change]:
@@ -114,15 +114,22 @@ def changes_for_missing_firmware(
         if not had_one or any(map(new.resolve_firmware_name, asked)):
             continue
         why = f"{module.name} of the next kernel asks for it"
-        kind, name, then = Kind.FIRMWARE_MISSING, asked[-1], "missing"
+        kind, name, then = ChangeKind.FIRMWARE_MISSING, asked[-1], "missing"
         if packed := next(filter(unpacked.resolve_firmware_name, asked), ""):
             name, then = packed, "not readable"
             why += ", and cannot read the compressed file that is there"
-        risk, driver = Risk.CAUTION, ""
+        risk, driver = ChangeRisk.CAUTION, ""
         if _cmdline_sets_firmware_path(after):
-            kind, why = Kind.FIRMWARE_NOT_KNOWN, f"{why}; the folder of {_PATH_OPTION} may have it"
+            kind, why = (
+                ChangeKind.FIRMWARE_NOT_KNOWN,
+                f"{why}; the folder of {_PATH_OPTION} may have it",
+            )
         elif module.name in needing:
-            risk, driver, why = Risk.DANGER, module.name, f"{why}; it {essential[module.name]}"
+            risk, driver, why = (
+                ChangeRisk.DANGER,
+                module.name,
+                f"{why}; it {essential[module.name]}",
+            )
         now = "read now" if name in names else "not needed"
         yield make_change(kind, name, now, then, risk, why, driver)
 
@@ -139,7 +146,7 @@ def _format_before_and_after(
 
 
 def _resolve_requested_firmware(
-    boot: BootDetail, loaded: tuple[Module, ...] | Unknown
+    boot: BootSetDetails, loaded: tuple[Module, ...] | Unknown
 ) -> dict[str, tuple[str, ...]] | Unknown:
     """Map each name that a loaded module may ask for to the links and the file that are read."""
     if isinstance(loaded, Unknown):
@@ -157,17 +164,17 @@ def _resolve_requested_firmware(
     return found
 
 
-def _cmdline_sets_firmware_path(boot: BootDetail) -> bool:
+def _cmdline_sets_firmware_path(boot: BootSetDetails) -> bool:
     return isinstance(get_argument_value(boot.boot_set.command_line, _PATH_OPTION), str)
 
 
-def index_firmware_files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
+def index_firmware_files(boot: BootSetDetails, endings: tuple[str, ...] = ()) -> FirmwareFiles:
     """Return a boot set's firmware as its kernel finds it, or a kernel with other `endings`."""
     return FirmwareFiles(
         boot.firmware, boot.boot_set.release, endings or _supported_firmware_suffixes(boot)
     )
 
 
-def _supported_firmware_suffixes(boot: BootDetail) -> tuple[str, ...]:
+def _supported_firmware_suffixes(boot: BootSetDetails) -> tuple[str, ...]:
     """Return the firmware file suffixes that a kernel can read."""
     return firmware_suffixes({} if isinstance(boot.options, Unknown) else dict(boot.options))

@@ -3,7 +3,7 @@
 import hashlib
 from collections.abc import Iterable
 
-from trialboot.core.shared_terms import SHOWN_DIGITS
+from trialboot.core.status_enums import SHOWN_DIGITS
 from trialboot.core.update.part import PartKind, parse_part, select_parts
 from trialboot.core.update.update import PlainNames
 
@@ -25,31 +25,34 @@ def group_by_content(parts: Iterable[str], plain_names: PlainNames = ()) -> dict
     return groups
 
 
-def is_merged_part(part: str) -> bool:
+def stands_for_many_firmware_files(part: str) -> bool:
     """Return whether a part stands for more firmware files than the board has room for."""
     found = parse_part(part)
     return found.kind is PartKind.FIRMWARE and bool(found.merged)
 
 
-def part_subject(part: str) -> str:
+def path_or_processor_of_part(part: str) -> str:
     """Return the path or the processor that a part is about; empty for a merged one."""
     return parse_part(part).subject
 
 
-def prefer_named_files(parts: Iterable[str]) -> tuple[str, ...]:
+def select_most_specific_firmware_parts(parts: Iterable[str]) -> tuple[str, ...]:
     """Return the firmware and microcode among some parts, merged only if no file is named."""
     firmware = select_firmware_parts(parts)
-    named = tuple(part for part in firmware if not is_merged_part(part))
+    named = tuple(part for part in firmware if not stands_for_many_firmware_files(part))
     return named if select_parts(named, PartKind.FIRMWARE) else firmware
 
 
 def has_other_version(parts: Iterable[str], failed: Iterable[str]) -> bool:
     """Return whether a change has another version of some firmware or microcode that failed."""
-    own = {part_subject(part): part for part in select_firmware_parts(parts)}
-    return any(own.get(part_subject(part), part) != part for part in prefer_named_files(failed))
+    own = {path_or_processor_of_part(part): part for part in select_firmware_parts(parts)}
+    return any(
+        own.get(path_or_processor_of_part(part), part) != part
+        for part in select_most_specific_firmware_parts(failed)
+    )
 
 
-def name_file_or_microcode(part: str) -> str:
+def firmware_part_display_name(part: str) -> str:
     """Return the path that a firmware part is about, or `microcode`."""
     found = parse_part(part)
     return found.subject if found.kind is PartKind.FIRMWARE else str(found.kind)

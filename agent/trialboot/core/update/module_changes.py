@@ -4,13 +4,19 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Risk
-from trialboot.core.update.change import Change, Kind, make_change
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.update.change_summary import USED_LATELY, format_truncated_name_list
-from trialboot.core.update.facts import Driver, Interface, Module, ModuleFile, ModuleTree
+from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
+from trialboot.core.update.modules_and_devices import (
+    Interface,
+    Module,
+    ModuleFile,
+    ModulesForDevice,
+    ModuleTree,
+)
 from trialboot.core.update.network_modules import MERGED, find_network_modules
-from trialboot.core.update.snapshot import BootDetail, Snapshot
+from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
 from trialboot.core.update.used_modules import (
     IN_TREE,
     KEPT_DAYS,
@@ -37,14 +43,17 @@ class _Need(NamedTuple):
 
 
 def module_changes(
-    before: BootDetail, after: BootDetail, taken: Snapshot, used_lately: Collection[str] = ()
+    before: BootSetDetails,
+    after: BootSetDetails,
+    taken: Snapshot,
+    used_lately: Collection[str] = (),
 ) -> Iterator[Change]:
     """Yield how the loaded modules change, and those loaded or used that the next kernel lacks."""
     if before.boot_set.modules == after.boot_set.modules:
         return
     if isinstance(taken.modules, Unknown):
         why = f"not known: {taken.modules.why}"
-        yield make_change(Kind.MODULES_NOT_KNOWN, "modules in use", "loaded", why)
+        yield make_change(ChangeKind.MODULES_NOT_KNOWN, "modules in use", "loaded", why)
         return
     needed = _modules_needed_by_workloads(
         before.modules, after.modules, taken.modules, used_lately
@@ -53,7 +62,7 @@ def module_changes(
     other = [*gone, *_changes_to_loaded_modules(before, after, taken.modules)]
     yield from other
     if not other and before.boot_set.release == after.boot_set.release:
-        yield make_change(Kind.MODULE_FILES, "module tree", "as before", "other files")
+        yield make_change(ChangeKind.MODULE_FILES, "module tree", "as before", "other files")
 
 
 def _modules_needed_by_workloads(
@@ -85,7 +94,7 @@ def _has_replacement_driver(name: str, before: ModuleTree, after: ModuleTree) ->
 
 
 def _changes_for_missing_modules(
-    after: BootDetail,
+    after: BootSetDetails,
     loaded: tuple[Module, ...],
     interfaces: tuple[Interface, ...] | Unknown,
     for_work: Mapping[str, _Need],
@@ -112,8 +121,10 @@ def _changes_for_missing_modules(
         instead = others or ((merged,) if merged in there else ())
         if instead:
             after_it = f"is {' or '.join(map(str, instead))} now"
-            risk = Risk.CAUTION if {*others} - {*after.modules.builtin} else Risk.NOTICE
-            rows.append(make_change(Kind.MODULE_RENAMED, module.name, state, after_it, risk))
+            risk = (
+                ChangeRisk.CAUTION if {*others} - {*after.modules.builtin} else ChangeRisk.NOTICE
+            )
+            rows.append(make_change(ChangeKind.MODULE_RENAMED, module.name, state, after_it, risk))
             continue
         why, needed = carrying.get(module.name, ("", False))
         if need := None if needed else for_work.get(module_name_on_disk(module)):
@@ -123,17 +134,21 @@ def _changes_for_missing_modules(
                 f"its users no longer need it: {format_truncated_name_list(sorted(module.users))}"
             )
             what = (module.name, "loaded", "not needed any more")
-            rows.append(make_change(Kind.MODULE_RENAMED, *what, Risk.NOTICE, why))
+            rows.append(make_change(ChangeKind.MODULE_RENAMED, *what, ChangeRisk.NOTICE, why))
             continue
-        risk = Risk.DANGER if needed else Risk.CAUTION
+        risk = ChangeRisk.DANGER if needed else ChangeRisk.CAUTION
         row = make_change(
-            Kind.MODULE_MISSING, module.name, state, "missing", risk, why, module.name
+            ChangeKind.MODULE_MISSING, module.name, state, "missing", risk, why, module.name
         )
         rows.append(replace(row, is_out_of_tree=bool(need and need.is_out_of_tree)))
     # Modules that something depends on come first: they are what an admin must read.
     return sorted(
         rows,
-        key=lambda row: (row.risk is not Risk.DANGER, row.module not in carrying, not row.why),
+        key=lambda row: (
+            row.risk is not ChangeRisk.DANGER,
+            row.module not in carrying,
+            not row.why,
+        ),
     )
 
 
@@ -165,7 +180,9 @@ def _find_obsolete_dependencies(missing: list[Module], there: set[str]) -> set[s
     return found
 
 
-def _modules_by_alias(drivers: tuple[Driver, ...] | Unknown) -> Mapping[str, tuple[str, ...]]:
+def _modules_by_alias(
+    drivers: tuple[ModulesForDevice, ...] | Unknown,
+) -> Mapping[str, tuple[str, ...]]:
     """Map each alias to the modules that match it; libkmod also looks up module names."""
     if isinstance(drivers, Unknown):
         return {}
@@ -173,7 +190,7 @@ def _modules_by_alias(drivers: tuple[Driver, ...] | Unknown) -> Mapping[str, tup
 
 
 def _changes_to_loaded_modules(
-    before: BootDetail, after: BootDetail, loaded: tuple[Module, ...]
+    before: BootSetDetails, after: BootSetDetails, loaded: tuple[Module, ...]
 ) -> Iterator[Change]:
     old = {file.name: file for file in before.modules.used}
     new = {file.name: file for file in after.modules.used}
@@ -195,20 +212,22 @@ def _module_file_changes(
         # The module refuses a client of another version (RmPerformVersionCheck in its sources).
         is_paired = module.name == "nvidia"
         yield make_change(
-            Kind.MODULE_VERSION,
+            ChangeKind.MODULE_VERSION,
             f"{module.name} version",
             version,
             new.version,
-            Risk.DANGER if is_paired else Risk.CAUTION,
+            ChangeRisk.DANGER if is_paired else ChangeRisk.CAUTION,
             _LIBRARIES_STAY.format(version) if is_paired else "",
             module=module.name,
         )
     elif same_release and _is_different_build(module, old, new):
-        yield make_change(Kind.MODULE_REBUILT, module.name, "as loaded", "rebuilt")
+        yield make_change(ChangeKind.MODULE_REBUILT, module.name, "as loaded", "rebuilt")
     if old:
         for name in sorted({*old.parameters} - {*new.parameters}):
             subject = f"{module.name} parameter {name}"
-            yield make_change(Kind.MODULE_PARAMETER, subject, "there", "gone", Risk.NOTICE)
+            yield make_change(
+                ChangeKind.MODULE_PARAMETER, subject, "there", "gone", ChangeRisk.NOTICE
+            )
 
 
 def _is_different_build(module: Module, old: ModuleFile | None, new: ModuleFile) -> bool:
@@ -227,15 +246,21 @@ def _changes_for_unsigned_module(
     if new.signed or not (signed or forced):
         return
     kind, risk, why = (
-        (Kind.MODULE_REJECTED, Risk.DANGER, "the next kernel accepts signed modules only")
+        (
+            ChangeKind.MODULE_REJECTED,
+            ChangeRisk.DANGER,
+            "the next kernel accepts signed modules only",
+        )
         if forced
-        else (Kind.MODULE_UNSIGNED, Risk.NOTICE, "")
+        else (ChangeKind.MODULE_UNSIGNED, ChangeRisk.NOTICE, "")
     )
     then = "signed" if signed else "not signed"
     yield make_change(kind, f"{new.name} signature", then, "not signed", risk, why, new.name)
 
 
-def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iterator[Change]:
+def driver_changes(
+    before: BootSetDetails, after: BootSetDetails, taken: Snapshot
+) -> Iterator[Change]:
     """Find the devices whose loaded driver does not match them in the next kernel.
 
     A built-in driver has no alias before Linux 6.17, so a driver that the next kernel has built in
@@ -254,13 +279,18 @@ def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> It
             continue
         now = ", ".join(driving)
         if new[alias]:
-            yield make_change(Kind.DRIVER_SWITCHED, alias, now, ", ".join(new[alias]))
+            yield make_change(ChangeKind.DRIVER_SWITCHED, alias, now, ", ".join(new[alias]))
         else:
-            yield make_change(Kind.DRIVER_MISSING, alias, now, "no driver", Risk.DANGER)
+            yield make_change(
+                ChangeKind.DRIVER_MISSING, alias, now, "no driver", ChangeRisk.DANGER
+            )
 
 
 def dkms_changes(
-    before: BootDetail, after: BootDetail, taken: Snapshot, used_lately: Collection[str] = ()
+    before: BootSetDetails,
+    after: BootSetDetails,
+    taken: Snapshot,
+    used_lately: Collection[str] = (),
 ) -> Iterator[Change]:
     """Yield the dkms packages that are not built for the next kernel, or in another version."""
     old, new = before.boot_set.release, after.boot_set.release
@@ -272,14 +302,14 @@ def dkms_changes(
         if then and not now:
             why = f"dkms has not built it for {new}"
             lost = ", ".join(_find_modules_with_namesake(before, after, taken, used_lately))
-            risk = Risk.DANGER if lost else Risk.CAUTION
-            yield make_change(Kind.DKMS_NOT_BUILT, name, then, "not built", risk, why, lost)
+            risk = ChangeRisk.DANGER if lost else ChangeRisk.CAUTION
+            yield make_change(ChangeKind.DKMS_NOT_BUILT, name, then, "not built", risk, why, lost)
         elif then and now and then != now:
-            yield make_change(Kind.DKMS_VERSION, name, then, now)
+            yield make_change(ChangeKind.DKMS_VERSION, name, then, now)
 
 
 def _find_modules_with_namesake(
-    before: BootDetail, after: BootDetail, taken: Snapshot, used_lately: Collection[str]
+    before: BootSetDetails, after: BootSetDetails, taken: Snapshot, used_lately: Collection[str]
 ) -> list[str]:
     """Return the needed modules from outside the kernel for which the next one has its own."""
     loaded = () if isinstance(taken.modules, Unknown) else taken.modules

@@ -7,7 +7,7 @@ Kubernetes documents on the modes of kube-proxy, the `modprobe` calls of k3s and
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from trialboot.core.update.facts import Interface, Module
+from trialboot.core.update.modules_and_devices import Interface, Module
 
 _NETWORK: Final = frozenset(
     (

@@ -85,6 +85,6 @@ def parse_part(text: str) -> Part:
     return Part(kind, subject, version)
 
 
-def name_kernel_part(release: str) -> str:
+def kernel_part_without_build(release: str) -> str:
     """Return the text of a kernel's part without its build, as a recall may name it."""
     return str(Part(PartKind.KERNEL, release))

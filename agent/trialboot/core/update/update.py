@@ -12,7 +12,7 @@ PlainNames: TypeAlias = tuple[tuple[str, str], ...]
 """Each compressed or linked firmware part, with its name if it were a plain file."""
 
 
-class Dependency(TextEnum):
+class FailureDependency(TextEnum):
     """What a failure can depend on besides its suspects. It is written `KIND [NAME] VERSION`."""
 
     CNI = "cni"
@@ -45,11 +45,11 @@ class Update:
     """How a boot set differs from the known-good."""
 
     parts: tuple[str, ...]
-    """Named as in `core/update/parts.py`, and sorted."""
+    """Named as in `core/update/changed_parts.py`, and sorted."""
     requests: tuple[FirmwareRequest, ...] = ()
     """Those that are new, or that lead to a changed file."""
     dependencies: tuple[str, ...] = ()
-    """The present version of each `Dependency` that is known."""
+    """The present version of each `FailureDependency` that is known."""
     plain_names: PlainNames = ()
     repacked: tuple[str, ...] = ()
     """The parts that only compress or move a file, so that its drivers get the same bytes."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import date
 from typing import Final
 
-from trialboot.core.update.facts import Module
+from trialboot.core.update.modules_and_devices import Module
 
 KEPT_DAYS: Final = 7
 IN_TREE: Final = "kernel/"

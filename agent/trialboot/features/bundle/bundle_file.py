@@ -14,20 +14,20 @@ from typing import Any, Final
 
 from trialboot import __version__
 from trialboot.config import Config
-from trialboot.core.checks.network.active_proof import Proof
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.secret_masking import mask_json
 from trialboot.core.trial.events import Judgement
 from trialboot.features.bundle.rules.json_diff import apply_edits, list_edits
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_with_size_limit
-from trialboot.verification.judge_readings import (
+from trialboot.host.size_limited_reads import read_with_size_limit
+from trialboot.verification.judge_samples import (
     MAX_READINGS,
-    Reading,
-    Recording,
-    share_equal_parts,
+    SampleReadings,
+    VerdictInputs,
+    deduplicate_sample_in_memory,
 )
 
 FORMAT: Final = 1
@@ -49,10 +49,10 @@ class Bundle:
     """Of the trialboot that made the verdict."""
     judgement: Judgement
     config: Config
-    recording: Recording
+    recording: VerdictInputs
     system: tuple[tuple[str, str], ...] = ()
     """Versions and the command line of that boot. Like the next two, they are for people."""
-    pings: Proof | Unknown | None = None
+    pings: ProofResult | Unknown | None = None
     """The answers to the last packets of that boot."""
     menu: tuple[str, ...] | Unknown = ()
     """The boot menu at the time of the report."""
@@ -118,7 +118,7 @@ def _parse_document(raw: bytes) -> dict[str, Any]:
     return document
 
 
-def _parse_samples(samples: object) -> Iterator[Reading]:
+def _parse_samples(samples: object) -> Iterator[SampleReadings]:
     if not isinstance(samples, list) or not samples:
         raise ValueError("it has no samples")
     value, last, size = None, None, 0
@@ -127,5 +127,5 @@ def _parse_samples(samples: object) -> Iterator[Reading]:
         size += len(json.dumps(value, allow_nan=False))
         if size > _MAX_SAMPLE_BYTES or len(samples) > MAX_READINGS:
             raise HostError(_TOO_LARGE)
-        last = share_equal_parts(parse_record(Reading, value, "sample"), last)
+        last = deduplicate_sample_in_memory(parse_record(SampleReadings, value, "sample"), last)
         yield last

@@ -4,8 +4,8 @@ import shlex
 from dataclasses import replace
 from pathlib import Path
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.features.bundle.bundle_file import pack_bundle, read_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
 from trialboot.features.bundle.rules.retention import KeptVerdict, choose_for_report
@@ -13,8 +13,8 @@ from trialboot.features.bundle.screen import content_rows, verdict_rows
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import read_menu
-from trialboot.report.layout import Block, Command, Headline, Table, Tone
-from trialboot.report.rows import labeled_rows
+from trialboot.report.common_screen_rows import labeled_rows
+from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
 
 
 def export_bundle(host: Host, boot: str, output: str) -> list[Block]:
@@ -35,7 +35,7 @@ def export_bundle(host: Host, boot: str, output: str) -> list[Block]:
         *labeled_rows("not in it", [f"the boots {others}: see --boot"] if others else []),
     ]
     return [
-        Headline(Tone.GOOD, "WRITTEN", f"{output}, {len(content) / 1024:.1f} KiB"),
+        Headline(TextColor.GOOD, "WRITTEN", f"{output}, {len(content) / 1024:.1f} KiB"),
         "",
         Table(rows),
         "",
@@ -43,7 +43,7 @@ def export_bundle(host: Host, boot: str, output: str) -> list[Block]:
             f"Read it before you publish it: «zless {shlex.quote(output)}». Passwords and tokens "
             "are masked only in their common forms, and names and addresses not at all."
         ),
-        Command(f"trialboot replay {shlex.quote(output)}", "More:"),
+        SuggestedCommand(f"trialboot replay {shlex.quote(output)}", "More:"),
     ]
 
 

@@ -12,15 +12,15 @@ from trialboot.core.trial.events import Judgement
 from trialboot.features.bundle.bundle_file import Bundle, pack_bundle
 from trialboot.features.bundle.rules.retention import (
     KeptVerdict,
-    choose_file,
+    choose_file_for_verdict,
     list_replaced_bundles,
     parse_file_names,
 )
 from trialboot.host.files import sync_folder, write_durably
 from trialboot.host.host import Host
-from trialboot.readers.host_state import parse_key_value_lines
-from trialboot.records.proof_records import PROOF
-from trialboot.verification.judge_readings import Recording
+from trialboot.readers.devices_and_mounts import parse_key_value_lines
+from trialboot.records.ping_records import PROOF
+from trialboot.verification.judge_samples import VerdictInputs
 
 FOLDER: Final = f"{STATE}/verdicts"
 _SYSTEM: Final = {
@@ -40,10 +40,12 @@ def list_kept_verdicts(host: Host) -> list[KeptVerdict]:
         return []
 
 
-def keep_verdict(host: Host, config: Config, judgement: Judgement, recording: Recording) -> None:
+def keep_verdict(
+    host: Host, config: Config, judgement: Judgement, recording: VerdictInputs
+) -> None:
     """Store a verdict unless it repeats the last one. Raises `OSError` and `HostError`."""
     kept, expectations = list_kept_verdicts(host), recording.expectations
-    new = choose_file(
+    new = choose_file_for_verdict(
         kept,
         judgement.boot,
         judgement.verdict,

@@ -10,25 +10,25 @@ from functools import partial
 from typing import Any, TypeVar
 
 from trialboot.config import Config
-from trialboot.core.baseline.baseline import Amendments, line_matches_any_pattern
-from trialboot.core.check_name import CheckName
+from trialboot.core.baseline.baseline import BaselineAmendments, line_matches_any_pattern
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.active_proof import TARGETS
-from trialboot.core.checks.network.pings import Group, subjects_for_ping_groups
-from trialboot.core.checks.preexisting_faults import mark_subjects_as_not_tried
-from trialboot.core.facts import Unknown
+from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
+from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.failure_cause import sort_cause_first
-from trialboot.core.sample.facts import Process, Unit
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.trial.machine.second_trial import is_inconclusive_verdict
+from trialboot.core.sample.network_facts import ProcessCount, Unit
+from trialboot.core.status_enums import Outcome
+from trialboot.core.trial.state_machine.second_trial import is_inconclusive_verdict
 from trialboot.core.verdict import NOT_TRIED, Check, Verdict, make_check
 from trialboot.features.bundle.bundle_file import Bundle
-from trialboot.verification.judge_readings import Judge, Reading, finish_verdict
+from trialboot.verification.judge_samples import SampleJudge, SampleReadings, finish_verdict
 
-_Named = TypeVar("_Named", Unit, Process)
+_Named = TypeVar("_Named", Unit, ProcessCount)
 
 
 def replay_bundle(
-    bundle: Bundle, config: Config | None = None, amendments: Amendments | None = None
+    bundle: Bundle, config: Config | None = None, amendments: BaselineAmendments | None = None
 ) -> Verdict:
     """Return the verdict on a bundle's samples, with its own settings or with others."""
     recording, config = bundle.recording, config or bundle.config
@@ -37,7 +37,7 @@ def replay_bundle(
     )
     if not config.node.enabled:
         expectations = replace(expectations, asks_cluster=False)
-    judge = Judge(expectations, config.verify, recording.readings[0].failures)
+    judge = SampleJudge(expectations, config.verify, recording.readings[0].failures)
     for number, recorded in enumerate(recording.readings, start=1):
         reading = _with_settings(recorded, config, expectations.amendments)
         if bundle.config.node.enabled and not config.node.enabled:
@@ -63,7 +63,7 @@ def summarize_verdict(verdict: Verdict) -> dict[str, Any]:
     }
 
 
-def _recorded_features(reading: Reading, *_: object) -> tuple[Check, ...]:
+def _recorded_features(reading: SampleReadings, *_: object) -> tuple[Check, ...]:
     return reading.features
 
 
@@ -75,11 +75,13 @@ def _never_run() -> list[Check]:
     ]
 
 
-def _with_settings(reading: Reading, config: Config, amendments: Amendments) -> Reading:
+def _with_settings(
+    reading: SampleReadings, config: Config, amendments: BaselineAmendments
+) -> SampleReadings:
     """Return a reading without what these settings would not have asked for."""
     off = [
         subject
-        for subject in subjects_for_ping_groups(*Group)
+        for subject in baseline_names_of_ping_groups(*PingGroup)
         if not config.prove.pings or line_matches_any_pattern(subject, amendments.ignore)
     ]
     off += [] if config.prove.enabled else [TARGETS]
@@ -88,7 +90,7 @@ def _with_settings(reading: Reading, config: Config, amendments: Amendments) -> 
         units=_select(reading.units, config.verify.units),
         processes=_select(reading.processes, config.verify.processes),
         slow=tuple(
-            mark_subjects_as_not_tried(check, off, "the settings leave it out")
+            mark_items_as_not_tested(check, off, "the settings leave it out")
             for check in reading.slow
         ),
     )

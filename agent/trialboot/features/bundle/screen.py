@@ -1,12 +1,12 @@
 """Says what a bundle contains."""
 
 from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import Outcome
 from trialboot.core.update.change_summary import format_count
 from trialboot.features.bundle.bundle_file import Bundle
 from trialboot.features.bundle.replay import summarize_verdict
-from trialboot.report.rows import Row, labeled_rows
+from trialboot.report.common_screen_rows import Row, labeled_rows
 
 
 def verdict_rows(bundle: Bundle) -> list[Row]:

@@ -3,9 +3,9 @@
 import re
 from typing import Final
 
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Package, Unknown
-from trialboot.features.doctor.rules.facts import AptKernels, DnfKernels
+from trialboot.features.doctor.rules.facts_and_rows import AptKernels, DnfKernels
 from trialboot.host.host import Host
 
 _STATUS: Final = "/var/lib/dpkg/status"

@@ -3,29 +3,32 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.failure_cause import summarize_cause
-from trialboot.core.protection import is_below_minimum_protection
-from trialboot.core.shared_terms import Level, Outcome
+from trialboot.core.protection_level import is_below_minimum_protection
+from trialboot.core.status_enums import Outcome, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoot
-from trialboot.features.doctor.rules import recovery
+from trialboot.features.doctor.rules import recoverable_failures
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
-from trialboot.features.doctor.rules.facts import DoctorRow, Severity, note
-from trialboot.features.doctor.rules.recovery import RecoveryAnswer, assess_recovery_per_failure
+from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity, note
+from trialboot.features.doctor.rules.recoverable_failures import (
+    RecoveryAnswer,
+    assess_recovery_per_failure,
+)
 from trialboot.report.advice import WATCH
-from trialboot.report.layout import (
+from trialboot.report.common_screen_rows import WOULD, Row
+from trialboot.report.screen_layout import (
     Block,
     Cell,
-    Command,
     Headline,
+    SuggestedCommand,
     Table,
-    Tone,
+    TextColor,
     dimmed_text,
     error_text,
     success_text,
     warning_text,
 )
-from trialboot.report.rows import WOULD, Row
 
 _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
     RecoveryAnswer.YES: success_text("yes"),
@@ -81,19 +84,21 @@ def _headline_and_next_command(
     """Return whether this host can be armed, and the command to type next, if there is one."""
     if not diagnosis.as_root and not diagnosis.blocking_rows:
         text = "only root can tell whether this host can be armed"
-        return Headline(Tone.WARNING, "UNKNOWN", text), Command("sudo trialboot doctor")
+        return Headline(TextColor.WARNING, "UNKNOWN", text), SuggestedCommand(
+            "sudo trialboot doctor"
+        )
     obstacle, command = _arming_obstacle_and_command(diagnosis)
     obstacle = obstacle or _UNSOUND.get(diagnosis.outcome, "")
     if obstacle and diagnosis.is_armed:
-        return Headline(Tone.BAD, "NEEDS YOU", f"this host is armed, but {obstacle}"), command
+        return Headline(TextColor.BAD, "NEEDS YOU", f"this host is armed, but {obstacle}"), command
     if obstacle:
-        return Headline(Tone.BAD, "NOT READY TO ARM", obstacle), command
+        return Headline(TextColor.BAD, "NOT READY TO ARM", obstacle), command
     if diagnosis.is_armed:
         return _make_protection_level_headline(diagnosis, "ARMED", shown), ""
     if diagnosis.outcome is None:
         text = f"protection {diagnosis.level}, but this boot is still being checked"
-        return Headline(Tone.WARNING, "WAITING", text), Command(WATCH, "More:")
-    return _make_protection_level_headline(diagnosis, "READY TO ARM", shown), Command(
+        return Headline(TextColor.WARNING, "WAITING", text), SuggestedCommand(WATCH, "More:")
+    return _make_protection_level_headline(diagnosis, "READY TO ARM", shown), SuggestedCommand(
         "trialboot arm"
     )
 
@@ -106,7 +111,7 @@ def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
     if isinstance(level, Unknown):
         return "it is not known whether a failed trial could be undone", ""
     if diagnosis.is_invalid:
-        return "the configuration has a mistake", Command("trialboot config --check")
+        return "the configuration has a mistake", SuggestedCommand("trialboot config --check")
     if not diagnosis.has_daemon:
         return "trialbootd does not answer", ""
     if is_below_minimum_protection(level, diagnosis.least):
@@ -120,9 +125,9 @@ def make_armed_host_headline(diagnosis: Diagnosis) -> Headline:
     return _make_protection_level_headline(diagnosis, "ARMED", _rows_for_short_screen(diagnosis))
 
 
-def command_to_lower_min_protection(level: Level) -> Command:
+def command_to_lower_min_protection(level: ProtectionLevel) -> SuggestedCommand:
     """Return the command that lowers `boot.least_protection` to a level."""
-    return Command(f"trialboot arm --accept-protection {level}", "Or accept this level:")
+    return SuggestedCommand(f"trialboot arm --accept-protection {level}", "Or accept this level:")
 
 
 def _make_protection_level_headline(
@@ -132,9 +137,9 @@ def _make_protection_level_headline(
     text = f"protection {diagnosis.level}"
     if count := sum(r.is_warning or r.severity is Severity.LOWERS for r in shown):
         return Headline(
-            Tone.WARNING, state, f"{text}, with {_format_count_with_noun(count, 'warning')}"
+            TextColor.WARNING, state, f"{text}, with {_format_count_with_noun(count, 'warning')}"
         )
-    return Headline(Tone.GOOD, state, text)
+    return Headline(TextColor.GOOD, state, text)
 
 
 def render_findings(diagnosis: Diagnosis) -> list[Block]:
@@ -145,7 +150,7 @@ def render_findings(diagnosis: Diagnosis) -> list[Block]:
     others = len(diagnosis.notes) + sum(
         row.severity is not Severity.FINE
         for row in rows
-        if row not in shown and not (can_recover and row.subject in recovery.SUBJECTS)
+        if row not in shown and not (can_recover and row.subject in recoverable_failures.SUBJECTS)
     )
     counts = f"{_format_count_with_noun(passed, 'check')} passed"
     if others:
@@ -201,7 +206,7 @@ def _rows_for_short_screen(diagnosis: Diagnosis) -> list[DoctorRow]:
     return [
         row
         for row in diagnosis.rows
-        if row.subject not in recovery.SUBJECTS
+        if row.subject not in recoverable_failures.SUBJECTS
         and (row.severity is Severity.LOWERS or row.is_prominent or row in unknown)
     ]
 

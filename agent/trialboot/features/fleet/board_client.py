@@ -14,16 +14,16 @@ from typing import Final
 from trialboot.cluster.api import (
     AS_TABLE,
     MERGE,
-    Api,
+    ApiClient,
+    ApiResponse,
     ConflictError,
-    Response,
     dict_or_empty,
     parse_body,
     raise_for_status,
 )
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.entries import Entry
+from trialboot.core.rollout.board_entries import Entry
 from trialboot.features.fleet.rules.board_format import (
     NAME,
     NAMESPACE,
@@ -47,40 +47,40 @@ _RBAC_DENIAL: Final = ' resource "configmaps" in API group '
 """Only RBAC's «cannot» message contains this. Other refusals come from an admission policy."""
 
 
-def read_board(api: Api) -> Board | None:
+def read_board(api: ApiClient) -> Board | None:
     """Return the board; None if this cluster has none.
 
     Raises `RefusedError` if nodes may not read it. That also happens in a cluster in which the
     manifest was never applied, because the permission is missing along with the board.
     """
-    return read_board_and_copy(api)[0]
+    return read_board_and_raw_answer(api)[0]
 
 
-def read_board_and_copy(api: Api) -> tuple[Board | None, bytes]:
-    """Return what `read_board` does, and the answer for `parse_board_copy`."""
+def read_board_and_raw_answer(api: ApiClient) -> tuple[Board | None, bytes]:
+    """Return what `read_board` does, and the answer for `parse_cached_board`."""
     answer = api.request("GET", _PATH)
     return _parse_board_response("read", answer), answer.raw
 
 
-def read_board_version(api: Api) -> str:
+def read_board_version(api: ApiClient) -> str:
     """Return the board's version without its entries; empty if the server does not tell it."""
     return _version_of_table(api.request("GET", f"{_PATH}?{AS_TABLE}"))
 
 
-def parse_board_copy(raw: bytes, version: str) -> Board | None:
+def parse_cached_board(raw: bytes, version: str) -> Board | None:
     """Return the board of an earlier answer; None unless it has this version."""
     body = parse_body(raw)
     if dict_or_empty(body.get("metadata")).get("resourceVersion") != version:
         return None
-    return _parse_board_response("read", Response(http.client.OK, body))
+    return _parse_board_response("read", ApiResponse(http.client.OK, body))
 
 
-def remove_entries(api: Api, board: Board, nodes: Iterable[str]) -> Board:
+def remove_entries(api: ApiClient, board: Board, nodes: Iterable[str]) -> Board:
     """Remove other nodes' entries from the board as it was read. Raises `ClusterError`."""
     return _patch_board_if_unchanged(api, board, {entry_key(node): None for node in nodes})
 
 
-def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board:
+def write_entry(api: ApiClient, board: Board, node: str, entry: Entry | None) -> Board:
     """Write or remove this node's entry on the board as it was read; return the new board.
 
     Raises `ConflictError` if the board has changed since, and `RefusedError` if it is full, if
@@ -104,7 +104,7 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
 
 
 def update_entry_with_retries(
-    api: Api, board: Board, node: str, decide: Callable[[Board], Entry | None]
+    api: ApiClient, board: Board, node: str, decide: Callable[[Board], Entry | None]
 ) -> Board | None:
     """Write the entry that `decide` returns, unless it is already there; return the new board.
 
@@ -126,7 +126,7 @@ def update_entry_with_retries(
     raise ClusterAwayError("other nodes wrote to the board at the same time, again and again")
 
 
-def supports_admission_policies(api: Api) -> bool:
+def supports_admission_policies(api: ApiClient) -> bool:
     """Return whether the API server is new enough for the policy that guards the board.
 
     Before Kubernetes 1.30 there is none, and any node could write the entries of others.
@@ -144,7 +144,9 @@ def _parse_version_number(text: object) -> int:
     return int(digits)
 
 
-def _patch_board_if_unchanged(api: Api, board: Board, data: Mapping[str, str | None]) -> Board:
+def _patch_board_if_unchanged(
+    api: ApiClient, board: Board, data: Mapping[str, str | None]
+) -> Board:
     """Write entries. A large board is not sent back, because only these can have changed."""
     patch = {"metadata": {"resourceVersion": board.version}, "data": dict(data)}
     path = f"{_PATH}?{AS_TABLE}" if board.size > LARGE else _PATH
@@ -160,7 +162,7 @@ def _patch_board_if_unchanged(api: Api, board: Board, data: Mapping[str, str | N
     return replace(board, entries=entries, version=version, size=board.size - freed + new.size)
 
 
-def _version_of_table(answer: Response) -> str:
+def _version_of_table(answer: ApiResponse) -> str:
     is_table = answer.status == http.client.OK and answer.body.get("kind") == "Table"
     metadata = dict_or_empty(answer.body.get("metadata")) if is_table else {}
     return str(metadata.get("resourceVersion", ""))
@@ -172,7 +174,7 @@ def _raise_if_board_deleted(board: Board | None) -> Board:
     return board
 
 
-def _is_board_not_found(answer: Response) -> bool:
+def _is_board_not_found(answer: ApiResponse) -> bool:
     """Return whether the API server itself reports that there is no board.
 
     Another server at its address may also answer 404, and that must not give every node
@@ -184,7 +186,7 @@ def _is_board_not_found(answer: Response) -> bool:
     return is_not_found and dict_or_empty(answer.body.get("details")).get("name") == NAME
 
 
-def _parse_board_response(verb: str, answer: Response) -> Board | None:
+def _parse_board_response(verb: str, answer: ApiResponse) -> Board | None:
     """Return the board as it is after the request to read or write it; None if there is none."""
     if _is_board_not_found(answer):
         return None

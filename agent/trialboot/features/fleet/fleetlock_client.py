@@ -8,11 +8,11 @@ import http.client
 import ssl
 from typing import Final
 
-from trialboot.core.addresses import LockServer, parse_lock_server
+from trialboot.core.address_settings import FleetLockServer, parse_lock_server
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.rollout.board import Permission
-from trialboot.core.shared_terms import Answer
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.fleetlock import (
     HEADERS,
     build_request_body,
@@ -40,7 +40,7 @@ def request_slot_for_this_host(host: Host, url: str, group: str) -> Permission:
     """Ask for a slot in the name of this host."""
     node = read_fleetlock_node_id(host)
     if isinstance(node, Unknown):
-        return Permission(answer=Answer.AWAY, why=node.why)
+        return Permission(answer=BoardAnswer.AWAY, why=node.why)
     return request_pre_reboot_slot(url, group, node)
 
 
@@ -49,7 +49,7 @@ def request_pre_reboot_slot(url: str, group: str, node: str) -> Permission:
     try:
         return parse_permission(*_send_post_request(url, "/v1/pre-reboot", group, node))
     except (OSError, http.client.HTTPException) as error:
-        return Permission(answer=Answer.AWAY, why=_describe_error(url, error))
+        return Permission(answer=BoardAnswer.AWAY, why=_describe_error(url, error))
 
 
 def release_slot(url: str, group: str, node: str) -> None:
@@ -74,7 +74,7 @@ def _send_post_request(url: str, path: str, group: str, node: str) -> tuple[int,
         connection.close()
 
 
-def _create_connection(server: LockServer) -> http.client.HTTPConnection:
+def _create_connection(server: FleetLockServer) -> http.client.HTTPConnection:
     """Return a connection that the first request opens. TLS trusts the system's authorities."""
     if not server.is_secure:
         return http.client.HTTPConnection(server.address, server.port, timeout=_TIMEOUT)

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.baseline.baseline import Amendments, Baseline, apply_amendments
+from trialboot.core.baseline.baseline import Baseline, BaselineAmendments, apply_amendments
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ConfigError
@@ -17,9 +17,9 @@ from trialboot.features.fleet.rules.soak_checks import (
 )
 from trialboot.host.host import Host
 from trialboot.host.records import Record
-from trialboot.verification.amendments import read_baseline_amendments
+from trialboot.verification.baseline_amendments import read_baseline_amendments
 from trialboot.verification.baseline_store import load_newest_baseline
-from trialboot.verification.workload_store import load_known_workloads, read_boot_time
+from trialboot.verification.remember_pods import load_known_workloads, read_boot_time
 
 _BASELINE: Final = Record(f"{STATE}/soak.json", SoakBaseline)
 
@@ -71,7 +71,9 @@ def _load_or_create_baseline(
     baseline = load_newest_baseline(host)
     if not isinstance(baseline, Baseline):
         return SoakBaseline(fingerprint=fingerprint)
-    baseline = apply_amendments(baseline, Amendments(ignore=ignored))  # an acceptance may end
+    baseline = apply_amendments(
+        baseline, BaselineAmendments(ignore=ignored)
+    )  # an acceptance may end
     soak_baseline = SoakBaseline(
         fingerprint=fingerprint, workloads=baseline.workloads, resources=baseline.resources
     )

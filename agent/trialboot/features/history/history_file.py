@@ -5,14 +5,14 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import STATE
-from trialboot.core.facts import Unknown
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.suspects import Differences
+from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.this_boot import find_end_of_suspect_period
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.state_types import Failure
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import find_trial_for_boot_index
 from trialboot.host.host import Host
@@ -29,8 +29,8 @@ def read_history(host: Host) -> History | Unknown:
 
 
 def read_last_sound_boot_time_if_needed(host: Host, trial: Trial) -> Timestamp:
-    """Return `StateSources.last_sound_start`. It is only read if packages may be to blame."""
-    until = find_end_of_suspect_period(trial, host.timestamp())
+    """Return `StateFileInputs.last_sound_start`. It is only read if packages may be to blame."""
+    until = find_latest_time_of_suspect_packages(trial, host.timestamp())
     return read_last_sound_boot_time(host, until) if until else NEVER
 
 
@@ -40,7 +40,7 @@ def read_last_sound_boot_time(host: Host, before: Timestamp) -> Timestamp:
     return NEVER if isinstance(history, Unknown) else last_sound_boot_start_time(history, before)
 
 
-def read_failed_differences(host: Host, trial: Trial) -> Differences | None:
+def read_changes_of_failed_update(host: Host, trial: Trial) -> BootSetDifferences | None:
     """Return what the last failed boot set changed; None if the history does not have it."""
     if not trial.condemned:
         return None
@@ -53,7 +53,7 @@ def read_failed_differences(host: Host, trial: Trial) -> Differences | None:
 
 
 @lru_cache(maxsize=1)  # the daemon asks for each state file
-def _read_differences(file: Path, _version: object, failed: Failure) -> Differences | None:
+def _read_differences(file: Path, _version: object, failed: Failure) -> BootSetDifferences | None:
     history = load_record_ignoring_backup(file, HISTORY.kind, HISTORY)
     if not isinstance(history, tuple):
         return None

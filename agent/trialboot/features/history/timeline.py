@@ -7,10 +7,10 @@ the bars but not the text. Each boot has its own row, so labels cannot overlap.
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.shared_terms import phase_display_name
-from trialboot.core.trial.values import TimelineEntry
-from trialboot.features.history.markup import Element, make_element
-from trialboot.features.history.rules.boots import End, PastBoot
+from trialboot.core.status_enums import phase_display_name
+from trialboot.core.trial.state_types import TimelineEntry
+from trialboot.features.history.html_elements import Element, make_element
+from trialboot.features.history.rules.boots import BootResult, PastBoot
 from trialboot.features.history.rules.past_trial import PastTrial
 
 MAX_DOTS: Final = 14
@@ -19,10 +19,12 @@ _ROW: Final = 54
 _LABEL, _BAR, _THICK, _NUMBER = 15, 24, 20, 38
 """In pixels: the offsets of a row's label and bar, the bar's height, the offset of its numbers."""
 _LONGEST_NAME: Final = 30
-TONES: Final[Mapping[End, str]] = {
-    **dict.fromkeys((End.BLESSED, End.RECOVERED, End.SOUND), "good"),
-    **dict.fromkeys((End.CONDEMNED, End.STRANDED, End.WORSE), "bad"),
-    **dict.fromkeys((End.ON_TRIAL, End.NOT_KEPT, End.CUT_SHORT, End.UNSURE), "open"),
+TONES: Final[Mapping[BootResult, str]] = {
+    **dict.fromkeys((BootResult.BLESSED, BootResult.RECOVERED, BootResult.SOUND), "good"),
+    **dict.fromkeys((BootResult.CONDEMNED, BootResult.STRANDED, BootResult.WORSE), "bad"),
+    **dict.fromkeys(
+        (BootResult.ON_TRIAL, BootResult.NOT_KEPT, BootResult.CUT_SHORT, BootResult.UNSURE), "open"
+    ),
 }
 """The CSS class for each way in which a boot can end."""
 

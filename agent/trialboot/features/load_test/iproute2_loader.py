@@ -13,15 +13,15 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import Final, TypeAlias
 
-from trialboot.core.facts import Unknown
-from trialboot.features.load_test.rules.in_use import XDP, XDP_OBJECT
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.features.load_test.rules.iproute2_object import (
     READ_ONLY,
     BpfMapSpec,
     BpfProgramCode,
     ParsedBpfObject,
 )
-from trialboot.features.load_test.rules.load_log import classify_load_failure
+from trialboot.features.load_test.rules.libbpf_log import classify_load_failure
+from trialboot.features.load_test.rules.programs_in_use import XDP, XDP_OBJECT
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, RefusedProgram
 from trialboot.host.bpf import (
     PROGRAMS,

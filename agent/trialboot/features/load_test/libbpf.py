@@ -14,8 +14,8 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.features.load_test.iproute2_loader import (
     ENTRIES,
     TABLES,
@@ -23,12 +23,12 @@ from trialboot.features.load_test.iproute2_loader import (
     load_iproute2_object,
 )
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
-from trialboot.features.load_test.rules.in_use import XDP, XDP_OBJECT
 from trialboot.features.load_test.rules.iproute2_object import (
     is_iproute2_format,
     parse_iproute2_object,
 )
-from trialboot.features.load_test.rules.load_log import parse_libbpf_failure_log
+from trialboot.features.load_test.rules.libbpf_log import parse_libbpf_failure_log
+from trialboot.features.load_test.rules.programs_in_use import XDP, XDP_OBJECT
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, RefusedProgram
 from trialboot.host.bpf import (
     PROGRAMS,

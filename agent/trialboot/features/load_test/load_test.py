@@ -10,26 +10,26 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.kernel import Kernel
 from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.running_kernel import Kernel
 from trialboot.core.verdict import Check
-from trialboot.features.load_test import libbpf, object_store
+from trialboot.features.load_test import bpf_object_store, libbpf
+from trialboot.features.load_test.kernel_feature_probes import run_feature_probes
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
-from trialboot.features.load_test.probes import run_feature_probes
-from trialboot.features.load_test.rules.in_use import LoadedProgram
+from trialboot.features.load_test.rules.programs_in_use import LoadedProgram
 from trialboot.features.load_test.rules.result import (
     Accepted,
-    LoadTest,
-    Manifest,
+    KeptObjectsManifest,
+    KernelFeatureProbe,
+    LoadTestResults,
     ObjectLoadResult,
-    Probe,
     RefusedProgram,
     judge_load_test,
     why_no_objects_kept,
-    why_refusal_would_prove_nothing,
+    why_refusal_would_be_inconclusive,
 )
 from trialboot.host import child_process
 from trialboot.host.files import reraise_oserror_as
@@ -37,8 +37,8 @@ from trialboot.host.host import Host
 from trialboot.host.records import Record
 from trialboot.readers import kernel
 
-MANIFEST: Final = object_store.MANIFEST
-RESULT: Final = Record(f"{RUN}/load-test.json", LoadTest, mode=0o644)
+MANIFEST: Final = bpf_object_store.MANIFEST
+RESULT: Final = Record(f"{RUN}/load-test.json", LoadTestResults, mode=0o644)
 
 Result: TypeAlias = Accepted | RefusedProgram | Unknown
 Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]
@@ -60,7 +60,7 @@ class KernelCalls:
     """The calls to the running kernel; tests replace them."""
 
     load: Load
-    probe: Callable[[Host], tuple[Probe, ...]] = run_feature_probes
+    probe: Callable[[Host], tuple[KernelFeatureProbe, ...]] = run_feature_probes
     loaded: Callable[[], Iterable[LoadedProgram]] = _read_loaded_programs_or_raise
 
 
@@ -93,29 +93,31 @@ def load_object_in_child_process(
 THIS_KERNEL: Final = KernelCalls(load_object_in_child_process)
 
 
-def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL) -> LoadTest:
+def run_load_test(
+    host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL
+) -> LoadTestResults:
     """Load the kept objects into this kernel, for at most `seconds`. Raises `HostError`."""
     began = host.monotonic()
     boot, running = host.boot_id(), read_running_kernel(host)
     manifest = MANIFEST.load(host)
-    if not isinstance(manifest, Manifest):
-        return LoadTest(
+    if not isinstance(manifest, KeptObjectsManifest):
+        return LoadTestResults(
             boot=boot, release=running.release, not_needed=why_no_objects_kept(manifest)
         )
     if were_objects_tested_on_kernel(manifest, running):
         why = "the kernel is the one that they were tried on"
-        return LoadTest(boot=boot, release=running.release, not_needed=why)
+        return LoadTestResults(boot=boot, release=running.release, not_needed=why)
     load = with_deadline_and_memory_check(host, began + seconds, ask.load)
     probes = ask.probe(host)
     tried = []
     for kept in manifest.objects:
         used = frozenset(program.name for program in kept.used)
-        content = why_refusal_would_prove_nothing(kept) or object_store.read_stored_object(
+        content = why_refusal_would_be_inconclusive(kept) or bpf_object_store.read_stored_object(
             host, kept.digest
         )
         result = content if isinstance(content, Unknown) else load(content, kept.name, used)
         tried.append(ObjectLoadResult(name=kept.name, digest=kept.digest, result=result))
-    return LoadTest(
+    return LoadTestResults(
         boot=boot, release=running.release, objects=tuple(tried), probes=probes,
         seconds=round(host.monotonic() - began, 3),
     )  # fmt: skip
@@ -135,7 +137,7 @@ def read_running_kernel(host: Host) -> Kernel:
     return running
 
 
-def were_objects_tested_on_kernel(manifest: Manifest, running: Kernel) -> bool:
+def were_objects_tested_on_kernel(manifest: KeptObjectsManifest, running: Kernel) -> bool:
     """Return whether the objects were tried on this kernel."""
     return (manifest.release, manifest.version) == (running.release, running.version)
 

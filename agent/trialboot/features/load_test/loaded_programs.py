@@ -7,10 +7,10 @@ supplied one (Documentation/bpf/btf.rst), as Cilium does from 1.14 on.
 import struct
 from functools import cache
 
-from trialboot.core.sample.cni import KERNEL_KEEPS
+from trialboot.core.sample.cni_profiles import KERNEL_KEEPS
 from trialboot.features.load_test.rules.bpf_elf import read_c_string
 from trialboot.features.load_test.rules.btf import parse_btf_types
-from trialboot.features.load_test.rules.in_use import LoadedProgram
+from trialboot.features.load_test.rules.programs_in_use import LoadedProgram
 from trialboot.host import bpf
 
 

@@ -5,21 +5,25 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import BpfObjects, Observation
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.sample.network_facts import BpfObjects, NodeSample
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
-    Manifest,
+    KeptObjectsManifest,
     downgrade_harmless_refusal_to_note,
     format_verifier_limit_warning,
 )
 from trialboot.host.host import Host
 from trialboot.verification import verification
-from trialboot.verification.judge_readings import Expectations, PendingVerdict, Recording
+from trialboot.verification.judge_samples import (
+    BootExpectations,
+    SampleWithoutVerdict,
+    VerdictInputs,
+)
 from trialboot.verification.sample import take_host_sample
 
 MAX_HEADROOM: Final = 3
@@ -29,12 +33,12 @@ MAX_HEADROOM: Final = 3
 def verify_with_load_test(
     host: Host,
     config: Config,
-    progress: Callable[[PendingVerdict], None],
+    progress: Callable[[SampleWithoutVerdict], None],
     look: verification.Look = take_host_sample,
-    expectations: Expectations | None = None,
+    expectations: BootExpectations | None = None,
     *,
-    record: Callable[[Recording], None] = lambda _: None,
-) -> tuple[Judgement, Observation]:
+    record: Callable[[VerdictInputs], None] = lambda _: None,
+) -> tuple[Judgement, NodeSample]:
     """Run `verify_this_boot` with the check «load», and name the programs that were refused."""
 
     def check(learned: tuple[Check, ...] | None, changed: bool) -> tuple[Check, ...]:  # noqa: FBT001  a callback
@@ -59,7 +63,7 @@ def _identify_refused_cni_programs(host: Host, verdict: Verdict) -> str:
         for check in verdict.checks
     )
     manifest = load_test.MANIFEST.load(host)
-    return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
+    return manifest.seen if is_conclusive and isinstance(manifest, KeptObjectsManifest) else ""
 
 
 def add_notes_on_bpf_verifier_limit(

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import Unknown
-from trialboot.features.notify.rules.notification import Delivery, NotifiedState
+from trialboot.features.notify.rules.notification import PendingDelivery, StateBehindNotifications
 from trialboot.host import records
 from trialboot.host.files import remove_durably, reraise_oserror_as, write_durably
 from trialboot.host.host import Host
@@ -30,16 +30,16 @@ class QueuedDelivery:
     """A delivery, and the file that holds it."""
 
     path: Path
-    delivery: Delivery
+    delivery: PendingDelivery
     since: float
     """When it was stored, in seconds since 1970."""
 
 
-KNOWN: Final = Record(f"{STATE}/notified.json", NotifiedState)
+KNOWN: Final = Record(f"{STATE}/notified.json", StateBehindNotifications)
 """The state at the last event, so that a decision just before a power cut is reported after it."""
 
 
-def enqueue_deliveries(host: Host, deliveries: Iterable[Delivery]) -> None:
+def enqueue_deliveries(host: Host, deliveries: Iterable[PendingDelivery]) -> None:
     """Append deliveries to the queue. Raises `StoreError`."""
     waiting = _list_queue_files(host)
     number = int(waiting[-1].stem) if waiting else 0
@@ -82,9 +82,9 @@ def read_oldest_queued_delivery(host: Host, without: Iterable[str] = ()) -> Queu
     """
     held = frozenset(without)
     for path in _list_queue_files(host):
-        found = records.load_record_ignoring_backup(path, Delivery, path.name)
+        found = records.load_record_ignoring_backup(path, PendingDelivery, path.name)
         if isinstance(found, Unknown):
-            records.set_aside(host, f"/{path.relative_to(host.root)}")
+            records.move_unreadable_file_aside(host, f"/{path.relative_to(host.root)}")
         elif found and found.program not in held:
             with suppress(FileNotFoundError):  # the daemon has just deleted the oldest
                 return QueuedDelivery(path, found, path.stat().st_mtime)

@@ -6,22 +6,22 @@ for the same event when the daemon next starts this worker; its later events wai
 
 from typing import Final
 
-from trialboot.core.checks.operator_checks import CheckLevel, judge_operator_check_exit
+from trialboot.core.checks.operator_checks import OperatorCheckLevel, judge_operator_check_exit
 from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
 from trialboot.core.safe_text import to_printable_json
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import (
-    Delivery,
     Notification,
     NotifiedEvent,
+    PendingDelivery,
     format_notification_line,
     notification_to_json,
 )
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
 from trialboot.host.output import print_line
-from trialboot.readers.operator_programs import OperatorProgram, list_notifier_programs
+from trialboot.readers.operator_checks_and_notifiers import OperatorProgram, list_notifier_programs
 
 SECONDS: Final = 30.0
 """The time limit of one program for one event."""
@@ -90,7 +90,11 @@ def _run_notifier(
     except HostError as error:
         return f"was not run: it {error}"
     result = judge_operator_check_exit(
-        program.name, CheckLevel.WANTED, code=ran.code, output=ran.output, seconds=ran.seconds
+        program.name,
+        OperatorCheckLevel.WANTED,
+        code=ran.code,
+        output=ran.output,
+        seconds=ran.seconds,
     )
     return result.why
 
@@ -108,5 +112,5 @@ def _queue_test_event_if_requested(host: Host, programs: tuple[str, ...]) -> Non
         kernel=host.read_text("/proc/sys/kernel/osrelease").strip(),
     )
     queue.enqueue_deliveries(
-        host, (Delivery(program=each, notification=notification) for each in programs)
+        host, (PendingDelivery(program=each, notification=notification) for each in programs)
     )

@@ -3,17 +3,17 @@
 from typing import Final
 
 from trialboot.config import read_config
-from trialboot.core.board_update import BoardUpdate
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ConfigError
-from trialboot.core.shared_terms import ReportKind
-from trialboot.core.update.change import Change, sort_by_risk
-from trialboot.features.fleet.stored_state import read_last_fleet_answer
-from trialboot.features.load_test import object_store
-from trialboot.features.load_test.rules.result import Manifest
+from trialboot.core.status_enums import BoardReportKind
+from trialboot.core.update.next_boot_change import Change, sort_by_risk
+from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
+from trialboot.features.load_test import bpf_object_store
+from trialboot.features.load_test.rules.result import KeptObjectsManifest
 from trialboot.features.rehearsal.rules.result import (
-    Rehearsal,
+    RehearsalResult,
     is_rehearsal_due,
     list_rehearsal_failures_as_changes,
     summarize_rehearsal,
@@ -24,7 +24,7 @@ from trialboot.host.host import Host
 from trialboot.host.records import Record
 from trialboot.snapshot.next_boot import RehearsedChanges
 
-RECORD: Final = Record(f"{STATE}/rehearsal.json", Rehearsal, mode=0o644)
+RECORD: Final = Record(f"{STATE}/rehearsal.json", RehearsalResult, mode=0o644)
 """The result of the last rehearsal."""
 
 
@@ -43,8 +43,8 @@ def add_rehearsal_result_to_changes(
     if wanted == runs:
         return RehearsedChanges(rows)
     known = read_rehearsal_result(host, wanted)
-    manifest = object_store.MANIFEST.load(host)
-    programs = manifest.seen if isinstance(manifest, Manifest) else ""
+    manifest = bpf_object_store.MANIFEST.load(host)
+    programs = manifest.seen if isinstance(manifest, KeptObjectsManifest) else ""
     due = can_rehearse(host) and is_rehearsal_due(known, programs, host.timestamp())
     if known is None:
         return RehearsedChanges(rows, is_due=due)
@@ -63,10 +63,10 @@ def add_rehearsal_result_to_changes(
     )
 
 
-def read_rehearsal_result(host: Host, wanted: Fingerprint) -> Rehearsal | None:
+def read_rehearsal_result(host: Host, wanted: Fingerprint) -> RehearsalResult | None:
     """Return what a rehearsal of this boot set has shown; None without one."""
     found = RECORD.load(host)
-    return found if isinstance(found, Rehearsal) and found.fingerprint == wanted else None
+    return found if isinstance(found, RehearsalResult) and found.fingerprint == wanted else None
 
 
 def can_rehearse(host: Host) -> bool:
@@ -88,5 +88,5 @@ def _find_node_that_passed_trial(host: Host, candidate: BoardUpdate | None) -> s
     """Return a node like this one that has proven the same change; empty if none is known."""
     asked = read_last_fleet_answer(host)
     entries = asked.entries if asked and candidate else ()
-    sound = (entry for entry in entries if entry.said is ReportKind.SOUND)
+    sound = (entry for entry in entries if entry.said is BoardReportKind.SOUND)
     return next((entry.node for entry in sound if entry.candidate == candidate), "")

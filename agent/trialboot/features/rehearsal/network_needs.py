@@ -4,13 +4,13 @@ from functools import lru_cache
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.features.rehearsal.rules.guest import NetworkNeeds, Step
+from trialboot.features.rehearsal.read_host_network import dump_network_state
 from trialboot.features.rehearsal.rules.network_needs import (
     build_network_test_steps,
     find_out_of_tree_modules,
     select_modules_to_load,
 )
-from trialboot.features.rehearsal.saved_network import dump_network_state
+from trialboot.features.rehearsal.rules.virtual_machine import NetworkNeeds, NetworkTestStep
 from trialboot.host.find_program import find_executable
 from trialboot.host.host import Host
 
@@ -51,7 +51,7 @@ def read_network_needs(host: Host, release: str) -> NetworkNeeds:
 
 
 @lru_cache(maxsize=1)
-def _read_network_test_steps(host: Host) -> tuple[Step, ...]:
+def _read_network_test_steps(host: Host) -> tuple[NetworkTestStep, ...]:
     """Read the host once for all kernels: with 10,000 Services its tools take half a minute."""
     return build_network_test_steps(dump_network_state(host))
 
@@ -63,7 +63,7 @@ def _file_size_or_zero(host: Host, path: str) -> int:
         return 0
 
 
-def _list_files_needed_by_steps(host: Host, steps: tuple[Step, ...]) -> tuple[str, ...]:
+def _list_files_needed_by_steps(host: Host, steps: tuple[NetworkTestStep, ...]) -> tuple[str, ...]:
     """Return the files that the steps use."""
     words = " ".join(word for step in steps for word in step.command).split()
     found = {find_executable(host, word) for word in {"sh", *words} if "/" not in word}

@@ -5,22 +5,22 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.values import BootTarget
-from trialboot.features.load_test import object_store
-from trialboot.features.load_test.rules.result import Manifest
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.features.load_test import bpf_object_store
+from trialboot.features.load_test.rules.result import KeptObjectsManifest
 from trialboot.features.rehearsal.guest.root_disk import MAKER
-from trialboot.features.rehearsal.rules.guest import FOLDER, NetworkNeeds
 from trialboot.features.rehearsal.rules.initrd_check import InitrdTestResult
 from trialboot.features.rehearsal.rules.result import (
-    Rehearsal,
+    RehearsalResult,
     add_guest_results_to_rehearsal,
     has_guest_passed_all_tests,
     why_rehearsal_must_wait,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
+from trialboot.features.rehearsal.rules.virtual_machine import FOLDER, NetworkNeeds
 from trialboot.features.rehearsal.virtual_machines import (
     GuestRunner,
     Run,
@@ -32,12 +32,12 @@ from trialboot.host.host import Host
 from trialboot.host.mounts import find_mount_for_path, read_udev_properties
 from trialboot.host.raid import list_underlying_raid_members
 from trialboot.loaders.menu_files import read_menu
-from trialboot.writers.boot_store.layout import remove_folder
+from trialboot.writers.boot_store.file_layout import remove_folder
 
 
 def rehearse(
     host: Host, next_boot: NextBoot, run: Run, read_needs: Callable[[str], NetworkNeeds]
-) -> Rehearsal | None:
+) -> RehearsalResult | None:
     """Rehearse the kernel of the next boot; return None if the next boot changes nothing.
 
     Raises `TrialbootError` if it is not known what boots, or if the guest cannot be built.
@@ -46,16 +46,16 @@ def rehearse(
     if isinstance(wanted, Unknown):
         raise HostError(f"what the next boot loads is not known: {wanted.why}")
     if (
-        isinstance(running, BootTarget)
+        isinstance(running, BootSetWithEntry)
         and running.boot_set.fingerprint == wanted.boot_set.fingerprint
     ):
         return None
     if next_boot.substitution:  # our entry exists only once it is armed; a guest loads no firmware
         wanted = replace(wanted, entry=next_boot.substitution.entry)
     began = host.monotonic()
-    manifest = object_store.MANIFEST.load(host)
-    kept = manifest if isinstance(manifest, Manifest) else None
-    found = Rehearsal(
+    manifest = bpf_object_store.MANIFEST.load(host)
+    kept = manifest if isinstance(manifest, KeptObjectsManifest) else None
+    found = RehearsalResult(
         fingerprint=wanted.boot_set.fingerprint,
         release=wanted.boot_set.release,
         programs=kept.seen if kept else "",
@@ -90,11 +90,11 @@ def _temporary_work_folder(host: Host) -> Iterator[None]:
 def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
     host: Host,
     machines: GuestRunner,
-    manifest: Manifest | None,
-    found: Rehearsal,
-    wanted: BootTarget,
-    running: BootTarget | Unknown,
-) -> Rehearsal:
+    manifest: KeptObjectsManifest | None,
+    found: RehearsalResult,
+    wanted: BootSetWithEntry,
+    running: BootSetWithEntry | Unknown,
+) -> RehearsalResult:
     """Boot the next kernel; if it refuses something, boot the running one, then the next again."""
     menu = read_menu(host)
     following = resolve_kernel_and_initrd_files(host, menu, wanted)

@@ -6,24 +6,15 @@ from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import Menu
-from trialboot.core.trial.values import BootTarget
-from trialboot.features.load_test import object_store
-from trialboot.features.load_test.rules.result import Manifest
-from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.features.load_test import bpf_object_store
+from trialboot.features.load_test.rules.result import KeptObjectsManifest
+from trialboot.features.rehearsal.guest.initramfs_image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.guest.modules import GuestModules
 from trialboot.features.rehearsal.guest.root_disk import write_root_disk
-from trialboot.features.rehearsal.rules.guest import (
-    FOLDER,
-    Guest,
-    NetworkNeeds,
-    Plan,
-    Report,
-    find_failure_line_in_console,
-    parse_guest_report,
-)
 from trialboot.features.rehearsal.rules.initrd_check import (
     NO_PROGRAM,
     InitrdTestResult,
@@ -31,14 +22,23 @@ from trialboot.features.rehearsal.rules.initrd_check import (
     parse_initrd_test_result,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    FOLDER,
+    GuestResults,
+    GuestTestPlan,
+    NetworkNeeds,
+    VirtualMachineBoot,
+    find_failure_line_in_console,
+    parse_guest_report,
+)
 from trialboot.host import records
+from trialboot.host.file_trees import copy_byte_range
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
-from trialboot.host.trees import copy_byte_range
 from trialboot.snapshot.boot_set_details import entry_file_paths
 from trialboot.snapshot.read_errors import try_read
 
-Run: TypeAlias = Callable[[Guest], None]
+Run: TypeAlias = Callable[[VirtualMachineBoot], None]
 """Runs a guest until it exits, with its output in `FOLDER`. Raises `HostError`."""
 
 _IMAGE: Final = f"{FOLDER}/guest.cpio"
@@ -60,7 +60,7 @@ class EntryFiles:
 
 
 def resolve_kernel_and_initrd_files(
-    host: Host, menu: Menu | Unknown, target: BootTarget | Unknown
+    host: Host, menu: Menu | Unknown, target: BootSetWithEntry | Unknown
 ) -> EntryFiles | Unknown:
     """Return the files of a menu entry. Those of a unified image are unpacked into `FOLDER`.
 
@@ -94,7 +94,7 @@ class GuestRunner:
         self,
         host: Host,
         run: Run,
-        manifest: Manifest | None,
+        manifest: KeptObjectsManifest | None,
         read_needs: Callable[[str], NetworkNeeds],
     ) -> None:
         self._host = host
@@ -102,12 +102,12 @@ class GuestRunner:
         self._kept = _collect_bpf_objects_for_guest(host, manifest) if manifest else {}
         self._read_needs = read_needs
 
-    def boot_kernel_and_run_tests(self, files: EntryFiles | Unknown) -> Report | Unknown:
+    def boot_kernel_and_run_tests(self, files: EntryFiles | Unknown) -> GuestResults | Unknown:
         """Boot a kernel with our initramfs, and return its report. Raises `TrialbootError`."""
         if isinstance(files, Unknown):
             return files
         needs = self._read_needs(files.release)
-        plan = Plan(
+        plan = GuestTestPlan(
             nonce=secrets.token_hex(8),
             seconds=_OBJECT_SECONDS,
             modules=needs.modules,
@@ -120,12 +120,12 @@ class GuestRunner:
             GuestContents(plan=plan, files=self._kept, taken=needs.programs, modules=tree),
         )
         why = ""
-        guest = Guest(kernel=files.kernel, initrd=_IMAGE)
+        guest = VirtualMachineBoot(kernel=files.kernel, initrd=_IMAGE)
         for _ in range(_TRIES):
             began = self._host.monotonic()
             self._run_with_kvm_or_emulation(guest)
             report = parse_guest_report(self._read_guest_output("result"), plan.nonce)
-            if isinstance(report, Report):
+            if isinstance(report, GuestResults):
                 return report
             if self._host.monotonic() - began >= guest.seconds:
                 return Unknown(f"this host had no time for {files.release} in a virtual machine")
@@ -147,7 +147,7 @@ class GuestRunner:
             if len(files.initrds) == 1
             else self._concatenate_initrds(files.initrds)
         )
-        guest = Guest(kernel=files.kernel, initrd=path, words=NO_PROGRAM)
+        guest = VirtualMachineBoot(kernel=files.kernel, initrd=path, words=NO_PROGRAM)
         if isinstance(root, RootDisk):
             disk = write_root_disk(self._host, FOLDER, root)
             guest = replace(
@@ -164,7 +164,7 @@ class GuestRunner:
                 whole.write(self._host.path(path).read_bytes())
         return _INITRD
 
-    def _run_with_kvm_or_emulation(self, guest: Guest) -> None:
+    def _run_with_kvm_or_emulation(self, guest: VirtualMachineBoot) -> None:
         """Run a guest with KVM if that works here, otherwise on an emulated processor."""
         if self._host.exists(_KVM) and not self._host.exists(_NO_KVM):
             self._clear_output_and_run_guest(
@@ -176,7 +176,7 @@ class GuestRunner:
             self._host.path(_NO_KVM).touch()
         self._clear_output_and_run_guest(guest)
 
-    def _clear_output_and_run_guest(self, guest: Guest) -> None:
+    def _clear_output_and_run_guest(self, guest: VirtualMachineBoot) -> None:
         for name in ("console", "result"):
             self._host.path(f"{FOLDER}/{name}").unlink(missing_ok=True)
         self._run(guest)
@@ -189,13 +189,15 @@ class GuestRunner:
             return ""
 
 
-def _collect_bpf_objects_for_guest(host: Host, manifest: Manifest) -> dict[str, bytes]:
+def _collect_bpf_objects_for_guest(host: Host, manifest: KeptObjectsManifest) -> dict[str, bytes]:
     """Return the kept objects, and their manifest as if another kernel had loaded them."""
     files: dict[str, bytes] = {
-        object_store.MANIFEST: records.serialize_record(replace(manifest, release="", version=""))
+        bpf_object_store.MANIFEST: records.serialize_record(
+            replace(manifest, release="", version="")
+        )
     }
     for kept in manifest.objects:
-        content = object_store.read_stored_object(host, kept.digest)
+        content = bpf_object_store.read_stored_object(host, kept.digest)
         if isinstance(content, bytes):
-            files[f"{object_store.FOLDER}/{kept.digest}"] = content
+            files[f"{bpf_object_store.FOLDER}/{kept.digest}"] = content
     return files

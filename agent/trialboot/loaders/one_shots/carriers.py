@@ -6,19 +6,19 @@ A one-shot applies to the next boot only, and that boot clears it.
 from contextlib import suppress
 from typing import Final, TypeAlias
 
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.menus.menu import RAID_MEMBER, SYSTEMD_BOOT, Carrier, Menu
+from trialboot.core.menus.menu import RAID_MEMBER, SYSTEMD_BOOT, Menu, OneShotCarrier
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import read_mounts_or_empty
 from trialboot.loaders.one_shots import efi_variable
-from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.loaders.one_shots.env_block_on_partition import PartitionCarrier
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.failed_carriers import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.kexec import KexecCarrier
-from trialboot.loaders.one_shots.own_block import PartitionCarrier
 from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
-from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT, TrialEnvCarrier
+from trialboot.loaders.one_shots.trial_env_file import SET_IN_THIS_BOOT, TrialEnvCarrier
+from trialboot.loaders.one_shots.uefi_boot_next import BootNext
 
 OneShot: TypeAlias = EnvironmentBlock | TrialEnvCarrier
 """A carrier of one-shots: GRUB's own block, or one of ours."""
@@ -80,7 +80,7 @@ def find_installed_alternative_carriers(host: Host, menu: Menu | Unknown) -> lis
     ]
 
 
-def read_one_shot_from_carrier(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
+def read_one_shot_from_carrier(host: Host, carrier: OneShotCarrier) -> tuple[str | Unknown, str]:
     """Return what a menu's carrier boots once, and why that is not certain; both may be empty."""
     found = _find_carrier(host, carrier)
     if found:
@@ -105,7 +105,7 @@ def why_one_shot_may_be_lost(host: Host, menu: Menu, entry: EntryId) -> str:
         return f"whether it was booted cannot be read: {error.strerror}"
 
 
-def demote_carrier_if_one_shot_lost(host: Host, menu: Menu | Unknown) -> None:
+def record_carrier_that_lost_one_shot(host: Host, menu: Menu | Unknown) -> None:
     """Record that the menu's carrier has lost a one-shot, if so, before the evidence is deleted.
 
     A failure is ignored, because it must not prevent a rollback: the carrier is then used again.
@@ -117,7 +117,7 @@ def demote_carrier_if_one_shot_lost(host: Host, menu: Menu | Unknown) -> None:
                 record_failed_carrier(host, menu.carrier)
 
 
-def remove_unused_carrier(host: Host, carrier: Carrier) -> None:
+def remove_unused_carrier(host: Host, carrier: OneShotCarrier) -> None:
     """Remove what a carrier has left, now that the menu no longer reads it.
 
     A failure is ignored: the remains boot nothing, and disarming removes them or reports why not.
@@ -127,7 +127,7 @@ def remove_unused_carrier(host: Host, carrier: Carrier) -> None:
             found.remove()
 
 
-def _find_carrier(host: Host, carrier: Carrier) -> TrialEnvCarrier | None:
+def _find_carrier(host: Host, carrier: OneShotCarrier) -> TrialEnvCarrier | None:
     """Return the carrier that a menu names; None for a disk that has left its RAID."""
     if carrier.kind == RAID_MEMBER:
         return next(

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.menus.grub_environment import (
     EnvironmentBackup,
     edit_environment,
@@ -16,7 +16,7 @@ from trialboot.core.menus.grub_environment import (
     parse_variables_or_empty,
     restore_host_environment,
 )
-from trialboot.core.menus.saved_entry import with_one_shot, without_any_one_shot
+from trialboot.core.menus.grub_saved_default import with_one_shot, without_any_one_shot
 from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK, grubenv_write_obstacles
 from trialboot.host.file_system_journals import (
     checkpoint_file_system_journal,
@@ -41,7 +41,7 @@ from trialboot.loaders.boot_files import (
     read_trialboot_env_block,
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
-from trialboot.loaders.one_shots.second_block import (
+from trialboot.loaders.one_shots.second_env_block import (
     clear_one_shot_in_second_env_block,
     find_second_env_block_obstacles,
 )

@@ -9,8 +9,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.facts import Unknown
-from trialboot.core.formats.small_fat import SmallFat, build_small_fat_image, parse_small_fat_image
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.formats.small_fat_image import (
+    SmallFatContent,
+    build_small_fat_image,
+    parse_small_fat_image,
+)
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.grub_environment import parse_variables_or_empty
 from trialboot.core.menus.menu import RAID_MEMBER
@@ -25,7 +29,7 @@ from trialboot.host.raid import (
 )
 from trialboot.loaders.boot_files import GRUB_FOLDER
 from trialboot.loaders.errors import naming
-from trialboot.loaders.one_shots.trial_block import TrialEnvCarrier
+from trialboot.loaders.one_shots.trial_env_file import TrialEnvCarrier
 
 _METADATA: Final = "1.2"
 _BLOCK: Final = 512
@@ -78,7 +82,7 @@ class RaidMemberCarrier(TrialEnvCarrier):
             present = self._read_fat_image_if_ours()
             # If udev no longer knows the disk, use the serial number that is stored on it.
             serial = self.folder or (present.serial if present else "")
-            ours = SmallFat(serial, format_environment(values))
+            ours = SmallFatContent(serial, format_environment(values))
             write_boot_sectors(self.host, self.member, build_small_fat_image(ours))
 
     def has_block(self) -> bool:
@@ -98,7 +102,7 @@ class RaidMemberCarrier(TrialEnvCarrier):
             if self._read_fat_image_if_ours():
                 write_boot_sectors(self.host, self.member, bytes(BOOT_SECTORS))
 
-    def _read_fat_image_if_ours(self) -> SmallFat | None:
+    def _read_fat_image_if_ours(self) -> SmallFatContent | None:
         """Return our file system; None without one. Raises `OSError`."""
         return parse_small_fat_image(read_boot_sectors(self.host, self.member))
 

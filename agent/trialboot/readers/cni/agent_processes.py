@@ -7,7 +7,7 @@ own in 3.33. The name of a process counts too, for services and for containers w
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from trialboot.core.sample.cni import AGENT_OF, AGENTS, NAMESPACES
+from trialboot.core.sample.cni_profiles import AGENT_OF, AGENTS, NAMESPACES
 from trialboot.host.host import Host
 from trialboot.host.processes import (
     RunningProcess,
@@ -20,7 +20,7 @@ from trialboot.readers.cni.containers import (
     read_cgroup_membership,
     read_container_name_and_image,
 )
-from trialboot.readers.cni.pods import LoggedPod, list_container_names
+from trialboot.readers.cni.pods import PodWithLogs, list_container_names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,7 +33,7 @@ class AgentProcess:
     container: Container
 
 
-def find_agent_processes(host: Host, pods: Mapping[str, LoggedPod]) -> list[AgentProcess]:
+def find_agent_processes(host: Host, pods: Mapping[str, PodWithLogs]) -> list[AgentProcess]:
     """Return one process for each agent that runs; `pods` are those with logs. Raises `HostError`.
 
     A process in a pod outside `NAMESPACES` is not an agent, whatever its name.
@@ -43,14 +43,14 @@ def find_agent_processes(host: Host, pods: Mapping[str, LoggedPod]) -> list[Agen
     return [*found, *_find_by_container(host, missing)] if missing else found
 
 
-def list_agent_containers(pods: Mapping[str, LoggedPod]) -> Iterator[tuple[str, str]]:
+def list_agent_containers(pods: Mapping[str, PodWithLogs]) -> Iterator[tuple[str, str]]:
     """Yield the pod's UID and the name of each agent's container that has logs."""
     for pod in pods.values():
         if NAMESPACES.fullmatch(pod.namespace):
             yield from ((pod.uid, name) for name in list_container_names(pod) if name in AGENT_OF)
 
 
-def _find_by_process_name(host: Host, pods: Mapping[str, LoggedPod]) -> Iterator[AgentProcess]:
+def _find_by_process_name(host: Host, pods: Mapping[str, PodWithLogs]) -> Iterator[AgentProcess]:
     processes = sorted(find_live_processes_by_name(host, AGENTS), key=lambda one: one.age)
     oldest = {(one.name, read_cgroup_membership(host, one.pid)): one for one in processes}
     for (agent, place), process in oldest.items():

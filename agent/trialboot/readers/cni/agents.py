@@ -4,11 +4,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import AGENT_OF, HOLDS_FELIX
-from trialboot.core.sample.facts import Agent
+from trialboot.core.sample.cni_profiles import AGENT_OF, HOLDS_FELIX
+from trialboot.core.sample.network_facts import CniAgent
 from trialboot.host.host import Host
 from trialboot.host.systemd import read_unit_property
 from trialboot.readers.cni import pods
@@ -24,7 +24,7 @@ _DOWN_SECONDS: Final = 10.0
 """runit restarts felix within a second. It counts as down for this long, as in a back-off."""
 
 
-def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
+def read_agents(host: Host) -> tuple[CniAgent, ...] | Unknown:
     """Return the agents that run, and those whose container ran in this boot and is down.
 
     k3s runs flannel and kube-proxy inside its own process, which represents them.
@@ -36,7 +36,7 @@ def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
     return tuple(sorted(agents, key=lambda a: (a.name, -a.age, a.image, a.restarts or 0)))
 
 
-def _iter_agents(host: Host) -> Iterator[Agent]:
+def _iter_agents(host: Host) -> Iterator[CniAgent]:
     boot, logged = pods.read_time_range_since_boot(host), pods.read_pods_with_logs(host)
     down = set(list_agent_containers(logged))
     for one in find_agent_processes(host, logged):
@@ -46,7 +46,7 @@ def _iter_agents(host: Host) -> Iterator[Agent]:
             yield _read_agent_in_pod(host, one.agent, age, (logged[uid], one.container), boot)
         else:  # a service, or its pod has no logs
             restarts = _read_unit_restart_count(host, one.place.unit)
-            yield Agent(
+            yield CniAgent(
                 name=one.agent, age=age, restarts=restarts, image=one.container.image, pod=uid
             )
     for uid, name in sorted(down):  # between two runs an agent shows only in its logs
@@ -59,16 +59,16 @@ def _read_agent_in_pod(
     host: Host,
     name: str,
     age: float,
-    place: tuple[pods.LoggedPod, Container],
+    place: tuple[pods.PodWithLogs, Container],
     boot: pods.BootTimeSpan,
-) -> Agent:
+) -> CniAgent:
     pod, container = place
     logs = pods.list_container_logs(pod, container.name, boot)
     starts = pods.count_container_starts(host, pod, container.name, boot)
     refusals, streaks = read_bpf_refusals_from_logs(host, logs, boot)
     restarts = pods.count_restarts(logs, starts)
     may_loop = restarts and age < LOOPING_SECONDS
-    agent = Agent(
+    agent = CniAgent(
         name=name,
         age=age,
         restarts=restarts,

@@ -18,10 +18,10 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final
 
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import CniConfiguration
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import CniConfiguration
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_with_size_limit, sanitize_line
+from trialboot.host.size_limited_reads import read_with_size_limit, sanitize_line
 
 _K3S: Final = "/var/lib/rancher/k3s/agent/etc/cni/net.d"
 _K3S_RUNTIME: Final = "/var/lib/rancher/k3s/agent/etc/containerd/config.toml"

@@ -1,6 +1,6 @@
 """Reads all facts about the CNI for one sample of the network."""
 
-from trialboot.core.sample.facts import Cni
+from trialboot.core.sample.network_facts import Cni
 from trialboot.host.host import Host
 from trialboot.readers.cni.agents import read_agents
 from trialboot.readers.cni.configuration import read_cni_configuration

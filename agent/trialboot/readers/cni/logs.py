@@ -10,16 +10,16 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS
-from trialboot.core.sample.cni import REFUSAL
-from trialboot.core.sample.exit_errors import FELIX_EXIT, FELIX_WAITS, find_exit_error
-from trialboot.core.sample.refusals import (
-    RefusalStreak,
+from trialboot.core.sample.cni_profiles import REFUSAL
+from trialboot.core.sample.exit_errors_in_logs import FELIX_EXIT, FELIX_WAITS, find_exit_error
+from trialboot.core.sample.kernel_refusals import (
+    RepeatedKernelRefusal,
     extract_refusal_quote,
-    find_refusal_streaks,
+    find_repeated_kernel_refusals,
     select_refusal_quotes,
 )
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_tail, sanitize_line
+from trialboot.host.size_limited_reads import read_tail, sanitize_line
 from trialboot.readers.cni.pods import BootTimeSpan, ContainerLog
 
 _NEWEST: Final = 2
@@ -45,7 +45,7 @@ class FelixExits(NamedTuple):
 
 def read_bpf_refusals_from_logs(
     host: Host, logs: Sequence[ContainerLog], boot: BootTimeSpan
-) -> tuple[tuple[str, ...], tuple[RefusalStreak, ...]]:
+) -> tuple[tuple[str, ...], tuple[RepeatedKernelRefusal, ...]]:
     """Return the refusals at the ends of a container's newest logs: quotes, and their streaks."""
     found: list[tuple[float | None, str]] = []
     for log in [log for log in reversed(logs) if log.this_boot][:_NEWEST]:
@@ -54,7 +54,7 @@ def read_bpf_refusals_from_logs(
                 _read_log_tail(host, log.path).decode(errors="replace"), boot
             )
     dated = ((at, quote) for at, quote in found if at is not None and boot.includes(at))
-    streaks = find_refusal_streaks((boot.now - at, quote) for at, quote in dated)
+    streaks = find_repeated_kernel_refusals((boot.now - at, quote) for at, quote in dated)
     return select_refusal_quotes(quote for _, quote in found), streaks
 
 

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_with_size_limit
+from trialboot.host.size_limited_reads import read_with_size_limit
 
 _LOGS: Final = "/var/log/pods"
 _POD_FOLDERS: Final = (
@@ -57,7 +57,7 @@ class BootTimeSpan:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LoggedPod:
+class PodWithLogs:
     """One pod that has logs on this host."""
 
     namespace: str
@@ -81,14 +81,14 @@ def read_time_range_since_boot(host: Host) -> BootTimeSpan:
     return BootTimeSpan(began=now - host.uptime(), now=now)
 
 
-def read_pods_with_logs(host: Host) -> dict[str, LoggedPod]:
+def read_pods_with_logs(host: Host) -> dict[str, PodWithLogs]:
     """Return the pods that have logs, by their UID; empty if the folder cannot be read."""
     root = os.fspath(host.path(_LOGS))
     pods = {}
     for name in _list_subfolders(root, _MAX_PODS):
         parts = _FOLDER.fullmatch(name)
         if parts:
-            pods[parts[2]] = LoggedPod(namespace=parts[1], uid=parts[2], folder=f"{root}/{name}")
+            pods[parts[2]] = PodWithLogs(namespace=parts[1], uid=parts[2], folder=f"{root}/{name}")
     return pods
 
 
@@ -116,13 +116,13 @@ def _is_in_host_network(host: Host, folder: str) -> bool:
     return hosts.startswith(_IN_HOST_NETWORK)
 
 
-def list_container_names(pod: LoggedPod) -> list[str]:
+def list_container_names(pod: PodWithLogs) -> list[str]:
     """Return the names of the containers of a pod that have logs."""
     return _list_subfolders(pod.folder, _MAX_LOGS)
 
 
 def list_container_logs(
-    pod: LoggedPod, container: str, boot: BootTimeSpan
+    pod: PodWithLogs, container: str, boot: BootTimeSpan
 ) -> tuple[ContainerLog, ...]:
     """Return the logs of a container by attempt. A log belongs to the boot that last wrote to it.
 
@@ -142,7 +142,7 @@ def list_container_logs(
 
 
 def count_container_starts(
-    host: Host, pod: LoggedPod, container: str, boot: BootTimeSpan
+    host: Host, pod: PodWithLogs, container: str, boot: BootTimeSpan
 ) -> int | None:
     """Count the starts of a container in this boot; None if the kubelet's files do not show it."""
     for root in _POD_FOLDERS:

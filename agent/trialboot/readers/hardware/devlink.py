@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
-from trialboot.core.update.facts import Device
+from trialboot.core.update.modules_and_devices import DeviceFirmware
 from trialboot.host import netlink
 
 ask_generic_netlink: Final = partial(netlink.send_and_receive, protocol=16)  # NETLINK_GENERIC
@@ -22,7 +22,7 @@ _DUMP: Final = 0x300
 
 def read_devlink_firmware_versions(
     exchange: netlink.Netlink = ask_generic_netlink,
-) -> tuple[tuple[Device, ...], tuple[str, ...]]:
+) -> tuple[tuple[DeviceFirmware, ...], tuple[str, ...]]:
     """Return the devices that devlink knows, and a sentence if they cannot be read.
 
     A kernel without devlink has no such devices. Needs no privilege.
@@ -46,7 +46,7 @@ def read_devlink_firmware_versions(
         return (), (f"devlink: {error.strerror or error}",)
 
 
-def _parse_device_firmware_versions(body: bytes) -> Iterator[Device]:
+def _parse_device_firmware_versions(body: bytes) -> Iterator[DeviceFirmware]:
     """Yield each running version of a device, with the stored version if that differs."""
     attributes = list(_iter_attributes(body))
     single = dict(attributes)
@@ -59,7 +59,7 @@ def _parse_device_firmware_versions(body: bytes) -> Iterator[Device]:
     )
     for name, version in running.items():
         other = stored.get(name, version)
-        yield Device(
+        yield DeviceFirmware(
             kind="devlink",
             name=f"{device} {name}",
             running=version,

@@ -3,7 +3,7 @@
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.update.facts import Device
+from trialboot.core.update.modules_and_devices import DeviceFirmware
 from trialboot.host.host import Host
 
 _BUS_SOCKET: Final = "/run/dbus/system_bus_socket"
@@ -14,7 +14,9 @@ _WAITING: Final = frozenset({1, 4})
 """FwupdUpdateState: PENDING, NEEDS_REBOOT (https://fwupd.github.io/libfwupd/)."""
 
 
-def read_pending_firmware_updates(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
+def read_pending_firmware_updates(
+    host: Host,
+) -> tuple[tuple[DeviceFirmware, ...], tuple[str, ...]]:
     """Return the devices with a pending update, and a sentence if fwupd cannot be queried.
 
     fwupd is never started for this: if it does not run, the result is empty.
@@ -29,13 +31,13 @@ def read_pending_firmware_updates(host: Host) -> tuple[tuple[Device, ...], tuple
         return (), (f"fwupd: {error}",)
 
 
-def parse_pending_firmware_updates(rows: object) -> tuple[Device, ...]:
+def parse_pending_firmware_updates(rows: object) -> tuple[DeviceFirmware, ...]:
     """Return the devices in the answer to GetDevices (`aa{sv}`) that have a pending update."""
     devices = []
     for row in rows if isinstance(rows, list | tuple) else ():
         state = row.get("UpdateState") if isinstance(row, dict) else None
         if isinstance(state, int) and state in _WAITING:
-            device = Device(
+            device = DeviceFirmware(
                 kind="fwupd",
                 name=_printable_field(row, "Name") or _printable_field(row, "DeviceId"),
                 running=_printable_field(row, "Version"),

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.update.facts import Interface
+from trialboot.core.update.modules_and_devices import Interface
 from trialboot.host.host import Host
 from trialboot.host.sockets import open_socket
 

@@ -1,10 +1,10 @@
 """Reads the hardware whose behaviour a boot may change: interfaces, and devices with firmware."""
 
-from trialboot.core.update.facts import Hardware
+from trialboot.core.update.modules_and_devices import Hardware
 from trialboot.host.host import Host
 from trialboot.host.netlink import Netlink
-from trialboot.readers.hardware.devices import read_device_firmware_versions
 from trialboot.readers.hardware.devlink import ask_generic_netlink, read_devlink_firmware_versions
+from trialboot.readers.hardware.firmware_versions import read_device_firmware_versions
 from trialboot.readers.hardware.fwupd import read_pending_firmware_updates
 from trialboot.readers.hardware.interfaces import (
     AskDriver,

@@ -9,23 +9,23 @@ from functools import cache, partial
 from operator import attrgetter
 from typing import Final, TypeAlias, TypeVar
 
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import (
     MAIN,
     Address,
-    Attachment,
+    AttachedBpfProgram,
     Gateway,
     Link,
     Neighbour,
     Network,
     Route,
-    Rule,
+    RoutingRule,
     Tunnel,
 )
 from trialboot.host import netlink, rtnetlink
 from trialboot.host.host import Host
-from trialboot.host.limited_reads import read_proc_or_sysfs_value
 from trialboot.host.rtnetlink import AddressEntry, LinkEntry, NeighbourEntry
+from trialboot.host.size_limited_reads import read_proc_or_sysfs_value
 from trialboot.readers.links_and_routes.routes import (
     Hop,
     Names,
@@ -37,7 +37,7 @@ from trialboot.readers.links_and_routes.routes import (
     parse_rule,
 )
 
-_Fact = TypeVar("_Fact", Address, Gateway, Link, Neighbour, Route, Rule, Tunnel)
+_Fact = TypeVar("_Fact", Address, Gateway, Link, Neighbour, Route, RoutingRule, Tunnel)
 _T = TypeVar("_T")
 _Read: TypeAlias = Callable[[netlink.Netlink, Callable[[float], None]], tuple[_T, ...]]
 
@@ -50,7 +50,7 @@ _MAC_ORIGINS: Final = {b"0": "permanent", b"1": "random", b"2": "stolen", b"3": 
 
 def read_network(
     host: Host,
-    attachments: tuple[Attachment, ...] | Unknown,
+    attachments: tuple[AttachedBpfProgram, ...] | Unknown,
     *,
     exchange: netlink.Netlink = netlink.send_and_receive,
 ) -> Network:

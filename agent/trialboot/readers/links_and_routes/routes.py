@@ -7,7 +7,7 @@ import struct
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeAlias
 
-from trialboot.core.sample.facts import Route, Rule
+from trialboot.core.sample.network_facts import Route, RoutingRule
 from trialboot.host import netlink
 
 Names: TypeAlias = Mapping[int, str]
@@ -149,7 +149,7 @@ def _format_other_route_attributes(attributes: netlink.Attributes) -> tuple[str,
     return tuple(words)
 
 
-def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
+def parse_rule(body: bytes, _names: Names) -> tuple[RoutingRule, ...]:
     """Parse one RTM_NEWRULE message; empty for a rule of multicast routing."""
     family, to_length, from_length, tos, table, action, flags = netlink.unpack_leading_integers(
         "=BBBBBxxBI", body
@@ -163,7 +163,7 @@ def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
     name = _RULE_ACTIONS.get(action, f"action {action}")
     inverted = ("not",) if flags & _INVERTED else ()
     served = (f"tos {tos:#x}",) if tos else ()
-    rule = Rule(
+    rule = RoutingRule(
         family=family,
         priority=netlink.decode_u32_attribute(attributes, FRA_PRIORITY),  # missing if it is 0
         source=_format_cidr(family, attributes.get(FRA_SRC, b""), from_length),

@@ -6,11 +6,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import BootStoreError, HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import Menu
-from trialboot.core.shared_terms import short_fingerprint
+from trialboot.core.status_enums import short_fingerprint
+from trialboot.host.file_trees import hard_link_file, list_tree_files, remove_tree
 from trialboot.host.files import (
     read_with_one_retry,
     remove_folder_if_empty,
@@ -19,12 +20,10 @@ from trialboot.host.files import (
 )
 from trialboot.host.hashes import Cache, file_sha256
 from trialboot.host.host import Host
-from trialboot.host.trees import hard_link_file, list_tree_files, remove_tree
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir, read_menu
 from trialboot.writers.boot_store import fips, manifest
-from trialboot.writers.boot_store.initrd_hard_links import break_hard_links_of_initrds
-from trialboot.writers.boot_store.layout import (
+from trialboot.writers.boot_store.file_layout import (
     DEVICETREE,
     KERNEL,
     copy_files,
@@ -35,18 +34,19 @@ from trialboot.writers.boot_store.layout import (
     sync_file_system,
     validated_kept_modules_folder,
 )
+from trialboot.writers.boot_store.initrd_hard_links import break_hard_links_of_initrds
+from trialboot.writers.boot_store.kept_parts import (
+    kept_boot_files_folder,
+    kept_firmware_and_modules_folder,
+    read_manifest,
+    verify_hashes,
+)
 from trialboot.writers.boot_store.linked_modules import replace_module_symlinks_in_draft
 from trialboot.writers.boot_store.manifest import KeptBootSet
 from trialboot.writers.boot_store.module_trees import (
     copy_marker_of_restored_modules,
     delete_module_drafts,
     delete_restored_modules,
-)
-from trialboot.writers.boot_store.parts import (
-    kept_boot_files_folder,
-    kept_firmware_and_modules_folder,
-    read_manifest,
-    verify_hashes,
 )
 from trialboot.writers.boot_store.second_initrd import write_second_initrd
 

@@ -5,9 +5,9 @@ from hashlib import sha256
 from pathlib import Path
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.command_line import is_fips_enabled
 from trialboot.core.errors import BootStoreError
-from trialboot.core.shared_terms import short_fingerprint
+from trialboot.core.kernel_command_line import is_fips_enabled
+from trialboot.core.status_enums import short_fingerprint
 from trialboot.host.hashes import file_sha256
 from trialboot.host.host import Host
 from trialboot.loaders.fips import (
@@ -16,7 +16,7 @@ from trialboot.loaders.fips import (
     needs_hmac,
     read_hmac_line_with_kernel_name,
 )
-from trialboot.writers.boot_store.layout import HMAC, KERNEL, kept_modules_path
+from trialboot.writers.boot_store.file_layout import HMAC, KERNEL, kept_modules_path
 from trialboot.writers.boot_store.manifest import KeptBootSet
 
 

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.boot_space import SETS_FOR_PACKAGE_RUN
 from trialboot.core.errors import BootStoreFullError
+from trialboot.core.needed_disk_space import SETS_FOR_PACKAGE_RUN
 from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
@@ -93,7 +93,7 @@ def count_bytes_kept_on_boot_partition(host: Host) -> int:
     return _count_unshared_bytes(_stat_all_files(host.path(kept_boot_sets_dir(host))))
 
 
-def measure_firmware(host: Host) -> tuple[int, int]:
+def measure_firmware_bytes(host: Host) -> tuple[int, int]:
     """Return the bytes of the installed firmware, and of kept firmware that no package has.
 
     Raises `OSError`.

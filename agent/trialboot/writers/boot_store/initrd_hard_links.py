@@ -7,21 +7,21 @@ import os
 import shutil
 from pathlib import Path
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import BootStoreError
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import short_fingerprint
+from trialboot.core.status_enums import short_fingerprint
 from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.hashes import file_sha256
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import kept_boot_sets_dir
-from trialboot.writers.boot_store.free_space import check_free_space
-from trialboot.writers.boot_store.layout import (
+from trialboot.writers.boot_store.file_layout import (
     draft_path,
     host_overwrites_initrds_in_place,
     kept_initrd_names,
 )
-from trialboot.writers.boot_store.parts import kept_boot_files_folder, read_manifest
+from trialboot.writers.boot_store.free_space import check_free_space
+from trialboot.writers.boot_store.kept_parts import kept_boot_files_folder, read_manifest
 
 
 def find_hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> tuple[Path, ...]:

@@ -4,25 +4,25 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, hash_file_tree
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.host.hashes import Cache, cached_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.writers.boot_store.boot_sets import BootSetSources
-from trialboot.writers.boot_store.layout import (
+from trialboot.writers.boot_store.file_layout import (
     DEVICETREE,
     KERNEL,
     kept_firmware_path,
     kept_initrd_names,
     kept_modules_path,
 )
+from trialboot.writers.boot_store.kept_parts import kept_boot_files_folder, read_manifest
 from trialboot.writers.boot_store.linked_modules import folder_has_modules_of_boot_set
-from trialboot.writers.boot_store.parts import kept_boot_files_folder, read_manifest
 
 _FIRMWARE, _MODULES = "firmware files", "module tree"
-_NO_FIRMWARE: Final = hash_file_tree(Tree(files=(), newest_change=0))
+_NO_FIRMWARE: Final = hash_file_tree(HashedFileTree(files=(), newest_change=0))
 
 
 def locate_kept_boot_set_parts(host: Host, boot_set: BootSet) -> BootSetSources:

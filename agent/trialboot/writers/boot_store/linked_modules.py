@@ -1,4 +1,4 @@
-"""Keeps the modules that the links in a module tree point to (`host.module_links`).
+"""Keeps the modules that the links in a module tree point to (`host.module_symlinks`).
 
 Earlier releases kept the links as they were, and their text was part of the boot set's identity.
 Such a boot set keeps its name. Its modules are added to it, and the manifest has their identity.
@@ -9,34 +9,38 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import BootStoreError
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, hash_file_tree
+from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.host.bind_mounts import MODULES
+from trialboot.host.file_trees import hard_link_file
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, hash_tree
 from trialboot.host.host import Host
-from trialboot.host.module_links import (
+from trialboot.host.module_symlinks import (
     find_symlinks_leaving_module_tree,
     resolve_symlinks_leaving_module_tree,
 )
-from trialboot.host.trees import hard_link_file
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.boot_store import manifest
-from trialboot.writers.boot_store.layout import (
+from trialboot.writers.boot_store.file_layout import (
     copy_files,
     sync_file_system,
     validated_kept_modules_folder,
 )
-from trialboot.writers.boot_store.parts import kept_boot_files_folder, read_manifest
+from trialboot.writers.boot_store.kept_parts import kept_boot_files_folder, read_manifest
 
 _STAGED: Final = ".linked-module"
 """The temporary name of a module. It is next to the kept tree, so that it is never part of it."""
 
 
 def compute_module_tree_identity(
-    host: Host, kept: Iterable[Fingerprint], release: str, tree: Tree, whole: Tree
+    host: Host,
+    kept: Iterable[Fingerprint],
+    release: str,
+    tree: HashedFileTree,
+    whole: HashedFileTree,
 ) -> str:
     """Return the identity of a host's module tree, under the name by which it may be kept.
 
@@ -69,7 +73,7 @@ def folder_has_modules_of_boot_set(
     return not added and hash_file_tree(tree) == boot_set.modules
 
 
-def why_kept_modules_damaged(host: Host, boot_set: BootSet, kept: Tree) -> str:
+def why_kept_modules_damaged(host: Host, boot_set: BootSet, kept: HashedFileTree) -> str:
     """Return why kept modules must be repaired; empty if they are intact."""
     linked = find_symlinks_leaving_module_tree(host, f"{MODULES}/{boot_set.release}", kept)
     bare = next((name for name, place in linked.items() if place), "")

@@ -7,19 +7,19 @@ from glob import escape
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError, HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.shared_terms import short_fingerprint
+from trialboot.core.status_enums import short_fingerprint
 from trialboot.host.bind_mounts import MODULES
+from trialboot.host.file_trees import hard_link_file, list_tree_files
 from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.hashes import Cache, is_kernel_module_path
 from trialboot.host.host import Host
-from trialboot.host.trees import hard_link_file, list_tree_files
 from trialboot.loaders.boot_files import path_exists
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, menu_path_to_host_path, read_menu
-from trialboot.writers.boot_store.layout import (
+from trialboot.writers.boot_store.file_layout import (
     copy_files,
     draft_path,
     link_or_copy_tree,
@@ -27,8 +27,8 @@ from trialboot.writers.boot_store.layout import (
     sync_file_system,
     validated_kept_modules_folder,
 )
+from trialboot.writers.boot_store.kept_parts import kept_firmware_and_modules_folder
 from trialboot.writers.boot_store.linked_modules import folder_has_modules_of_boot_set
-from trialboot.writers.boot_store.parts import kept_firmware_and_modules_folder
 
 _INDEX: Final = "modules.dep"
 _OWN: Final = "kernel"

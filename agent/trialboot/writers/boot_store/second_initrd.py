@@ -10,18 +10,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import BootStoreError
-from trialboot.core.facts import Unknown
-from trialboot.core.formats.newc import build_archive
+from trialboot.core.formats.cpio_archive import build_archive
+from trialboot.host.file_trees import list_tree_files
 from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.hashes import file_sha256
 from trialboot.host.host import Host
-from trialboot.host.initrd_gap import read_gap_after_initrd
-from trialboot.host.trees import list_tree_files
+from trialboot.host.initrd_padding import read_padding_after_initrd
 from trialboot.writers.boot_store import manifest
-from trialboot.writers.boot_store.layout import kept_initrd_names
-from trialboot.writers.boot_store.parts import SECOND, kept_boot_files_folder, read_manifest
+from trialboot.writers.boot_store.file_layout import kept_initrd_names
+from trialboot.writers.boot_store.kept_parts import SECOND, kept_boot_files_folder, read_manifest
 
 INITRAMFS: Final = "/usr/lib/trialboot/initramfs"
 """The files of the second initrd (packaging/initramfs)."""
@@ -75,7 +75,7 @@ def compress_initrd_if_misaligned(host: Host, fingerprint: Fingerprint) -> None:
 
 
 def _read_gap(folder: Path, initrds: int) -> bytes:
-    return read_gap_after_initrd(folder / kept_initrd_names(initrds)[-1]) if initrds else b""
+    return read_padding_after_initrd(folder / kept_initrd_names(initrds)[-1]) if initrds else b""
 
 
 def _write_second_initrd(folder: Path, initrds: int, archive: bytes) -> str:

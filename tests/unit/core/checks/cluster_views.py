@@ -2,9 +2,17 @@
 
 from dataclasses import replace
 
-from trialboot.core.sample.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
+from trialboot.core.sample.cluster_view import (
+    ClusterView,
+    NodePod,
+    PodContainer,
+    Service,
+    ServiceEndpoint,
+)
 
-DNS = Service(address="10.96.0.10", port=53, backends=(Backend(address="10.244.2.5", node="b"),))
+DNS = Service(
+    address="10.96.0.10", port=53, backends=(ServiceEndpoint(address="10.244.2.5", node="b"),)
+)
 
 
 def pod(name: str, kind: str = "daemonset", *, in_host_network: bool = False) -> NodePod:

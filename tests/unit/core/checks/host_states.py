@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from trialboot.core.sample.host_facts import (
+from trialboot.core.sample.devices_and_mounts import (
     BootMount,
     BusDevice,
     HostState,

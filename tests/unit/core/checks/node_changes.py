@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from tests.unit.core.checks.nodes import Node
-from trialboot.core.baseline.baseline import Amendments
+from trialboot.core.baseline.baseline import BaselineAmendments
 
 ETH0_GONE = (
     "link eth0 (device) is gone or has no carrier",
@@ -48,8 +48,8 @@ def renamed(node: Node, old: str, new: str) -> Node:
     )
 
 
-def ignored(*lines: str) -> Amendments:
-    return Amendments(ignore=lines)
+def ignored(*lines: str) -> BaselineAmendments:
+    return BaselineAmendments(ignore=lines)
 
 
 NO_CILIUM = (

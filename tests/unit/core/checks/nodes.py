@@ -21,27 +21,27 @@ from tests.unit.core.checks.samples import (
     route,
     rule,
 )
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.facts import (
+from trialboot.core.sample.devices_and_mounts import HostState
+from trialboot.core.sample.network_facts import (
     Address,
-    Agent,
-    Attachment,
+    AttachedBpfProgram,
     Cni,
+    CniAgent,
     CniConfiguration,
     Gateway,
     Link,
     Neighbour,
     Network,
-    Process,
+    ProcessCount,
     Route,
-    Rule,
+    RoutingRule,
     Sysctl,
     Tunnel,
     Unit,
     UnitState,
 )
-from trialboot.core.sample.host_facts import HostState
 from trialboot.core.verdict import Check
 
 BOOT = 3
@@ -52,9 +52,9 @@ class Node:
     """Everything that the checks look at."""
 
     links: tuple[Link, ...] | Unknown
-    attachments: tuple[Attachment, ...] | Unknown = ()
+    attachments: tuple[AttachedBpfProgram, ...] | Unknown = ()
     routes: tuple[Route, ...] | Unknown = ()
-    rules: tuple[Rule, ...] | Unknown = ()
+    rules: tuple[RoutingRule, ...] | Unknown = ()
     neighbours: tuple[Neighbour, ...] | Unknown = ()
     sysctls: tuple[Sysctl, ...] | Unknown = ()
     addresses: tuple[Address, ...] | Unknown = ()
@@ -67,7 +67,7 @@ class Node:
         Unit(name="kubelet.service", state=UnitState.ACTIVE, restarts=0),
     )
     unit_refusals: tuple[str, ...] = ()
-    processes: tuple[Process, ...] | Unknown = ()
+    processes: tuple[ProcessCount, ...] | Unknown = ()
     modules: tuple[str, ...] | Unknown = ()
     kernel_log: tuple[str, ...] = ()
     proof: tuple[Check, ...] = ()
@@ -150,11 +150,11 @@ PARTS = {field.name for field in fields(Network)} & {field.name for field in fie
 def words_of(one: Any) -> str:
     """Return the text of a fact that patterns are matched with."""
     match one:
-        case Attachment():
+        case AttachedBpfProgram():
             return f"{one.place} {one.direction} {one.program}"
         case Route():
             return f"{one.destination} dev {one.link} via {one.gateway} proto {one.protocol}"
-        case Rule():
+        case RoutingRule():
             return f"from {one.source} to {one.destination} {one.mark} lookup {one.table}"
         case Neighbour() | Tunnel() | Gateway():
             return f"{one.link} {one.address}"
@@ -178,8 +178,10 @@ def pod_links(names: tuple[str, ...], origin: str = "random") -> tuple[Link, ...
     )
 
 
-def on_xdp(place: str, program: str, via: str = "xdp") -> Attachment:
-    return Attachment(place=f"dev:{place}", hook="xdp", direction="", program=program, via=via)
+def on_xdp(place: str, program: str, via: str = "xdp") -> AttachedBpfProgram:
+    return AttachedBpfProgram(
+        place=f"dev:{place}", hook="xdp", direction="", program=program, via=via
+    )
 
 
 def sysctls(**values: str) -> tuple[Sysctl, ...]:
@@ -187,11 +189,11 @@ def sysctls(**values: str) -> tuple[Sysctl, ...]:
     return tuple(Sysctl(name=n.replace("__", "."), value=v) for n, v in values.items())
 
 
-def agent(name: str, image: str = "", **more: Any) -> Agent:
-    return replace(Agent(name=name, age=4000.0, restarts=0, image=image), **more)
+def agent(name: str, image: str = "", **more: Any) -> CniAgent:
+    return replace(CniAgent(name=name, age=4000.0, restarts=0, image=image), **more)
 
 
-def cni(plugin: str, *agents: Agent) -> Cni:
+def cni(plugin: str, *agents: CniAgent) -> Cni:
     configuration = CniConfiguration(
         path=f"/etc/cni/net.d/10-{plugin}.conflist", plugins=(plugin, "portmap"), digest="d1"
     )
@@ -383,7 +385,7 @@ FLANNEL = Node(
 ENI = ("eni0a1b2c3d4e5", "eni0a1b2c3d4e6", "eni0a1b2c3d4e7")
 
 
-def aws_rules(*numbers: int) -> tuple[Rule, ...]:
+def aws_rules(*numbers: int) -> tuple[RoutingRule, ...]:
     """Give the rules that the CNI makes for each pod: they name the pod's own address."""
     to = tuple(rule(254, priority=512, destination=f"10.0.0.{n}/32") for n in numbers)
     return (*to, *(rule(2, priority=1536, source=f"10.0.0.{n}/32") for n in numbers))

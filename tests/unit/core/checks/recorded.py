@@ -8,7 +8,7 @@ import json
 from pathlib import Path
 
 from trialboot.core.record_codec import parse_record
-from trialboot.core.sample.facts import Cni, Network
+from trialboot.core.sample.network_facts import Cni, Network
 
 FOLDER = Path(__file__).parent / "recordings"
 

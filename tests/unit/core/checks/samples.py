@@ -4,16 +4,16 @@ from dataclasses import replace
 from typing import Any
 
 from trialboot.core.baseline.baseline import Baseline, learn_baseline
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import (
-    Attachment,
+from trialboot.core.sample.network_facts import (
+    AttachedBpfProgram,
     Cni,
     Link,
     Network,
-    Observation,
+    NodeSample,
     Route,
-    Rule,
+    RoutingRule,
     Sysctl,
 )
 
@@ -58,8 +58,8 @@ def route(
     )
 
 
-def rule(table: int, mark: str = "", priority: int = 100, **more: Any) -> Rule:
-    made = Rule(
+def rule(table: int, mark: str = "", priority: int = 100, **more: Any) -> RoutingRule:
+    made = RoutingRule(
         family=2,
         priority=priority,
         source="",
@@ -72,14 +72,14 @@ def rule(table: int, mark: str = "", priority: int = 100, **more: Any) -> Rule:
     return replace(made, **more)
 
 
-def on(place: str, direction: str, program: str, via: str = "tc") -> Attachment:
-    return Attachment(
+def on(place: str, direction: str, program: str, via: str = "tc") -> AttachedBpfProgram:
+    return AttachedBpfProgram(
         place=f"dev:{place}", hook="skb", direction=direction, program=program, via=via
     )
 
 
-def on_cgroup(direction: str, program: str, via: str = "cgroup") -> Attachment:
-    return Attachment(
+def on_cgroup(direction: str, program: str, via: str = "cgroup") -> AttachedBpfProgram:
+    return AttachedBpfProgram(
         place="cgroup:root", hook="cgroup", direction=direction, program=program, via=via
     )
 
@@ -88,7 +88,7 @@ def pods(*numbers: int) -> tuple[Link, ...]:
     return tuple(link(f"lxc{number:04x}", "veth") for number in numbers)
 
 
-def on_pods(*numbers: int, via: str = "tc") -> tuple[Attachment, ...]:
+def on_pods(*numbers: int, via: str = "tc") -> tuple[AttachedBpfProgram, ...]:
     return tuple(on(f"lxc{number:04x}", "ingress", "cil_from_contai", via) for number in numbers)
 
 
@@ -113,8 +113,8 @@ NETWORK = Network(
 QUIET = Cni(configuration=None, agents=())
 
 
-def observation(network: Network = NETWORK, cni: Cni = QUIET) -> Observation:
-    return Observation(network=network, cni=cni, modules=("vxlan",))
+def observation(network: Network = NETWORK, cni: Cni = QUIET) -> NodeSample:
+    return NodeSample(network=network, cni=cni, modules=("vxlan",))
 
 
 def baseline(network: Network = NETWORK) -> Baseline:
@@ -123,13 +123,13 @@ def baseline(network: Network = NETWORK) -> Baseline:
     return made
 
 
-def without(network: Network, *gone: Attachment) -> Network:
+def without(network: Network, *gone: AttachedBpfProgram) -> Network:
     there = network.attachments
     assert not isinstance(there, Unknown)
     return replace(network, attachments=tuple(a for a in there if a not in gone))
 
 
-def plus(network: Network, *new: Attachment) -> Network:
+def plus(network: Network, *new: AttachedBpfProgram) -> Network:
     there = network.attachments
     assert not isinstance(there, Unknown)
     return replace(network, attachments=(*there, *new))

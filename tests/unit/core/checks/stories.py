@@ -10,20 +10,21 @@ from dataclasses import dataclass
 from tests.unit.core.checks.nodes import Node
 from trialboot.core.baseline.baseline import (
     NO_AMENDMENTS,
-    Amendments,
     Baseline,
-    baseline_cni_if_agents_stable,
-    current_baseline_cni,
+    BaselineAmendments,
+    identify_cni_if_agents_stable,
+    identify_running_cni,
     learn_baseline,
     renew_baseline,
     with_non_network_items,
 )
-from trialboot.core.checks.compare import (
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.checks.compare_with_baseline import (
     check_basic_network_health,
     compare_with_baseline,
     find_missing_network_modules,
 )
-from trialboot.core.checks.network.reachability import (
+from trialboot.core.checks.network.gateway_and_api_server import (
     check_api_server,
     excuse_control_plane_outage,
     mark_if_cause_may_be_external,
@@ -34,11 +35,14 @@ from trialboot.core.checks.network.running_agents import (
     check_units_running,
     find_refusals_of_missing_programs,
 )
-from trialboot.core.checks.settling import Sample, VerdictTimeLimits, judge_samples
-from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.sample.cni import SPLAT
-from trialboot.core.sample.facts import Observation
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.checks.verdict_from_samples import (
+    SampledChecks,
+    VerdictTimeLimits,
+    judge_samples,
+)
+from trialboot.core.sample.cni_profiles import SPLAT
+from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, Verdict
 
 PATIENCE = VerdictTimeLimits(minimum_settle=60, settle=30, deadline=600)
@@ -65,11 +69,11 @@ class Story:
     missing: tuple[str, ...] = ()
     """Modules that are listed as missing."""
     splats: tuple[str, ...] = ()
-    amendments: Amendments = NO_AMENDMENTS
+    amendments: BaselineAmendments = NO_AMENDMENTS
     on_trial: bool = True
     earlier: Node | None = None
     """A healthy node from which something was learned before `learned` renewed it."""
-    api: ApiServer | None = None
+    api: ApiServerContact | None = None
     """What is known of the API server in this boot; None where nobody asks it."""
     answered_before: bool = False
     elsewhere: bool = False
@@ -116,7 +120,7 @@ def expected(story: Story) -> Told:
 
 def learned_from(node: Node) -> Baseline:
     """Return the baseline that is learned from a healthy node."""
-    cni = baseline_cni_if_agents_stable(node.cni)
+    cni = identify_cni_if_agents_stable(node.cni)
     assert not isinstance(cni, Unknown), cni
     made = learn_baseline(
         node.network,
@@ -152,15 +156,15 @@ def checks_of(
         *node.proof,
     )
     if baseline is None:
-        agents = check_cni_agents(current_baseline_cni(node.cni), node.cni)
+        agents = check_cni_agents(identify_running_cni(node.cni), node.cni)
         return (check_basic_network_health(node.network), agents, *running)
     seen = _observation(node, young)
     compared, _ = compare_with_baseline(baseline, seen, story.amendments, on_trial=story.on_trial)
     return (*compared, *running)
 
 
-def _observation(node: Node, young: frozenset[str] = frozenset()) -> Observation:
-    return Observation(
+def _observation(node: Node, young: frozenset[str] = frozenset()) -> NodeSample:
+    return NodeSample(
         network=node.network,
         cni=node.cni,
         modules=node.modules,
@@ -170,7 +174,7 @@ def _observation(node: Node, young: frozenset[str] = frozenset()) -> Observation
     )
 
 
-def _samples(story: Story, baseline: Baseline | None) -> Iterator[Sample]:
+def _samples(story: Story, baseline: Baseline | None) -> Iterator[SampledChecks]:
     before, known, shown = frozenset[str](), None, None
     checks: tuple[Check, ...] = ()
     for number, at in enumerate(TIMES):
@@ -181,7 +185,7 @@ def _samples(story: Story, baseline: Baseline | None) -> Iterator[Sample]:
         if node is not shown or young != known:
             checks = checks_of(baseline, node, story, young)
         shown, known = node, young
-        yield Sample(
+        yield SampledChecks(
             at=at, checks=checks, refusals=find_refusals_of_missing_programs(checks, node.cni)
         )
 
@@ -189,7 +193,7 @@ def _samples(story: Story, baseline: Baseline | None) -> Iterator[Sample]:
 def told(story: Story) -> Told:
     """Judge the boot, sample by sample, until there is a verdict."""
     baseline = baseline_of(story)
-    samples: list[Sample] = []
+    samples: list[SampledChecks] = []
     for sample in _samples(story, baseline):
         samples.append(sample)
         verdict = judge_samples(samples, PATIENCE)

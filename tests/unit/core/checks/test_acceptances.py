@@ -3,14 +3,14 @@
 import pytest
 
 from trialboot.core.checks.accepted_losses import (
-    Acceptance,
-    LastLosses,
-    Losses,
-    covered_lines,
-    frees_failed_trial,
-    has_acceptance_ended,
-    uncovered_subjects,
-    without_subjects_of_lost_links,
+    AcceptedLoss,
+    LastLostItems,
+    LostBaselineItems,
+    baseline_lines_covered_by_loss,
+    has_accepted_loss_expired,
+    has_failed_only_by_accepted_losses,
+    list_losses_not_accepted,
+    without_items_of_lost_links,
 )
 from trialboot.core.checks.network.pings import without_ping_groups
 
@@ -22,13 +22,15 @@ GPUS, PEERS = ("resource: a/gpu", "resource: a/gpu: 8"), ("tunnels: vx", "tunnel
 def test_link_covers_what_is_on_it_and_nothing_else() -> None:
     its = [ROUTE[0], "gateway: IPv4 on eth1", "rule: from all iif eth1 lookup 7", "tunnels: eth1"]
     others = [one.replace("eth1", "eth10") for one in its]
-    assert without_subjects_of_lost_links([*its, *others, LINK[0]]) == tuple(
+    assert without_items_of_lost_links([*its, *others, LINK[0]]) == tuple(
         sorted([LINK[0], *others])
     )
 
 
 def test_subject_is_no_pattern() -> None:
-    assert uncovered_subjects(["mount: /[a]*", "mount: /ab"], ["mount: /[a]*"]) == ["mount: /ab"]
+    assert list_losses_not_accepted(["mount: /[a]*", "mount: /ab"], ["mount: /[a]*"]) == [
+        "mount: /ab"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -43,20 +45,20 @@ def test_subject_is_no_pattern() -> None:
     ],
 )
 def test_acceptance_ends_once_its_loss_is_learned(subject, learned, has_ended) -> None:
-    lines = covered_lines(subject, [LINK, ROUTE, GPUS, PEERS])
-    accepted = Acceptance(subject=subject, at=AT, lines=lines)
-    assert has_acceptance_ended(accepted, learned, AT, awaits_trial=False) is has_ended
-    assert has_acceptance_ended(accepted, learned, LATER, awaits_trial=True) is has_ended
-    assert has_acceptance_ended(accepted, learned, LATER, awaits_trial=False)
+    lines = baseline_lines_covered_by_loss(subject, [LINK, ROUTE, GPUS, PEERS])
+    accepted = AcceptedLoss(subject=subject, at=AT, lines=lines)
+    assert has_accepted_loss_expired(accepted, learned, AT, awaits_trial=False) is has_ended
+    assert has_accepted_loss_expired(accepted, learned, LATER, awaits_trial=True) is has_ended
+    assert has_accepted_loss_expired(accepted, learned, LATER, awaits_trial=False)
 
 
 def test_only_a_trial_without_other_faults_is_freed() -> None:
     both = (LINK[0], GPUS[0])
-    last = LastLosses(trial=Losses(at=AT, subjects=both))
-    assert frees_failed_trial(last, AT, both)
-    assert not frees_failed_trial(last, AT, both[:1])
-    assert not frees_failed_trial(last, LATER, both)
-    assert not frees_failed_trial(LastLosses(), AT, both)
+    last = LastLostItems(trial=LostBaselineItems(at=AT, subjects=both))
+    assert has_failed_only_by_accepted_losses(last, AT, both)
+    assert not has_failed_only_by_accepted_losses(last, AT, both[:1])
+    assert not has_failed_only_by_accepted_losses(last, LATER, both)
+    assert not has_failed_only_by_accepted_losses(LastLostItems(), AT, both)
 
 
 def test_one_group_of_pings_is_forgotten() -> None:

@@ -13,8 +13,15 @@ import pytest
 
 from tests.unit.core.checks.nodes import ALL, PARTS, Node, words_of
 from tests.unit.core.checks.stories import SOUND, same, told
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Attachment, Gateway, Link, Route, Rule, Sysctl
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import (
+    AttachedBpfProgram,
+    Gateway,
+    Link,
+    Route,
+    RoutingRule,
+    Sysctl,
+)
 
 CHANGES: dict[type, dict[str, dict[str, Any]]] = {
     Link: {
@@ -24,8 +31,8 @@ CHANGES: dict[type, dict[str, dict[str, Any]]] = {
         "small": {"mtu": 1280},
     },
     Route: {"by another link": {"link": "lo"}, "by another gateway": {"gateway": "10.0.0.99"}},
-    Attachment: {"exchanged": {"program": "other"}},
-    Rule: {"to another table": {"table": 99}, "without its further words": {"more": ()}},
+    AttachedBpfProgram: {"exchanged": {"program": "other"}},
+    RoutingRule: {"to another table": {"table": 99}, "without its further words": {"more": ()}},
     Gateway: {"silent": {"answers": False}},
 }
 OTHER = {"0": "1", "1": "0", "2": "1"}

@@ -24,13 +24,13 @@ from tests.unit.core.checks.samples import INET, INET6
 from tests.unit.core.checks.stories import learned_from
 from trialboot.core.baseline.baseline import (
     FORMAT,
-    Amendments,
     Baseline,
+    BaselineAmendments,
     BaselineCni,
     apply_amendments,
-    baseline_cni_if_agents_stable,
     baseline_lines_with_subjects,
-    current_baseline_cni,
+    identify_cni_if_agents_stable,
+    identify_running_cni,
     iter_baseline_items,
     learn_baseline,
     line_matches_any_pattern,
@@ -40,14 +40,14 @@ from trialboot.core.baseline.baseline import (
 from trialboot.core.baseline.network_items import (
     BaselineItem,
     BaselineSysctl,
+    NodeBpfProgram,
     NodeLink,
     NodeRoute,
-    Role,
 )
 from trialboot.core.baseline.network_summary import summarize_network
 from trialboot.core.baseline.sysctls import learn_baseline_sysctls, rename_sysctl_interface
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Cni
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import Cni
 
 # --- what is learned --------------------------------------------------------------------------
 
@@ -274,14 +274,14 @@ EXPECTED: list[tuple[Cni, BaselineCni | Unknown]] = [
 def test_cni_is_learned_only_after_agents_ran_five_minutes(
     there: Cni, expected: BaselineCni | Unknown
 ) -> None:
-    assert baseline_cni_if_agents_stable(there) == expected
+    assert identify_cni_if_agents_stable(there) == expected
 
 
 def test_cni_is_identified_while_agent_is_still_starting() -> None:
     young = cni("calico", agent("calico-node", "c:1", age=1.0))
-    assert current_baseline_cni(young).images == (("calico-node", "c:1"),)
+    assert identify_running_cni(young).images == (("calico-node", "c:1"),)
     blind = replace(young, agents=Unknown("EPERM"))
-    assert current_baseline_cni(blind) == BaselineCni(
+    assert identify_running_cni(blind) == BaselineCni(
         refusals=(), plugins=("calico", "portmap"), digest="d1"
     )
 
@@ -299,9 +299,12 @@ def route(destination: str, **more: Any) -> NodeRoute:
 PARSED: list[tuple[str, BaselineItem]] = [
     (
         "role: dev:eth0|skb|ingress|cil_x",
-        Role(place="dev:eth0", hook="skb", direction="ingress", program="cil_x"),
+        NodeBpfProgram(place="dev:eth0", hook="skb", direction="ingress", program="cil_x"),
     ),
-    ("role: dev:eth0|xdp||x", Role(place="dev:eth0", hook="xdp", direction="", program="x")),
+    (
+        "role: dev:eth0|xdp||x",
+        NodeBpfProgram(place="dev:eth0", hook="xdp", direction="", program="x"),
+    ),
     ("link: eth0", NodeLink(name="eth0", kind="")),
     ("route: 10.1.0.0/16 dev eth0", route("10.1.0.0/16")),
     (
@@ -361,7 +364,7 @@ def test_invalid_line_is_rejected_with_list_of_valid_forms(line: str) -> None:
 WORD = st.text("abz019.:/*?[!|]", min_size=1, max_size=8)
 NAMES = st.text("abz019_", min_size=1, max_size=8)
 ADDABLE = st.one_of(
-    st.builds(Role, place=NAMES, hook=NAMES, direction=NAMES, program=NAMES),
+    st.builds(NodeBpfProgram, place=NAMES, hook=NAMES, direction=NAMES, program=NAMES),
     st.builds(NodeLink, name=NAMES, kind=st.just("")),
     st.builds(
         NodeRoute,
@@ -401,29 +404,29 @@ def test_pattern_matching_never_raises_and_every_line_matches_itself(
     assert line_matches_any_pattern(line, patterns) in {True, False}
 
 
-AMENDED: list[tuple[Amendments, set[str], set[str]]] = [
-    (Amendments(), set(), set()),
-    (Amendments(pin=("*",)), set(), set()),
+AMENDED: list[tuple[BaselineAmendments, set[str], set[str]]] = [
+    (BaselineAmendments(), set(), set()),
+    (BaselineAmendments(pin=("*",)), set(), set()),
     (
-        Amendments(ignore=("link: *",)),
+        BaselineAmendments(ignore=("link: *",)),
         {"link: cni0", "link: eth0", "link: flannel.1", "link: lo"},
         set(),
     ),
-    (Amendments(ignore=("agent: kube-proxy",)), {"agent: kube-proxy"}, set()),
-    (Amendments(ignore=("nothing: like this",)), set(), set()),
-    (Amendments(add=("link: eth0",)), set(), set()),
+    (BaselineAmendments(ignore=("agent: kube-proxy",)), {"agent: kube-proxy"}, set()),
+    (BaselineAmendments(ignore=("nothing: like this",)), set(), set()),
+    (BaselineAmendments(add=("link: eth0",)), set(), set()),
     (
-        Amendments(add=("link: eth5", "sysctl: net.ipv4.ip_forward = 0")),
+        BaselineAmendments(add=("link: eth5", "sysctl: net.ipv4.ip_forward = 0")),
         {"sysctl: net.ipv4.ip_forward = 1"},
         {"link: eth5", "sysctl: net.ipv4.ip_forward = 0"},
     ),
     (
-        Amendments(add=("role: dev:eth0|skb|ingress|x", "route: 10.9.0.0/16 dev eth0")),
+        BaselineAmendments(add=("role: dev:eth0|skb|ingress|x", "route: 10.9.0.0/16 dev eth0")),
         set(),
         {"role: dev:eth0|skb|ingress|x", "route: 10.9.0.0/16 dev eth0 table 254"},
     ),
     (
-        Amendments(ignore=("sysctl: *forward",), add=("sysctl: net.ipv4.ip_forward = 0",)),
+        BaselineAmendments(ignore=("sysctl: *forward",), add=("sysctl: net.ipv4.ip_forward = 0",)),
         {"sysctl: net.ipv4.ip_forward = 1"},
         {"sysctl: net.ipv4.ip_forward = 0"},
     ),
@@ -432,7 +435,7 @@ AMENDED: list[tuple[Amendments, set[str], set[str]]] = [
 
 @pytest.mark.parametrize(("amendments", "gone", "new"), AMENDED)
 def test_amendments_add_and_remove_expected_baseline_lines(
-    amendments: Amendments, gone: set[str], new: set[str]
+    amendments: BaselineAmendments, gone: set[str], new: set[str]
 ) -> None:
     before = {line for _, line in baseline_lines_with_subjects(learned_from(FLANNEL))}
     after = {
@@ -446,7 +449,9 @@ def test_amendments_add_and_remove_expected_baseline_lines(
 
 def test_invalid_added_line_is_quoted_in_error() -> None:
     with pytest.raises(ValueError, match=r"^«mtu: 9000» is none of: role: "):
-        apply_amendments(learned_from(FLANNEL), Amendments(add=("link: eth0", "mtu: 9000")))
+        apply_amendments(
+            learned_from(FLANNEL), BaselineAmendments(add=("link: eth0", "mtu: 9000"))
+        )
 
 
 # --- sysctls by their interface ---------------------------------------------------------------

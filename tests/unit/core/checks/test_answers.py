@@ -3,19 +3,26 @@
 from dataclasses import replace
 
 from tests.unit.core.checks.samples import ETH0, NETWORK, baseline
-from trialboot.core.check_name import CheckName, describe_check
-from trialboot.core.checks.compare import build_network_checks
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.checks.settling import (
-    Sample,
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.check_table import CheckName, describe_check
+from trialboot.core.checks.compare_with_baseline import build_network_checks
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.checks.verdict_from_samples import (
+    SampledChecks,
     VerdictTimeLimits,
     judge_samples,
     mark_untested_checks,
 )
-from trialboot.core.facts import BootId
-from trialboot.core.sample.facts import Gateway, Network, Sysctl, empty_if_unknown
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.verdict import Check, CheckAnswer, Finding, Verdict, is_check_idle, make_check
+from trialboot.core.sample.network_facts import Gateway, Network, Sysctl, empty_if_unknown
+from trialboot.core.status_enums import Outcome
+from trialboot.core.verdict import (
+    BrokenItemFinding,
+    Check,
+    CheckAnswer,
+    Verdict,
+    had_nothing_to_check,
+    make_check,
+)
 from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
 
 HERE, BEFORE = BootId("this"), BootId("before")
@@ -27,7 +34,7 @@ def judged(network: Network, learned: Network = NETWORK, *, may_get_pods: bool =
     checks = build_network_checks(
         build_comparison_context(baseline(learned), network, may_get_pods=may_get_pods)
     )
-    samples = [Sample(at=at, checks=checks) for at in (570.0, 600.0)]
+    samples = [SampledChecks(at=at, checks=checks) for at in (570.0, 600.0)]
     verdict = judge_samples(samples, VerdictTimeLimits())
     assert verdict
     return mark_untested_checks(verdict)
@@ -46,7 +53,9 @@ def test_check_without_baseline_lines_is_idle_not_passed() -> None:
     passed, idle = verdict.reasons
     assert passed == f"{len(verdict.checks) - len(answers(verdict))} checks passed, none failed"
     assert idle.startswith(f"{len(answers(verdict))} had nothing to look at: neighbours, gateway")
-    assert all(is_check_idle(check) for check in verdict.checks if check.name in answers(verdict))
+    assert all(
+        had_nothing_to_check(check) for check in verdict.checks if check.name in answers(verdict)
+    )
     assert {*verdict.notes} == {"the baseline has nothing of the kind"}
 
 
@@ -110,8 +119,8 @@ def test_marking_untested_checks_keeps_reasons_of_worse_verdict() -> None:
 
 def test_silent_gateway_is_reported_before_the_failures_that_it_explains() -> None:
     names = (CheckName.NODE, CheckName.PROOF, CheckName.CLUSTER, CheckName.GATEWAY)
-    checks = tuple(make_check(name, [Finding(name, f"{name} fails")]) for name in names)
-    samples = [Sample(at=at, checks=checks) for at in (570.0, 600.0)]
+    checks = tuple(make_check(name, [BrokenItemFinding(name, f"{name} fails")]) for name in names)
+    samples = [SampledChecks(at=at, checks=checks) for at in (570.0, 600.0)]
     verdict = judge_samples(samples, VerdictTimeLimits())
     assert verdict
     assert verdict.reasons == tuple(f"{name} fails" for name in reversed(names))

@@ -7,8 +7,8 @@ from tests.unit.core.checks.nodes import CILIUM, Node, agent, cni
 from tests.unit.core.checks.stories import Story, expected, same, told, worse
 from trialboot.core.baseline.baseline import BaselineCni
 from trialboot.core.checks.network.running_agents import check_cni_agents
-from trialboot.core.sample.cni import is_same_image
-from trialboot.core.sample.refusals import find_refusal_streaks
+from trialboot.core.sample.cni_profiles import is_same_image
+from trialboot.core.sample.kernel_refusals import find_repeated_kernel_refusals
 
 VETH = CILIUM.changed("links", "lxc*", mac_origin="set")
 NO_MAC = "00:00:00:00:00:00"
@@ -90,6 +90,6 @@ def test_image_is_known_by_digest_or_by_name_and_tag(one: str, other: str, is_sa
 
 def test_either_image_of_a_rolling_update_is_known_to_the_baseline() -> None:
     learned_from = BaselineCni(agents=("a",), images=(("a", "a:v1"), ("a", "a:v2")), refusals=())
-    refused = agent("a", "a:v2", streaks=find_refusal_streaks([(1.0, "Verifier error")]))
+    refused = agent("a", "a:v2", streaks=find_repeated_kernel_refusals([(1.0, "Verifier error")]))
     check = check_cni_agents(learned_from, cni("a", refused))
     assert check.reasons == ("the kernel has just refused a: Verifier error",)

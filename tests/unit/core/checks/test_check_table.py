@@ -3,12 +3,16 @@
 import pytest
 
 from tests.unit.core.checks.samples import NETWORK, baseline, observation
-from trialboot.core.check_name import CheckName, When, describe_check, traits_of
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.checks.network.reachability import list_own_faults
-from trialboot.core.checks.optional_items import describe_losses
-from trialboot.core.checks.settling import Sample, VerdictTimeLimits, judge_samples
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.check_table import CheckName, ForWhichFailures, describe_check, traits_of
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.checks.network.gateway_and_api_server import list_faults_local_to_node
+from trialboot.core.checks.optional_baseline_items import collect_lost_baseline_items
+from trialboot.core.checks.verdict_from_samples import (
+    SampledChecks,
+    VerdictTimeLimits,
+    judge_samples,
+)
+from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import NEVER
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
@@ -23,22 +27,28 @@ def failure(name, **flags):
 @pytest.mark.parametrize("is_proof", [False, True])
 def test_failure_is_conclusive_as_the_table_says(name, is_proof):
     check = failure(name, is_proof=is_proof, conclusive=True)
-    verdict = judge_samples([Sample(at=60, checks=(check,))], VerdictTimeLimits())
-    expected = {When.NEVER: False, When.SOMETIMES: is_proof, When.ALWAYS: True}
+    verdict = judge_samples([SampledChecks(at=60, checks=(check,))], VerdictTimeLimits())
+    expected = {
+        ForWhichFailures.NEVER: False,
+        ForWhichFailures.SOMETIMES: is_proof,
+        ForWhichFailures.ALWAYS: True,
+    }
     assert verdict.in_doubt is not expected[name.traits.conclusive]
 
 
 @EACH_CHECK
 def test_unlisted_fault_lies_elsewhere_only_if_all_of_its_check_do(name):
-    own = list_own_faults([failure(name)], None, baseline(NETWORK), observation(NETWORK))
-    assert own == (set() if name.traits.elsewhere is When.ALWAYS else {name})
+    own = list_faults_local_to_node([failure(name)], None, baseline(NETWORK), observation(NETWORK))
+    assert own == (set() if name.traits.elsewhere is ForWhichFailures.ALWAYS else {name})
 
 
 @EACH_CHECK
 def test_unlisted_loss_is_offered_only_if_all_of_its_check_are(name):
     verdict = Verdict(outcome=Outcome.WORSE, reasons=(), checks=(failure(name),))
-    losses = describe_losses(verdict, build_comparison_context(baseline(NETWORK), NETWORK), NEVER)
-    assert losses.may_be_intended is (name.traits.acceptable is When.ALWAYS)
+    losses = collect_lost_baseline_items(
+        verdict, build_comparison_context(baseline(NETWORK), NETWORK), NEVER
+    )
+    assert losses.may_be_intended is (name.traits.acceptable is ForWhichFailures.ALWAYS)
 
 
 def test_check_of_a_later_release_is_treated_like_the_operators():

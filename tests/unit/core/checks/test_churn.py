@@ -14,9 +14,9 @@ import pytest
 
 from tests.unit.core.checks.nodes import ALL, Node
 from tests.unit.core.checks.stories import SOUND, same, told
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import classify_pod_link
-from trialboot.core.sample.facts import Link
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.cni_profiles import classify_pod_link
+from trialboot.core.sample.network_facts import Link
 
 BOOTS = 300
 PARTS = ("links", "attachments", "routes", "rules", "neighbours", "tunnels", "sysctls")

@@ -7,6 +7,7 @@ import pytest
 from tests.unit.core.checks.cluster_views import pod, view
 from tests.unit.core.checks.nodes import FLANNEL, agent, cni
 from trialboot.core.baseline.baseline import BaselineCni
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.checks.network.crash_loops import (
     StartingAgent,
     mark_crash_loops,
@@ -14,10 +15,9 @@ from trialboot.core.checks.network.crash_loops import (
     with_termination_messages,
 )
 from trialboot.core.checks.network.running_agents import check_cni_agents
-from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.sample.cluster_view import ClusterView, PodContainer
-from trialboot.core.sample.exit_errors import find_exit_error
-from trialboot.core.sample.facts import Observation
+from trialboot.core.sample.exit_errors_in_logs import find_exit_error
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.verdict import CheckAnswer
 
 ITEM = BaselineCni(agents=("flanneld",))
@@ -25,9 +25,9 @@ UP, DOWN = view(), Unknown("no answer")
 WAITS, INCONCLUSIVE, CONCLUSIVE = (False, False), (True, False), (True, True)
 
 
-def sample(restarts: int, api: ClusterView | Unknown | None = UP, age: float = 0) -> Observation:
+def sample(restarts: int, api: ClusterView | Unknown | None = UP, age: float = 0) -> NodeSample:
     now = cni("flannel", agent("flanneld", age=age, restarts=restarts))
-    return Observation(network=FLANNEL.network, cni=now, modules=(), cluster=api)
+    return NodeSample(network=FLANNEL.network, cni=now, modules=(), cluster=api)
 
 
 RUNS = {
@@ -45,7 +45,7 @@ RUNS = {
 
 @pytest.mark.parametrize(("samples", "result"), RUNS.values(), ids=RUNS)
 def test_only_a_lasting_loop_outside_an_outage_ends_a_trial(
-    samples: dict[int, Observation], result: tuple[bool, bool]
+    samples: dict[int, NodeSample], result: tuple[bool, bool]
 ) -> None:
     starting: tuple[StartingAgent, ...] = ()
     for at, seen in samples.items():
@@ -63,7 +63,7 @@ def test_late_kube_proxy_is_an_outage(proxies: int, excused: int) -> None:
 
 
 def test_server_that_has_never_answered_is_an_outage() -> None:
-    silent = ApiServer(address="https://api.invalid", answered=False)
+    silent = ApiServerContact(address="https://api.invalid", answered=False)
     assert track_starting_agents((), sample(3, None), silent, 30)[0].restarts_in_outage == 3
 
 

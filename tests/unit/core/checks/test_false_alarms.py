@@ -62,10 +62,17 @@ from tests.unit.core.checks.stories import (
     unsure,
     worse,
 )
-from trialboot.core.baseline.baseline import Amendments
-from trialboot.core.checks.network.comparison import SPARE
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Attachment, Neighbour, Process, Sysctl, Unit, UnitState
+from trialboot.core.baseline.baseline import BaselineAmendments
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.baseline_comparison import SPARE
+from trialboot.core.sample.network_facts import (
+    AttachedBpfProgram,
+    Neighbour,
+    ProcessCount,
+    Sysctl,
+    Unit,
+    UnitState,
+)
 
 NO_LXC = "no pod interface lxc* now, 3 before"
 BARE_LXC = "eBPF cil_from_container is on {} of {} pod interfaces lxc* ingress, was on 3 of 3"
@@ -181,7 +188,7 @@ WATCHED = CILIUM.plus(
     )
 )
 WITH_PROXY = CILIUM.with_cni(agents=(agent("cilium-agent"), agent("kube-proxy")))
-ADDED = Amendments(
+ADDED = BaselineAmendments(
     add=(
         "role: dev:eth0|skb|ingress|cil_from_netdev",
         "link: lo",
@@ -193,12 +200,12 @@ ADDED = Amendments(
 )
 
 
-def pinned(*lines: str) -> Amendments:
-    return Amendments(pin=lines)
+def pinned(*lines: str) -> BaselineAmendments:
+    return BaselineAmendments(pin=lines)
 
 
-def added(*lines: str) -> Amendments:
-    return Amendments(add=lines)
+def added(*lines: str) -> BaselineAmendments:
+    return BaselineAmendments(add=lines)
 
 
 def bound_to(pods: int, node: Node) -> Node:
@@ -328,7 +335,7 @@ HARMLESS: dict[str, Story] = {
     "hooks that may be a pod's own": same(
         CILIUM.plus(
             attachments=tuple(
-                Attachment(place=p, hook=h, direction="", program="cil_pods_own", via=h)
+                AttachedBpfProgram(place=p, hook=h, direction="", program="cil_pods_own", via=h)
                 for p, h in (("netns:self", "netfilter"), ("map:cil_socks", "sockmap"))
             )
         ),
@@ -454,7 +461,7 @@ HARMLESS: dict[str, Story] = {
             f"link vnet0 (tun) is gone or has no carrier {PASSING}",
         ),
     ),
-    "Azure has taken away what speeds a device up": same(
+    "Azure has removed what speeds a device up": same(
         AZURE, CILIUM, notes=(f"link enP1s1 (device) is gone or has no carrier ({SPARE})",)
     ),
     "a virtual machine with a device of its own is off": same(
@@ -760,7 +767,7 @@ HARMLESS: dict[str, Story] = {
         ),
     ),
     "the operator's process runs": same(
-        CILIUM, replace(CILIUM, processes=(Process(name="bird", count=1),))
+        CILIUM, replace(CILIUM, processes=(ProcessCount(name="bird", count=1),))
     ),
     # --- the operator's word
     "what the operator ignores may go, of every kind": same(
@@ -1351,7 +1358,10 @@ WORSE_STILL: dict[str, Story] = {
     ),
     "the operator's process does not run": worse(
         CILIUM,
-        replace(CILIUM, processes=(Process(name="bird", count=0), Process(name="frr", count=1))),
+        replace(
+            CILIUM,
+            processes=(ProcessCount(name="bird", count=0), ProcessCount(name="frr", count=1)),
+        ),
         "no process bird runs",
     ),
     "an agent waits for the API server, and does without a feature: no proof": worse(

@@ -20,17 +20,17 @@ from tests.unit.core.checks.host_states import (
     pci,
 )
 from tests.unit.core.checks.samples import baseline
-from trialboot.core.baseline.baseline import Amendments, Baseline, apply_amendments
+from trialboot.core.baseline.baseline import Baseline, BaselineAmendments, apply_amendments
 from trialboot.core.baseline.host_items import (
     learn_baseline_devices,
     learn_baseline_kernel_health,
     learn_baseline_mounts,
     learn_baseline_raids,
 )
-from trialboot.core.check_name import CheckName
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.host_checks import build_host_checks
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.host_facts import HostState
+from trialboot.core.sample.devices_and_mounts import HostState
 from trialboot.core.verdict import Check, CheckAnswer
 
 EMPTY = baseline()
@@ -380,7 +380,7 @@ def test_host_checks_are_idle_with_baseline_from_older_release() -> None:
 
 @pytest.mark.parametrize("ignored", SUBJECTS)
 def test_each_host_baseline_line_can_be_ignored(ignored: str) -> None:
-    expected = apply_amendments(learned(SERVER), Amendments(ignore=(ignored,)))
+    expected = apply_amendments(learned(SERVER), BaselineAmendments(ignore=(ignored,)))
     checks = build_host_checks(expected, BROKEN, strict=set(CheckName), pinned=())
     broken = [subject for check in checks for subject in check.broken]
     assert broken == [subject for subject in SUBJECTS if subject != ignored]

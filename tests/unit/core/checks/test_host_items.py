@@ -26,9 +26,9 @@ from trialboot.core.baseline.host_items import (
     learn_baseline_mounts,
     learn_baseline_raids,
 )
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.sample.host_facts import BusDevice, HostState, MountedFileSystem
+from trialboot.core.sample.devices_and_mounts import BusDevice, HostState, MountedFileSystem
 
 Derive = Callable[[HostState], Any]
 ALL: tuple[Derive, ...] = (

@@ -26,15 +26,19 @@ from tests.unit.core.checks.nodes import (
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.checks.stories import Story, expected, same, told, worse
 from tests.unit.core.trial.flat import flat_trial
-from trialboot.core.checks.network.active_proof import Proof, TargetResult, check_active_proof
-from trialboot.core.facts import BootId, EntryId
-from trialboot.core.shared_terms import Phase
+from trialboot.core.basic_host_facts import BootId, EntryId
+from trialboot.core.checks.network.active_proof import (
+    ProofResult,
+    TargetResult,
+    check_active_proof,
+)
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Reboot, UpdateNode
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
 
 TOO_LARGE = 'level=fatal msg="BPF program is too large. Processed 1000001 insn"'
 SET_RETVAL = 'msg="detaching tracing program: bpf_set_retval#187: R1 is not a scalar"'
@@ -58,7 +62,7 @@ def not_proven(node: Node, target: str, *pods: str) -> Node:
     """Show a node whose pods do not reach what they reached on the last sound boot."""
     reach = TargetResult(target=target, reached=False, why="timed out")
     return replace(
-        node, proof=(check_active_proof(Proof(pods=pods, reaches=(reach,)), (target,)),)
+        node, proof=(check_active_proof(ProofResult(pods=pods, reaches=(reach,)), (target,)),)
     )
 
 
@@ -294,8 +298,8 @@ def test_every_documented_incident_has_test_case() -> None:
 # --- 15: cilium/cilium#26756, 5.15.120 panics -------------------------------------------------
 
 
-def target(name: str) -> BootTarget:
-    return BootTarget(boot_set=boot_set(name), entry=EntryId(name))
+def target(name: str) -> BootSetWithEntry:
+    return BootSetWithEntry(boot_set=boot_set(name), entry=EntryId(name))
 
 
 def back_after_a_panic() -> Decision:
@@ -311,7 +315,7 @@ def back_after_a_panic() -> Decision:
     event = Booted(
         at="2026-01-01T00:00:00Z", boot=BootId("after"), running=good, once_pending=False
     )
-    return step(waiting, event, Policy(armed=True))
+    return step(waiting, event, TrialSettings(armed=True))
 
 
 def test_panicking_kernel_is_marked_failed_when_known_good_boots() -> None:

@@ -10,36 +10,40 @@ from tests.unit.core.checks.samples import link, observation, route
 from tests.unit.core.checks.stories import learned_from
 from trialboot.core.baseline.baseline import (
     NO_AMENDMENTS,
-    Amendments,
+    BaselineAmendments,
     BaselineCni,
     iter_baseline_items,
     with_non_network_items,
 )
 from trialboot.core.baseline.network_items import NodeLink, PolicyEnforcer
-from trialboot.core.checks.compare import compare_with_baseline
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.network.active_proof import TARGETS
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.checks.network.pings import OTHER_NODES, Group, subjects_for_ping_groups
-from trialboot.core.checks.network.reachability import (
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.checks.network.gateway_and_api_server import (
     excuse_control_plane_outage,
     mark_if_cause_may_be_external,
     mark_ping_loss_as_clear_failure,
 )
+from trialboot.core.checks.network.pings import (
+    OTHER_NODES,
+    PingGroup,
+    baseline_names_of_ping_groups,
+)
 from trialboot.core.checks.network.running_agents import check_cni_agents, check_units_running
 from trialboot.core.checks.preexisting_faults import (
     find_preexisting_faults,
-    mark_subjects_as_not_tried,
+    mark_items_as_not_tested,
 )
-from trialboot.core.checks.settling import (
-    Sample,
+from trialboot.core.checks.verdict_from_samples import (
+    SampledChecks,
     VerdictTimeLimits,
     current_deadline,
+    judge_fault_shared_with_known_good,
     judge_samples,
-    judge_shared_fault,
 )
-from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.sample.facts import Rule, Unit, UnitState
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.sample.network_facts import RoutingRule, Unit, UnitState
+from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 LIMITS = VerdictTimeLimits()
@@ -52,8 +56,8 @@ POLICY, RAID = "policy: enforced by kube-router", CONTRACT.raids[0].subject
 EGRESS = "reach: pod egress over IPv4"
 
 
-def samples(checks: dict[int, Check]) -> list[Sample]:
-    return [Sample(at=at, checks=(check,)) for at, check in checks.items()]
+def samples(checks: dict[int, Check]) -> list[SampledChecks]:
+    return [SampledChecks(at=at, checks=(check,)) for at, check in checks.items()]
 
 
 def worse(*broken: str, clear: tuple[str, ...] = ()) -> Verdict:
@@ -103,7 +107,9 @@ def test_visible_work_doubles_the_deadline_up_to_a_limit(deadline: int, extended
 def test_shared_fault_ends_early(
     checks: dict[int, Check], fault: str, usual: int, ends: bool
 ) -> None:
-    assert bool(judge_shared_fault(samples(checks), LIMITS, {fault}, usual)) is ends
+    assert (
+        bool(judge_fault_shared_with_known_good(samples(checks), LIMITS, {fault}, usual)) is ends
+    )
 
 
 @pytest.mark.parametrize(
@@ -155,7 +161,7 @@ def test_silent_api_server_excuses_no_exiting_kubelet(
 ) -> None:
     seen = replace(SEEN, cni=cni("flannel", agent("k3s-server", unit=unit)))
     verdict = excuse_control_plane_outage(
-        worse(POLICY), ApiServer(address="a", answered=False), CONTRACT, seen
+        worse(POLICY), ApiServerContact(address="a", answered=False), CONTRACT, seen
     )
     assert (verdict.outcome, verdict.in_doubt) == expected
 
@@ -213,7 +219,7 @@ def test_lost_policy_fails_a_trial(
 
 
 def test_only_the_nodes_own_extras_are_bearable() -> None:
-    own = Rule(
+    own = RoutingRule(
         family=2,
         priority=9,
         source="",
@@ -227,7 +233,9 @@ def test_only_the_nodes_own_extras_are_bearable() -> None:
     to_pods = replace(baseline.routes[0], destination="10.244.1.0/24", link="cni0")
     links = (*baseline.links, NodeLink(name="tap0", kind="tun", master="cni0"))
     baseline = replace(baseline, links=links, routes=(*baseline.routes, to_pods))
-    case = build_comparison_context(baseline, NODE.network, Amendments(pin=("*10.0.0.0/24*",)))
+    case = build_comparison_context(
+        baseline, NODE.network, BaselineAmendments(pin=("*10.0.0.0/24*",))
+    )
     items = (*baseline.links, *baseline.routes, *baseline.rules, *baseline.sysctls)
     assert [x.subject for x in items if find_preexisting_faults(worse(x.subject), case)] == [
         "link: eth1",
@@ -242,32 +250,34 @@ def test_check_passes_only_if_all_its_faults_are_left_out() -> None:
     untried = ("not tried: a, because it was broken before the reboot",)
     nameless = replace(LATE, broken=())
     assert (
-        mark_subjects_as_not_tried(LATE, {"b"}),
-        mark_subjects_as_not_tried(nameless, {"b"}),
+        mark_items_as_not_tested(LATE, {"b"}),
+        mark_items_as_not_tested(nameless, {"b"}),
     ) == (LATE, nameless)
-    again = mark_subjects_as_not_tried(replace(LATE, untried=("x",)), {"a"}, "y")
+    again = mark_items_as_not_tested(replace(LATE, untried=("x",)), {"a"}, "y")
     assert again.untried == ("x", "not tried: a, because y")
-    assert mark_subjects_as_not_tried(LATE, {"a"}) == Check(
+    assert mark_items_as_not_tested(LATE, {"a"}) == Check(
         name="links", answer=CheckAnswer.PASS, untried=untried
     )
     both = replace(LATE, broken=("a", "b"))
-    assert mark_subjects_as_not_tried(both, {"a"}) == replace(both, broken=("b",), untried=untried)
+    assert mark_items_as_not_tested(both, {"a"}) == replace(both, broken=("b",), untried=untried)
 
 
-@pytest.mark.parametrize("group", Group)
-def test_which_lost_pings_are_proof_and_which_bearable(group: Group) -> None:
+@pytest.mark.parametrize("group", PingGroup)
+def test_which_lost_pings_are_proof_and_which_bearable(group: PingGroup) -> None:
     case = build_comparison_context(CONTRACT, NODE.network)
-    for subject in subjects_for_ping_groups(group):
+    for subject in baseline_names_of_ping_groups(group):
         (lost,) = mark_ping_loss_as_clear_failure(
             [replace(LATE, name="proof", broken=(subject,))], []
         )
-        assert lost.is_proof is (group in {Group.PODS, Group.API})
+        assert lost.is_proof is (group in {PingGroup.PODS, PingGroup.API})
         assert find_preexisting_faults(worse(subject), case) == (
-            None if group is Group.API else {subject}
+            None if group is PingGroup.API else {subject}
         )
 
 
 def test_policy_is_a_line_and_is_checked_only_where_expected() -> None:
     assert POLICY in [one.line for one in iter_baseline_items(CONTRACT)]
-    checks, _ = compare_with_baseline(CONTRACT, SEEN, Amendments(ignore=(POLICY,)), on_trial=True)
+    checks, _ = compare_with_baseline(
+        CONTRACT, SEEN, BaselineAmendments(ignore=(POLICY,)), on_trial=True
+    )
     assert "policy" not in [check.name for check in checks]

@@ -8,24 +8,28 @@ from tests.unit.core.changed import BAD_FILE, FIRMWARE, NEW_KERNEL
 from tests.unit.core.checks.host_states import card, gpu
 from tests.unit.core.checks.nodes import FLANNEL, agent, cni
 from trialboot.core.baseline.baseline import Baseline, BaselineCni
-from trialboot.core.baseline.cluster_items import Resource
+from trialboot.core.baseline.cluster_items import ExtendedResource
 from trialboot.core.baseline.host_items import DeviceDriver
 from trialboot.core.baseline.network_items import NodeLink
-from trialboot.core.check_name import CheckName
-from trialboot.core.checks.kernel_errors import KernelEvidence, explain_verdict
-from trialboot.core.checks.settling import Sample, VerdictTimeLimits, judge_samples
-from trialboot.core.checks.usual_kernel_errors import MAX_ERRORS, limit_errors
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.failure_cause import sort_cause_first, unwrap_kernel_line
-from trialboot.core.sample.facts import Observation
-from trialboot.core.sample.host_facts import BusDevice, HostState
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.verdict import Finding, Verdict, broken_subjects, make_check
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
+from trialboot.core.checks.usual_kernel_errors import MAX_ERRORS, limit_kernel_error_lines
+from trialboot.core.checks.verdict_from_samples import (
+    SampledChecks,
+    VerdictTimeLimits,
+    judge_samples,
+)
+from trialboot.core.failure_cause import extract_quoted_kernel_line, sort_cause_first
+from trialboot.core.sample.devices_and_mounts import BusDevice, HostState
+from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.status_enums import Outcome
+from trialboot.core.verdict import BrokenItemFinding, Verdict, make_check, names_of_broken_items
 
 GPU = BusDevice(
     address="0000:3b:00.0", alias="pci:v000010DEd000020B0sv00000000sd00000000bc03sc02i00"
 )
-SEEN = Observation(
+SEEN = NodeSample(
     network=FLANNEL.network, cni=FLANNEL.cni, modules=(), host=HostState(devices=(GPU,))
 )
 CONTRACT = Baseline(
@@ -47,7 +51,7 @@ CONTRACT = Baseline(
 
 
 def worse(subject: str = "link: eth0", name: CheckName = CheckName.LINKS) -> Verdict:
-    check = make_check(name, [Finding(subject, "a symptom")])
+    check = make_check(name, [BrokenItemFinding(subject, "a symptom")])
     return Verdict(
         outcome=Outcome.WORSE,
         reasons=check.reasons,
@@ -58,8 +62,8 @@ def worse(subject: str = "link: eth0", name: CheckName = CheckName.LINKS) -> Ver
 
 
 def explain(verdict: Verdict, *errors: str, usual: tuple[str, ...] | None = ()) -> Verdict:
-    kernel = KernelEvidence(errors=errors, usual=usual, changes=(FIRMWARE,))
-    return explain_verdict(verdict, CONTRACT, SEEN, kernel, is_candidate=True)
+    kernel = BootKernelErrors(errors=errors, usual=usual, changes=(FIRMWARE,))
+    return add_log_errors_to_verdict(verdict, CONTRACT, SEEN, kernel, is_candidate=True)
 
 
 def cause(verdict: Verdict) -> str:
@@ -85,7 +89,7 @@ def test_new_error_that_names_a_loss_or_a_change_leads_and_is_proof(
     assert (verdict.kernel_errors, verdict.rests_on_log) == ((line,), True)
     findings = [*verdict.reasons, *verdict.evidence]
     assert sort_cause_first(findings) == findings
-    assert list(map(unwrap_kernel_line, verdict.reasons)) == [line, ""]
+    assert list(map(extract_quoted_kernel_line, verdict.reasons)) == [line, ""]
 
 
 @pytest.mark.parametrize(
@@ -111,8 +115,8 @@ def test_error_of_the_last_good_boot_is_left_out_whatever_its_numbers() -> None:
 def test_there_is_no_proof_without_a_good_boot_a_failed_check_and_a_candidate() -> None:
     assert explain(worse(), BAD_FILE, usual=None).in_doubt
     assert cause(explain(replace(worse(), outcome=Outcome.UNSURE), BAD_FILE)) == "a symptom"
-    kernel = KernelEvidence(errors=(BAD_FILE,), usual=())
-    assert explain_verdict(worse(), CONTRACT, SEEN, kernel, is_candidate=False).elsewhere
+    kernel = BootKernelErrors(errors=(BAD_FILE,), usual=())
+    assert add_log_errors_to_verdict(worse(), CONTRACT, SEEN, kernel, is_candidate=False).elsewhere
 
 
 def test_changed_file_leads_and_quotes_are_bounded() -> None:
@@ -122,13 +126,15 @@ def test_changed_file_leads_and_quotes_are_bounded() -> None:
 
 
 def test_flood_displaces_no_other_error() -> None:
-    assert limit_errors([*(f"sector {n}" for n in range(999)), "", BAD_FILE])[8:] == (BAD_FILE,)
-    assert len(limit_errors(f"x{n}" for n in range(999))) == MAX_ERRORS
+    assert limit_kernel_error_lines([*(f"sector {n}" for n in range(999)), "", BAD_FILE])[8:] == (
+        BAD_FILE,
+    )
+    assert len(limit_kernel_error_lines(f"x{n}" for n in range(999))) == MAX_ERRORS
 
 
 def test_built_in_module_is_not_missed() -> None:
-    kernel = KernelEvidence(errors=Unknown("no journal"), built_in=("bridge",))
-    verdict = explain_verdict(worse(), CONTRACT, SEEN, kernel, is_candidate=True)
+    kernel = BootKernelErrors(errors=Unknown("no journal"), built_in=("bridge",))
+    verdict = add_log_errors_to_verdict(worse(), CONTRACT, SEEN, kernel, is_candidate=True)
     assert verdict.evidence == ("module xt_statistic was loaded and is not",)
 
 
@@ -146,8 +152,8 @@ def test_lapsed_refusal_explains_lost_packets(
     quote = "Extension statistic revision 0 not supported"
     seen = replace(SEEN, cni=cni("flannel", replace(agent("kube-proxy"), refusals=(quote,))))
     baseline = replace(CONTRACT, cni=BaselineCni(refusals=(("kube-proxy", quote),) * is_usual))
-    verdict = explain_verdict(
-        worse("x", check), baseline, seen, KernelEvidence(), is_candidate=True
+    verdict = add_log_errors_to_verdict(
+        worse("x", check), baseline, seen, BootKernelErrors(), is_candidate=True
     )
     assert (quote in cause(verdict), verdict.in_doubt) == (leads, True)
 
@@ -156,10 +162,12 @@ def test_lapsed_refusal_explains_lost_packets(
     ("other", "first"), [(CheckName.AGENTS, "runc"), (CheckName.MOUNTS, "a symptom")]
 )
 def test_runtimes_refusal_leads_unless_the_host_explains_it(other: CheckName, first: str) -> None:
-    refused = replace(make_check(CheckName.WORKLOADS, [Finding("pod", "runc")]), clear=("pod",))
+    refused = replace(
+        make_check(CheckName.WORKLOADS, [BrokenItemFinding("pod", "runc")]), clear=("pod",)
+    )
     checks = (*worse("x", other).checks, refused)
     verdict = judge_samples(
-        [Sample(at=at, checks=checks) for at in (40, 600)], VerdictTimeLimits()
+        [SampledChecks(at=at, checks=checks) for at in (40, 600)], VerdictTimeLimits()
     )
     assert verdict
     assert cause(verdict) == first
@@ -189,21 +197,27 @@ def test_reworded_error_is_not_new(before: str, now: str, *, is_new: bool) -> No
 def test_error_that_replaces_a_usual_one_in_a_new_kernel_is_only_quoted() -> None:
     old, new = f"{NIC} {EVENT}", f"{NIC} no such counter"
     for errors, leading in (((new,), ()), ((old, new), (new,))):
-        kernel = KernelEvidence(errors=errors, usual=(old,), changes=(NEW_KERNEL,))
-        verdict = explain_verdict(worse(), CONTRACT, SEEN, kernel, is_candidate=True)
+        kernel = BootKernelErrors(errors=errors, usual=(old,), changes=(NEW_KERNEL,))
+        verdict = add_log_errors_to_verdict(worse(), CONTRACT, SEEN, kernel, is_candidate=True)
         assert verdict.kernel_errors == leading
 
 
 def test_noise_hides_neither_failed_firmware_nor_another_driver() -> None:
     noise = [f"FS-Cache: cookie c{n}" for n in range(MAX_ERRORS)]
     firmware, disk = "qat: failed to load firmware", "nvme: timeout"
-    verdict = explain(worse(), *limit_errors([*noise, firmware]), disk)
-    assert list(map(unwrap_kernel_line, verdict.evidence[2:5])) == [firmware, noise[0], disk]
+    verdict = explain(worse(), *limit_kernel_error_lines([*noise, firmware]), disk)
+    assert list(map(extract_quoted_kernel_line, verdict.evidence[2:5])) == [
+        firmware,
+        noise[0],
+        disk,
+    ]
 
 
 def test_known_good_names_the_errors_of_the_trial_that_it_logs_too() -> None:
-    kernel = KernelEvidence(errors=("eth0: stall 2",), of_failed_trial=(BAD_FILE, "eth0: stall 1"))
-    verdict = explain_verdict(SOUND, CONTRACT, SEEN, kernel, is_candidate=False)
+    kernel = BootKernelErrors(
+        errors=("eth0: stall 2",), of_failed_trial=(BAD_FILE, "eth0: stall 1")
+    )
+    verdict = add_log_errors_to_verdict(SOUND, CONTRACT, SEEN, kernel, is_candidate=False)
     assert verdict == replace(SOUND, shared_errors=("eth0: stall 1",))
 
 
@@ -221,7 +235,7 @@ WITH_GPU = replace(
         DeviceDriver(model="gpu 10de:20b5", drivers=("nvidia",), count=1),
         DeviceDriver(model="network 8086:1572", drivers=("i40e",), count=1),
     ),
-    resources=(Resource(name="nvidia.com/gpu", amount=1),),
+    resources=(ExtendedResource(name="nvidia.com/gpu", amount=1),),
 )
 WEDGED = "i915 0000:af:00.0: Failed to initialize GPU, declaring it wedged!"
 OTHER_WEDGED = WEDGED.replace("af", "b0")
@@ -247,27 +261,27 @@ DEVICE_LOGS = {
 def test_newly_failed_firmware_fails_only_a_trial(
     usual: tuple[str, ...] | None, errors: tuple[str, ...], kind: str
 ) -> None:
-    kernel = KernelEvidence(errors=errors, usual=usual)
-    verdict = explain_verdict(SOUND, WITH_GPU, BOUND, kernel, is_candidate=True)
-    assert [one.split()[1] for one in broken_subjects(verdict.checks)] == kind.split()
+    kernel = BootKernelErrors(errors=errors, usual=usual)
+    verdict = add_log_errors_to_verdict(SOUND, WITH_GPU, BOUND, kernel, is_candidate=True)
+    assert [one.split()[1] for one in names_of_broken_items(verdict.checks)] == kind.split()
     assert (verdict.outcome, verdict.kernel_errors, verdict.rests_on_log) == (
         ("worse", errors[-1:], True) if kind else ("sound", (), False)
     )
-    assert explain_verdict(SOUND, WITH_GPU, BOUND, kernel, is_candidate=False) == SOUND
+    assert add_log_errors_to_verdict(SOUND, WITH_GPU, BOUND, kernel, is_candidate=False) == SOUND
 
 
 @pytest.mark.parametrize("lost", ["resource: nvidia.com/gpu", "route: x"])
 def test_error_of_a_gpu_explains_its_lost_resource(lost: str) -> None:
-    kernel = KernelEvidence(errors=(NOT_FOUND,), usual=())
-    verdict = explain_verdict(worse(lost), WITH_GPU, BOUND, kernel, is_candidate=True)
+    kernel = BootKernelErrors(errors=(NOT_FOUND,), usual=())
+    verdict = add_log_errors_to_verdict(worse(lost), WITH_GPU, BOUND, kernel, is_candidate=True)
     assert (NOT_FOUND in cause(verdict)) == ("gpu" in lost)
 
 
 @pytest.mark.parametrize("is_candidate", [True, False])
 def test_error_of_the_kernel_goes_before_the_verifier_as_the_cause(*, is_candidate: bool) -> None:
     refused = replace(worse(), refused_by_verifier=True)
-    kernel = KernelEvidence(errors=("e1000 0000:00:03.0: probe failed",), usual=())
-    found = explain_verdict(refused, CONTRACT, SEEN, kernel, is_candidate=is_candidate)
+    kernel = BootKernelErrors(errors=("e1000 0000:00:03.0: probe failed",), usual=())
+    found = add_log_errors_to_verdict(refused, CONTRACT, SEEN, kernel, is_candidate=is_candidate)
     assert found.refused_by_verifier is bool(found.kernel_errors) is is_candidate
 
 
@@ -275,5 +289,7 @@ def test_lapsed_refusal_of_a_program_is_the_verifiers() -> None:
     refusing = replace(agent("cilium-agent"), refusals=("program a: load program: EINVAL",))
     seen = replace(SEEN, cni=cni("cilium", refusing))
     lost = worse("x", CheckName.PROOF)
-    verdict = explain_verdict(lost, CONTRACT, seen, KernelEvidence(), is_candidate=True)
+    verdict = add_log_errors_to_verdict(
+        lost, CONTRACT, seen, BootKernelErrors(), is_candidate=True
+    )
     assert verdict.refused_by_verifier

@@ -41,10 +41,10 @@ from tests.unit.core.checks.nodes import (
 from tests.unit.core.checks.samples import KERNEL
 from tests.unit.core.checks.stories import Story, expected, learned_from, same, told, unsure, worse
 from trialboot.core.baseline.network_items import NodeLink
-from trialboot.core.checks.compare import build_network_checks
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.sample.facts import Address, Link
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.checks.compare_with_baseline import build_network_checks
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.sample.network_facts import Address, Link
+from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import CheckAnswer
 
 OFF_THE_BRIDGE = (

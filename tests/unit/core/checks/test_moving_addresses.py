@@ -8,8 +8,8 @@ import pytest
 from tests.unit.core.checks.nodes import FLANNEL, Node
 from tests.unit.core.checks.samples import INET6, KERNEL, link, route
 from tests.unit.core.checks.stories import SOUND, WORSE, Story, told
-from trialboot.core.sample.facts import Address, Route
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.sample.network_facts import Address, Route
+from trialboot.core.status_enums import Outcome
 
 
 def with_address(node: Node, address: str, prefix: str, *, deprecated: bool = False) -> Node:

@@ -20,16 +20,16 @@ from tests.unit.core.checks import (
     test_answers,
     test_changed_cni,
     test_crash_loops,
-    test_earlier_failures,
+    test_failed_earlier_in_boot,
     test_false_alarms,
+    test_gateway_and_api_server,
     test_host_checks,
     test_host_items,
     test_incidents,
     test_inconclusive,
     test_moves,
     test_moving_addresses,
-    test_optional_items,
-    test_reachability,
+    test_optional_baseline_items,
     test_replaced_cards,
     test_routes,
     test_running_agents,
@@ -50,29 +50,29 @@ from trialboot.core.baseline import (
 from trialboot.core.checks import (
     application_health,
     cluster_checks,
-    compare,
+    compare_with_baseline,
     host_checks,
     preexisting_faults,
 )
 from trialboot.core.checks.network import (
-    comparison,
-    datapath,
+    baseline_comparison,
+    ebpf_programs,
+    gateway_and_api_server,
     network_policy,
-    reachability,
     replaced_cards,
     routing,
     running_agents,
 )
-from trialboot.core.checks.network.comparison import build_comparison_context
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
 from trialboot.core.verdict import CheckAnswer
 
 pytestmark = [pytest.mark.deep, pytest.mark.long]
 
 LAW = (
-    compare, comparison, baselines, datapath, network_summary, network_items, reachability,
-    route_summary, routing, running_agents, sysctls, verdict, cluster_checks, cluster_items,
-    host_checks, host_items, network_policy, preexisting_faults, application_health,
-    replaced_cards,
+    compare_with_baseline, baseline_comparison, baselines, ebpf_programs, network_summary,
+    network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
+    verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
+    preexisting_faults, application_health, replaced_cards,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
@@ -81,7 +81,7 @@ LEAST = 1300
 Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
-    "comparison.build_comparison_context: renames -> True": "the same, only slower",
+    "baseline_comparison.build_comparison_context: renames -> True": "the same, only slower",
     "replaced_cards._list_routes: '' -> 'mutant'": "any name that all routes share will do",
     "network_summary._find_spare_links: return set() -> return ()": "both are empty",
     (
@@ -96,18 +96,18 @@ EQUIVALENT: dict[str, str] = {
         "not None and (one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and "
         "one.age < _LOOP_SECONDS"
     ): ("it is only called for pods that are up, whose lasting containers all have an age"),
-    "datapath.check_node_bpf_programs: ', ' -> ''": (
+    "ebpf_programs.check_node_bpf_programs: ', ' -> ''": (
         "the state is compared with itself and not shown"
     ),
-    "datapath._find_reduced_pod_coverage: 0 -> -1 (the 2th)": (
+    "ebpf_programs._find_reduced_pod_coverage: 0 -> -1 (the 2th)": (
         "a class without pods is bare with neither"
     ),
     (
         "routing._without_attributes: replace(one, more=()) if one.more else one -> "
         "replace(one, more=())"
     ): "the same, only slower",
-    "baseline.baseline_cni_if_agents_stable: 60 -> 61": "seconds are told in whole minutes",
-    "baseline.baseline_cni_if_agents_stable: 60 -> 59": "as above",
+    "baseline.identify_cni_if_agents_stable: 60 -> 61": "seconds are told in whole minutes",
+    "baseline.identify_cni_if_agents_stable: 60 -> 59": "as above",
     "route_summary.links_in_rule: words.startswith(OUTPUT) -> True": "the other words of a "
     "rule are "
     "names of no link",
@@ -121,15 +121,15 @@ def _unknown_cni() -> None:
     """Compare as if the CNI were unknown: nothing is excused then."""
     for on_trial in (True, False):
         case = build_comparison_context(baseline(), without(NETWORK, NETDEV), on_trial=on_trial)
-        found = compare.build_network_checks(case)
+        found = compare_with_baseline.build_network_checks(case)
         assert [c.name for c in found if c.answer is CheckAnswer.FAIL] == ["roles"]
 
 
 TABLES = (
-    test_false_alarms, test_incidents, test_moves, test_reachability, test_routes,
-    test_running_agents, test_verdict, test_answers, test_earlier_failures, test_amendments,
+    test_false_alarms, test_incidents, test_moves, test_gateway_and_api_server, test_routes,
+    test_running_agents, test_verdict, test_answers, test_failed_earlier_in_boot, test_amendments,
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
-    test_optional_items, test_crash_loops, test_replaced_cards, test_changed_cni,
+    test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
 )  # fmt: skip
 
 

@@ -4,25 +4,25 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.operator_checks import (
-    CheckLevel,
     OperatorCheck,
+    OperatorCheckLevel,
     combine_operator_checks,
     judge_operator_check_exit,
     make_result_for_unrunnable_check,
     sanitize_output,
 )
-from trialboot.core.facts import Unknown
 from trialboot.core.verdict import Check, CheckAnswer
 
-REQUIRED, WANTED = CheckLevel.REQUIRED, CheckLevel.WANTED
+REQUIRED, WANTED = OperatorCheckLevel.REQUIRED, OperatorCheckLevel.WANTED
 
 
 def ended(
     code: int | None,
     output: bytes = b"",
     name: str = "required.d/10-a",
-    level: CheckLevel = REQUIRED,
+    level: OperatorCheckLevel = REQUIRED,
 ) -> OperatorCheck:
     return judge_operator_check_exit(name, level, code=code, output=output, seconds=30.04)
 

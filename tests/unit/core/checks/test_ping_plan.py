@@ -7,13 +7,14 @@ import pytest
 
 from tests.unit.core.checks.recorded import recorded
 from tests.unit.core.checks.samples import route
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
-from trialboot.core.checks.network.peers import Peer
+from trialboot.core.checks.network.addresses_to_ping import PeerNode
 from trialboot.core.checks.network.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
     LocalTopology,
-    PingOrder,
+    PingRequest,
     PlannedPing,
     build_ping_request,
     collect_ping_results,
@@ -23,25 +24,27 @@ from trialboot.core.checks.network.ping_plan import (
 )
 from trialboot.core.checks.network.pings import (
     OTHER_NODES,
-    Group,
     Ping,
-    groups_of_absent_peers,
+    PingGroup,
     judge_pings,
+    ping_groups_of_nodes_maybe_down,
     update_ping_baseline,
 )
 from trialboot.core.checks.network.untried_pings import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cluster_view import Backend, ClusterView, NodePod, Service
-from trialboot.core.sample.facts import Address, empty_if_unknown
+from trialboot.core.sample.cluster_view import ClusterView, NodePod, Service, ServiceEndpoint
+from trialboot.core.sample.network_facts import Address, empty_if_unknown
 
-HERE, THERE = Backend(address="10.244.8.5", node="n1"), Backend(address="10.244.50.5", node="n2")
-API = Service(address="10.96.0.1", port=443, backends=(Backend(address="10.0.0.2"),))
+HERE, THERE = (
+    ServiceEndpoint(address="10.244.8.5", node="n1"),
+    ServiceEndpoint(address="10.244.50.5", node="n2"),
+)
+API = Service(address="10.96.0.1", port=443, backends=(ServiceEndpoint(address="10.0.0.2"),))
 DNS = Service(address="10.96.0.10", port=53, backends=(THERE,))
 CLUSTER = ClusterView(is_of_this_boot=True, api_service=API, dns_service=DNS)
-ORDER = PingOrder(api=API, dns=DNS)
+ORDER = PingRequest(api=API, dns=DNS)
 FLANNEL = LocalTopology(
     network=recorded("flannel-vxlan")[0],
     pods=(LocalPod(addresses=(HERE.address,), programs=("coredns",)),),
@@ -50,15 +53,15 @@ CILIUM = LocalTopology(
     network=recorded("cilium-vxlan")[0],
     pods=(LocalPod(addresses=("10.77.1.9",), programs=("responder",), endpoint="lxc_health"),),
     nodes=(
-        Peer(name="n1", addresses=("10.77.1.149", "10.77.1.9")),
-        Peer(name="n2", addresses=("10.77.2.80", "10.77.2.9")),
-        Peer(name="joining", addresses=()),
+        PeerNode(name="n1", addresses=("10.77.1.149", "10.77.1.9")),
+        PeerNode(name="n2", addresses=("10.77.2.80", "10.77.2.9")),
+        PeerNode(name="joining", addresses=()),
     ),
 )
 
 
 def send(
-    order: PingOrder,
+    order: PingRequest,
     around: LocalTopology,
     is_lost: Callable[[ProbeAddress], object] = lambda _: False,
 ) -> tuple[Ping, ...]:
@@ -76,7 +79,7 @@ def results(
     return collect_ping_results(plan, errors)
 
 
-def names(pings: tuple[Ping, ...], group: Group) -> list[str]:
+def names(pings: tuple[Ping, ...], group: PingGroup) -> list[str]:
     return [ping.names[0] for ping in pings if ping.group is group]
 
 
@@ -90,16 +93,16 @@ def failures(before: tuple[Ping, ...], now: tuple[Ping, ...]) -> list[str]:
 
 def test_only_services_with_cluster_ip_and_backends_are_pinged() -> None:
     assert build_ping_request(CLUSTER, ("x",)) == replace(ORDER, ignore=("x",))
-    assert build_ping_request(Unknown("away"), ()) == build_ping_request(None, ()) == PingOrder()
+    assert build_ping_request(Unknown("away"), ()) == build_ping_request(None, ()) == PingRequest()
     headless, moving = replace(API, address="None"), replace(DNS, backends=())
     assert (
         build_ping_request(replace(CLUSTER, api_service=headless, dns_service=moving), ())
-        == PingOrder()
+        == PingRequest()
     )
 
 
 def test_previously_answering_service_is_untried_if_it_cannot_be_pinged() -> None:
-    before, now = update_ping_baseline(send(ORDER, FLANNEL), ()), send(PingOrder(), FLANNEL)
+    before, now = update_ping_baseline(send(ORDER, FLANNEL), ()), send(PingRequest(), FLANNEL)
     moving = replace(CLUSTER, dns_service=replace(DNS, backends=()))
     assert list(describe_untried_ping_groups(now, moving, before, ())) == [
         "not tried: reach: cluster DNS over IPv4, because it has no ready backend"
@@ -129,7 +132,7 @@ def test_dns_is_awaited_only_while_local_dns_pods_may_be_starting() -> None:
 
 
 def test_previously_pinged_targets_are_reported_as_not_tried_when_skipped() -> None:
-    before = update_ping_baseline(send(PingOrder(), FLANNEL), ())
+    before = update_ping_baseline(send(PingRequest(), FLANNEL), ())
     assert [
         line.partition(",")[0] for line in describe_untried_ping_groups((), None, before, ())
     ] == [
@@ -142,17 +145,17 @@ def test_previously_pinged_targets_are_reported_as_not_tried_when_skipped() -> N
 @pytest.mark.parametrize(
     ("pattern", "group"),
     [
-        ("reach: own pods over IPv4", Group.PODS),
-        ("reach: other nodes*", Group.NODES),
-        ("reach: full MTU*", Group.FULL_SIZE),
-        ("reach: API Service*", Group.API),
-        ("reach: cluster DNS*", Group.DNS),
-        ("reach: pod egress*", Group.EGRESS),
+        ("reach: own pods over IPv4", PingGroup.PODS),
+        ("reach: other nodes*", PingGroup.NODES),
+        ("reach: full MTU*", PingGroup.FULL_SIZE),
+        ("reach: API Service*", PingGroup.API),
+        ("reach: cluster DNS*", PingGroup.DNS),
+        ("reach: pod egress*", PingGroup.EGRESS),
     ],
 )
-def test_an_ignored_group_is_not_pinged(pattern: str, group: Group) -> None:
+def test_an_ignored_group_is_not_pinged(pattern: str, group: PingGroup) -> None:
     pings = send(replace(ORDER, ignore=(pattern,)), FLANNEL)
-    assert {ping.group for ping in pings} == set(Group) - {group, Group.POD_API}
+    assert {ping.group for ping in pings} == set(PingGroup) - {group, PingGroup.POD_API}
 
 
 def test_ping_groups_missing_from_older_baseline_are_learned_without_failing() -> None:
@@ -168,31 +171,33 @@ def test_ping_groups_missing_from_older_baseline_are_learned_without_failing() -
 
 
 def test_cilium_peer_is_reachable_if_any_of_its_addresses_answers() -> None:
-    pings = send(PingOrder(), CILIUM, lambda way: way.address == "10.77.2.9")
-    assert [(p.names, p.answered) for p in pings if p.group is Group.NODES] == [(("n2",), True)]
+    pings = send(PingRequest(), CILIUM, lambda way: way.address == "10.77.2.9")
+    assert [(p.names, p.answered) for p in pings if p.group is PingGroup.NODES] == [
+        (("n2",), True)
+    ]
 
 
 def test_no_peers_are_pinged_if_own_addresses_are_unknown() -> None:
     blind = replace(CILIUM, network=replace(CILIUM.network, addresses=Unknown("netlink")), pods=())
-    assert send(PingOrder(), blind) == ()
+    assert send(PingRequest(), blind) == ()
 
 
 def test_in_a_large_cluster_the_known_nodes_are_pinged_first() -> None:
-    nodes = tuple(Peer(name=f"n{n:03}", addresses=(f"10.77.2.{n}",)) for n in range(200))
+    nodes = tuple(PeerNode(name=f"n{n:03}", addresses=(f"10.77.2.{n}",)) for n in range(200))
     before = ("ping nodes IPv4 n199", "ping full-size IPv4 n030 at 1400")
-    pings = send(PingOrder(), replace(CILIUM, nodes=nodes, before=before))
-    assert names(pings, Group.NODES)[:2] == ["n199", "n000"]
-    assert len(names(pings, Group.NODES)) == MAX_MEMBERS
-    assert [name[:4] for name in names(pings, Group.FULL_SIZE)][:2] == ["n030", "n199"]
-    assert len(names(pings, Group.FULL_SIZE)) == 8
+    pings = send(PingRequest(), replace(CILIUM, nodes=nodes, before=before))
+    assert names(pings, PingGroup.NODES)[:2] == ["n199", "n000"]
+    assert len(names(pings, PingGroup.NODES)) == MAX_MEMBERS
+    assert [name[:4] for name in names(pings, PingGroup.FULL_SIZE)][:2] == ["n030", "n199"]
+    assert len(names(pings, PingGroup.FULL_SIZE)) == 8
 
 
 def test_dns_pods_serve_as_node_ping_targets_after_rescheduling() -> None:
     calico = LocalTopology(network=recorded("calico")[0])
 
-    def on(*nodes: int) -> PingOrder:
-        pods = tuple(Backend(address=f"10.244.{n}.5", node=f"n{n}") for n in nodes)
-        return PingOrder(dns=replace(DNS, backends=pods))
+    def on(*nodes: int) -> PingRequest:
+        pods = tuple(ServiceEndpoint(address=f"10.244.{n}.5", node=f"n{n}") for n in nodes)
+        return PingRequest(dns=replace(DNS, backends=pods))
 
     before = send(on(2), calico)
     lost = send(on(3, 4), calico, lambda way: way.address != DNS.address)
@@ -214,35 +219,35 @@ def with_mtu(mtu: int, before: tuple[Ping, ...]) -> LocalTopology:
 
 
 def test_previous_packet_size_is_still_tested_after_mtu_shrinks() -> None:
-    before = send(PingOrder(), FLANNEL)
-    now = send(PingOrder(), with_mtu(1230, before), lambda way: way.size > 1230)
-    assert names(now, Group.FULL_SIZE) == ["10.244.50.0 at 1450", "10.244.77.0 at 1450"]
+    before = send(PingRequest(), FLANNEL)
+    now = send(PingRequest(), with_mtu(1230, before), lambda way: way.size > 1230)
+    assert names(now, PingGroup.FULL_SIZE) == ["10.244.50.0 at 1450", "10.244.77.0 at 1450"]
     (failure,) = failures(before, now)
     assert failure.startswith("other nodes answer small packets, but none of the full MTU")
 
 
 def test_increased_mtu_is_pinged_but_does_not_fail_check() -> None:
-    before = send(PingOrder(), FLANNEL)
-    now = send(PingOrder(), with_mtu(65536, before), lambda way: way.size > 1450)
-    assert names(now, Group.FULL_SIZE)[0] == "10.244.50.0 at 65535"
+    before = send(PingRequest(), FLANNEL)
+    now = send(PingRequest(), with_mtu(65536, before), lambda way: way.size > 1450)
+    assert names(now, PingGroup.FULL_SIZE)[0] == "10.244.50.0 at 65535"
     assert failures(before, now) == []
 
 
 def test_unreachable_node_is_excluded_from_mtu_result() -> None:
-    pings = send(PingOrder(), FLANNEL, lambda way: way.address == "10.244.50.0")
-    assert names(pings, Group.FULL_SIZE) == ["10.244.77.0 at 1450"]
+    pings = send(PingRequest(), FLANNEL, lambda way: way.address == "10.244.50.0")
+    assert names(pings, PingGroup.FULL_SIZE) == ["10.244.77.0 at 1450"]
 
 
 def test_unrouted_peer_gets_no_full_size_ping() -> None:
     unrouted = replace(CILIUM, network=replace(CILIUM.network, routes=()))
-    assert names(send(PingOrder(), unrouted), Group.FULL_SIZE) == []
+    assert names(send(PingRequest(), unrouted), PingGroup.FULL_SIZE) == []
 
 
 # --- DNS ----------------------------------------------------------------------------------------
 
 
-def dns_on(*backends: Backend) -> PingOrder:
-    return PingOrder(dns=replace(DNS, backends=backends))
+def dns_on(*backends: ServiceEndpoint) -> PingRequest:
+    return PingRequest(dns=replace(DNS, backends=backends))
 
 
 @pytest.mark.parametrize(
@@ -258,7 +263,10 @@ def dns_on(*backends: Backend) -> PingOrder:
     ],
 )
 def test_unanswered_remote_dns_query_fails_only_if_it_was_answered_before(
-    earlier: tuple[Backend, ...], has_policy: bool, later: tuple[Backend, ...], fails: bool
+    earlier: tuple[ServiceEndpoint, ...],
+    has_policy: bool,
+    later: tuple[ServiceEndpoint, ...],
+    fails: bool,
 ) -> None:
     before = send(dns_on(*earlier), FLANNEL, lambda w: has_policy and w.address == THERE.address)
     now = send(dns_on(*later), FLANNEL, lambda way: way.means is ProbeMethod.DNS)
@@ -281,29 +289,32 @@ def test_egress_loss_at_gateway_fails_even_if_api_server_answers() -> None:
 
 
 def test_egress_falls_back_to_remote_api_server_if_gateway_ignores_pings() -> None:
-    def targets(order: PingOrder) -> list[str]:
-        return names(send(order, FLANNEL, lambda way: way.address == "10.0.0.1"), Group.EGRESS)
+    def targets(order: PingRequest) -> list[str]:
+        return names(send(order, FLANNEL, lambda way: way.address == "10.0.0.1"), PingGroup.EGRESS)
 
     assert targets(ORDER) == ["from cni0 to the API server", "from flannel.1 to the API server"]
-    assert targets(PingOrder(api=replace(API, backends=(Backend(address="10.0.0.11"),)))) == []
+    assert (
+        targets(PingRequest(api=replace(API, backends=(ServiceEndpoint(address="10.0.0.11"),))))
+        == []
+    )
 
 
 def test_pings_are_sent_only_from_host_and_cni_health_endpoint() -> None:
     assert set(group_probes_by_sender(plan_pings(ORDER, FLANNEL))) == {""}
-    plan = plan_pings(PingOrder(), CILIUM)
+    plan = plan_pings(PingRequest(), CILIUM)
     ways = group_probes_by_sender(plan)
     assert ways["lxc_health"] == [ProbeAddress(means=ProbeMethod.ECHO, address="172.31.7.1")]
     pings = collect_ping_results(plan, {("", way): "" for way in ways[""]})
-    assert names(pings, Group.EGRESS) == ["from cilium_host to the gateway"]
+    assert names(pings, PingGroup.EGRESS) == ["from cilium_host to the gateway"]
 
 
 def test_each_source_pings_one_target_of_same_address_family() -> None:
     more = (route("default", gateway=gateway) for gateway in ("fd00::1", "172.31.7.9"))
     network = replace(CILIUM.network, routes=(*empty_if_unknown(CILIUM.network.routes), *more))
-    servers = (Backend(address="10.0.0.2"), Backend(address="10.0.0.3"))
-    order = PingOrder(api=replace(API, backends=servers))
+    servers = (ServiceEndpoint(address="10.0.0.2"), ServiceEndpoint(address="10.0.0.3"))
+    order = PingRequest(api=replace(API, backends=servers))
     plan = plan_pings(order, replace(CILIUM, network=network))
-    targets = {ping.ways[0].address for ping in plan if ping.group is Group.EGRESS}
+    targets = {ping.ways[0].address for ping in plan if ping.group is PingGroup.EGRESS}
     assert targets == {"172.31.7.1", "10.0.0.2"}
 
 
@@ -311,19 +322,19 @@ def test_each_source_pings_one_target_of_same_address_family() -> None:
 
 
 def test_host_gw_routes_yield_pings_to_bridges_of_other_nodes() -> None:
-    pings = send(PingOrder(), LocalTopology(network=recorded("flannel-host-gw")[0]))
-    assert names(pings, Group.NODES) == ["10.244.27.1", "10.244.84.1"]
+    pings = send(PingRequest(), LocalTopology(network=recorded("flannel-host-gw")[0]))
+    assert names(pings, PingGroup.NODES) == ["10.244.27.1", "10.244.84.1"]
 
 
 def test_unusable_backend_or_peer_address_is_not_pinged() -> None:
     odd = ("127.0.0.1", "169.254.1.1", "a name")
-    backends = tuple(Backend(address=address) for address in (*odd, HERE.address))
-    order = PingOrder(api=replace(API, backends=backends), dns=replace(DNS, backends=backends))
-    around = replace(FLANNEL, nodes=(Peer(name="n2", addresses=odd),))
+    backends = tuple(ServiceEndpoint(address=address) for address in (*odd, HERE.address))
+    order = PingRequest(api=replace(API, backends=backends), dns=replace(DNS, backends=backends))
+    around = replace(FLANNEL, nodes=(PeerNode(name="n2", addresses=odd),))
     assert {
         way.address for way in group_probes_by_sender(plan_pings(order, around))[""]
     }.isdisjoint(odd)
-    assert build_ping_request(ClusterView(is_of_this_boot=True), ()) == PingOrder()
+    assert build_ping_request(ClusterView(is_of_this_boot=True), ()) == PingRequest()
 
 
 def test_each_dns_query_is_reverse_lookup_of_dns_service_address() -> None:
@@ -335,23 +346,23 @@ def test_dns_pod_that_ignores_icmp_is_excluded_from_mtu_result() -> None:
     pings = send(
         ORDER, FLANNEL, lambda w: w.means is ProbeMethod.ECHO and w.address == THERE.address
     )
-    assert "n2 at 1450" not in names(pings, Group.FULL_SIZE)
+    assert "n2 at 1450" not in names(pings, PingGroup.FULL_SIZE)
 
 
 def test_dns_pods_are_queried_directly_even_if_node_pings_are_ignored() -> None:
     order = replace(dns_on(HERE, THERE), ignore=("reach: other nodes*",))
-    (ping,) = (ping for ping in send(order, FLANNEL) if ping.group is Group.DNS)
+    (ping,) = (ping for ping in send(order, FLANNEL) if ping.group is PingGroup.DNS)
     assert (ping.names, ping.why) == (("from any pod", "from a pod on another node"), "")
 
 
 def test_answers_from_dns_pods_do_not_hide_unresponsive_dns_service() -> None:
     pings = send(dns_on(HERE, THERE), FLANNEL, lambda way: way.address == DNS.address)
-    assert [ping.names for ping in pings if ping.group is Group.DNS] == [("from any pod",)]
+    assert [ping.names for ping in pings if ping.group is PingGroup.DNS] == [("from any pod",)]
 
 
 def test_peers_may_be_absent_unless_one_has_a_ready_dns_pod() -> None:
-    assert groups_of_absent_peers(send(PingOrder(), FLANNEL)) == OTHER_NODES
-    assert groups_of_absent_peers(send(ORDER, FLANNEL)) == ()
+    assert ping_groups_of_nodes_maybe_down(send(PingRequest(), FLANNEL)) == OTHER_NODES
+    assert ping_groups_of_nodes_maybe_down(send(ORDER, FLANNEL)) == ()
 
 
 def test_pods_ask_only_what_the_node_was_not_answered() -> None:
@@ -359,13 +370,13 @@ def test_pods_ask_only_what_the_node_was_not_answered() -> None:
     around = replace(FLANNEL, pods=pods, before=("ping dns IPv4 asked by d",))
     silence = send(ORDER, around, lambda _: True)
     assert plan_queries_from_pods(ORDER, around, send(ORDER, around)) == ()
-    assert plan_queries_from_pods(PingOrder(), around, silence) == ()
+    assert plan_queries_from_pods(PingRequest(), around, silence) == ()
     plan = plan_queries_from_pods(ORDER, around, silence)
     assert [(ping.group, ping.sender) for ping in plan] == [
-        (group, f"veth{x}") for group in (Group.DNS, Group.NODES) for x in "dab"
+        (group, f"veth{x}") for group in (PingGroup.DNS, PingGroup.NODES) for x in "dab"
     ]
     owed = [(ping.group, ping.names) for ping in results(plan, lambda _: True)]
-    assert owed == [(Group.DNS, ("asked by d",))]
+    assert owed == [(PingGroup.DNS, ("asked by d",))]
 
 
 @pytest.mark.parametrize(
@@ -379,11 +390,11 @@ def test_dead_wireguard_tunnel_fails(link: str, own: str, pods: str, peers: list
     addresses = (Address(link=link, address=own, scope=0),)
     routes = (route("default"), route(pods, device=link))
     around = LocalTopology(network=replace(FLANNEL.network, addresses=addresses, routes=routes))
-    before = send(PingOrder(), around, lambda way: way.address not in peers)
-    assert names(before, Group.NODES) == peers
+    before = send(PingRequest(), around, lambda way: way.address not in peers)
+    assert names(before, PingGroup.NODES) == peers
     around = replace(around, before=update_ping_baseline(before, ()))
-    assert failures(before, send(PingOrder(), around, lambda way: way.address != peers[0])) == []
-    assert failures(before, send(PingOrder(), around, lambda _: True)) == [
+    assert failures(before, send(PingRequest(), around, lambda way: way.address != peers[0])) == []
+    assert failures(before, send(PingRequest(), around, lambda _: True)) == [
         (
             f"no pod network of another node answers over {before[0].family} "
             f"(2 asked: {', '.join(peers)})"

@@ -5,26 +5,26 @@ from random import Random
 
 import pytest
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
-    Proof,
+    ProofResult,
     TargetResult,
     check_active_proof,
     update_reachability_baseline,
 )
 from trialboot.core.checks.network.pings import (
-    Group,
     Ping,
+    PingGroup,
     baseline_lines_for_pings,
     is_ping_failure_possibly_external,
     judge_pings,
     update_ping_baseline,
 )
-from trialboot.core.facts import Unknown
 from trialboot.core.verdict import CheckAnswer
 
 
 def pod(*programs: str, family: str = "IPv4", answered: bool = True) -> Ping:
-    return Ping(group=Group.PODS, family=family, names=programs, answered=answered)
+    return Ping(group=PingGroup.PODS, family=family, names=programs, answered=answered)
 
 
 def mute(*programs: str, family: str = "IPv4") -> Ping:
@@ -32,7 +32,7 @@ def mute(*programs: str, family: str = "IPv4") -> Ping:
 
 
 def node(address: str, *, answered: bool = True) -> Ping:
-    return Ping(group=Group.NODES, family="IPv4", names=(address,), answered=answered)
+    return Ping(group=PingGroup.NODES, family="IPv4", names=(address,), answered=answered)
 
 
 def lost(before: tuple[Ping, ...], now: tuple[Ping, ...]) -> list[str]:
@@ -119,22 +119,22 @@ def test_pods_stay_in_ping_baseline_while_node_is_drained() -> None:
 
 
 def test_pings_and_configured_targets_are_remembered_separately() -> None:
-    both = Proof(
+    both = ProofResult(
         pods=("lxc*",), reaches=(TargetResult(target="gateway", reached=True),), pings=(DNS,)
     )
     learned = update_reachability_baseline(both, ())
     assert learned == ("gateway", "ping pods IPv4 coredns")
-    assert update_reachability_baseline(Proof(pods=(), pings=(WEB,)), learned) == (
+    assert update_reachability_baseline(ProofResult(pods=(), pings=(WEB,)), learned) == (
         "gateway",
         "ping pods IPv4 nginx",
     )
     found = check_active_proof(replace(both, pings=(mute("coredns"),)), learned)
     assert (found.answer, found.conclusive, len(found.reasons)) == (CheckAnswer.FAIL, False, 1)
-    assert check_active_proof(Proof(pods=(), pings=(DNS,)), learned).notes == ()
+    assert check_active_proof(ProofResult(pods=(), pings=(DNS,)), learned).notes == ()
 
 
 def test_unsent_pings_are_reported_as_untried_and_check_passes() -> None:
-    found = check_active_proof(Proof(pods=(), untried="it was killed"), ())
+    found = check_active_proof(ProofResult(pods=(), untried="it was killed"), ())
     assert (found.answer, found.untried) == (
         CheckAnswer.PASS,
         ("not tried: pings: it was killed",),
@@ -166,8 +166,12 @@ def test_message_truncates_long_list_of_targets() -> None:
     assert "(9 asked: n0, n1, n2, n3, ...)" in note
 
 
-@pytest.mark.parametrize("group", [Group.API, Group.DNS, Group.FULL_SIZE, Group.EGRESS])
-def test_ping_group_whose_only_target_is_silent_fails_and_quotes_its_error(group: Group) -> None:
+@pytest.mark.parametrize(
+    "group", [PingGroup.API, PingGroup.DNS, PingGroup.FULL_SIZE, PingGroup.EGRESS]
+)
+def test_ping_group_whose_only_target_is_silent_fails_and_quotes_its_error(
+    group: PingGroup,
+) -> None:
     before = Ping(group=group, family="IPv4", names=("it",), answered=True)
     now = replace(before, answered=False, why="10.96.0.1 port 443: no answer")
     (reason,) = lost((before,), (now,))

@@ -6,12 +6,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
     TARGETS,
     ProbeAddress,
     ProbeMethod,
-    Proof,
-    Target,
+    ProbeTarget,
+    ProofResult,
     TargetResult,
     check_active_proof,
     fill_in_service_address,
@@ -19,8 +20,7 @@ from trialboot.core.checks.network.active_proof import (
     parse_target,
     update_reachability_baseline,
 )
-from trialboot.core.checks.network.pings import Group, Ping
-from trialboot.core.facts import Unknown
+from trialboot.core.checks.network.pings import Ping, PingGroup
 from trialboot.core.verdict import Check, CheckAnswer
 
 TCP, PING, GATEWAY, SERVICE = (
@@ -51,7 +51,7 @@ TCP, PING, GATEWAY, SERVICE = (
     ],
 )
 def test_valid_target_is_parsed(text: str, ways: tuple[ProbeAddress, ...]) -> None:
-    assert parse_target(text) == Target(text=" ".join(text.split()), ways=ways)
+    assert parse_target(text) == ProbeTarget(text=" ".join(text.split()), ways=ways)
 
 
 @pytest.mark.parametrize(
@@ -92,7 +92,7 @@ def test_arbitrary_text_parses_to_target_or_raises_value_error(text: str) -> Non
 def test_service_target_is_expanded_to_its_address() -> None:
     told = ProbeAddress(means=TCP, address="10.43.0.1", port=443)
     target = parse_target("service ping://10.0.0.9")
-    assert fill_in_service_address(target, told) == Target(
+    assert fill_in_service_address(target, told) == ProbeTarget(
         text="service ping://10.0.0.9 (10.43.0.1:443)",
         ways=(told, ProbeAddress(means=PING, address="10.0.0.9")),
     )
@@ -100,10 +100,10 @@ def test_service_target_is_expanded_to_its_address() -> None:
     assert fill_in_service_address(parse_target("gateway"), told) == parse_target("gateway")
 
 
-def proof(*pods: str, **reached: str) -> Proof:
+def proof(*pods: str, **reached: str) -> ProofResult:
     """Make a round: a target, and why it was not reached; empty where it was."""
     reaches = tuple(TargetResult(target=t, reached=not why, why=why) for t, why in reached.items())
-    return Proof(pods=pods, reaches=reaches)
+    return ProofResult(pods=pods, reaches=reaches)
 
 
 def check(
@@ -164,7 +164,7 @@ NOT_NOW = "b is not reached from 2 pods (lxc*): no answer"
     ],
 )
 def test_only_previously_reached_targets_can_fail_active_proof(
-    now: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None, wanted: Check
+    now: ProofResult | Unknown | None, before: tuple[str, ...] | Unknown | None, wanted: Check
 ) -> None:
     assert check_active_proof(now, before) == wanted
 
@@ -182,14 +182,14 @@ def test_baseline_stores_reached_targets_and_is_kept_if_node_has_no_pods() -> No
 PODS = "reach: own pods over IPv4"
 
 
-def sent(*, gateway: bool, pod: bool) -> Proof:
-    return Proof(
+def sent(*, gateway: bool, pod: bool) -> ProofResult:
+    return ProofResult(
         pods=("lxc*",),
         reaches=(
             TargetResult(target="gateway", reached=gateway),
             TargetResult(target="never", reached=False),
         ),
-        pings=(Ping(group=Group.PODS, family="IPv4", names=("coredns",), answered=pod),),
+        pings=(Ping(group=PingGroup.PODS, family="IPv4", names=("coredns",), answered=pod),),
     )
 
 
@@ -211,7 +211,7 @@ BEFORE = update_reachability_baseline(sent(gateway=True, pod=True), ())
     ],
 )
 def test_each_probe_group_fails_only_if_it_succeeded_before(
-    proof: Proof,
+    proof: ProofResult,
     before: tuple[str, ...] | Unknown | None,
     answers: tuple[CheckAnswer, CheckAnswer],
 ) -> None:
@@ -221,4 +221,4 @@ def test_each_probe_group_fails_only_if_it_succeeded_before(
 
 
 def test_no_traffic_is_judged_when_nothing_was_sent() -> None:
-    assert judge_each_traffic_kind(Proof(pods=()), BEFORE) == {}
+    assert judge_each_traffic_kind(ProofResult(pods=()), BEFORE) == {}

@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.core.checks.nodes import Node, as_recorded
 from tests.unit.core.checks.stories import SOUND, WORSE, same, told, worse
-from trialboot.core.checks.network.peers import remote_tunnel_addresses
+from trialboot.core.checks.network.addresses_to_ping import remote_tunnel_addresses
 
 VXLAN, HOST_GW = as_recorded("flannel-vxlan"), as_recorded("flannel-host-gw")
 AWS, CALICO = as_recorded("aws"), as_recorded("calico")

@@ -20,9 +20,9 @@ from tests.unit.core.checks.stories import (
     worse,
 )
 from trialboot.core.baseline.route_summary import uplink_names
-from trialboot.core.checks.network.comparison import build_comparison_context
-from trialboot.core.sample.facts import Address
-from trialboot.core.sample.host_facts import BusDevice, HostState
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.sample.devices_and_mounts import BusDevice, HostState
+from trialboot.core.sample.network_facts import Address
 
 OLD, NEW = nic(), nic("ens3", 7)
 REPLACED = "new link ens3 has replaced eth0"

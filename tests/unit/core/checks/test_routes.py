@@ -39,10 +39,10 @@ from tests.unit.core.checks.stories import SOUND, Story, expected, learned_from,
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.network_items import OWN_PODS
 from trialboot.core.baseline.route_summary import is_in_local_pod_cidr
-from trialboot.core.checks.compare import build_network_checks
-from trialboot.core.checks.network.comparison import build_comparison_context
+from trialboot.core.checks.compare_with_baseline import build_network_checks
+from trialboot.core.checks.network.baseline_comparison import build_comparison_context
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.sample.facts import Address
+from trialboot.core.sample.network_facts import Address
 from trialboot.core.verdict import CheckAnswer
 
 OWN_GONE = "route to this node's own pods dev cilium_host table 254 is gone"

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.baseline.baseline import BaselineCni, current_baseline_cni
+from trialboot.core.baseline.baseline import BaselineCni, identify_running_cni
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.running_agents import (
     check_agents_without_baseline,
     check_cni_agents,
@@ -14,18 +15,17 @@ from trialboot.core.checks.network.running_agents import (
     find_unreported_refusals,
     is_unit_unhealthy,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import DECISIVE, REFUSAL
-from trialboot.core.sample.facts import (
-    Agent,
+from trialboot.core.sample.cni_profiles import DECISIVE, REFUSAL
+from trialboot.core.sample.kernel_refusals import find_repeated_kernel_refusals
+from trialboot.core.sample.network_facts import (
     Cni,
+    CniAgent,
     CniConfiguration,
-    Process,
+    ProcessCount,
     Unit,
     UnitState,
     empty_if_unknown,
 )
-from trialboot.core.sample.refusals import find_refusal_streaks
 from trialboot.core.verdict import Check, CheckAnswer
 
 # --- services ---------------------------------------------------------------------------------
@@ -101,7 +101,7 @@ def test_unit_and_process_checks_are_idle_when_not_configured() -> None:
     one = Unit(name="a.service", state=UnitState.ACTIVE, restarts=0)
     assert (
         check_units_running((one,), ()).idle,
-        check_processes_running((Process(name="a", count=1),)).idle,
+        check_processes_running((ProcessCount(name="a", count=1),)).idle,
     ) == (
         "",
         "",
@@ -211,8 +211,8 @@ USUAL = replace(CLEAN, refusals=(("calico-node", MARK),))
 
 def refused(*ago: float, image: str = "a@1", age: float = 500.0, restarts: int = 0) -> Cni:
     """Return a CNI whose agent has logged a refusal so many seconds ago."""
-    streaks = find_refusal_streaks((seconds, QUOTE) for seconds in ago)
-    agent = Agent(
+    streaks = find_repeated_kernel_refusals((seconds, QUOTE) for seconds in ago)
+    agent = CniAgent(
         name="calico-node", age=age, restarts=restarts, image=image, refusals=(QUOTE,),
         streaks=streaks,
     )  # fmt: skip
@@ -251,7 +251,7 @@ STAYS_UP: dict[str, tuple[BaselineCni, Cni, Check]] = {
         replace(CLEAN, images=(("kube-proxy", "k@3"),)), refused(0, 60), KEEPS
     ),
     "another CNI is configured": (replace(CLEAN, plugins=("flannel",)), refused(0, 60), ONCE),
-    "learned from the same log": (current_baseline_cni(refused(0, 60)), refused(0, 60), ONCE),
+    "learned from the same log": (identify_running_cni(refused(0, 60)), refused(0, 60), ONCE),
 }  # fmt: skip
 
 
@@ -275,8 +275,8 @@ CILIUM_HERE = CniConfiguration(path="05.conflist", plugins=("cilium-cni", "portm
 FLANNEL_HERE = replace(CILIUM_HERE, plugins=("flannel", "portmap"))
 
 
-def running(*names: str) -> tuple[Agent, ...]:
-    return tuple(Agent(name=name, age=9.0, restarts=0, image="") for name in names)
+def running(*names: str) -> tuple[CniAgent, ...]:
+    return tuple(CniAgent(name=name, age=9.0, restarts=0, image="") for name in names)
 
 
 FIRST: dict[str, tuple[Cni, str]] = {
@@ -314,6 +314,6 @@ def test_agent_of_known_cni_is_awaited_when_no_baseline_exists(name: str) -> Non
 
 
 def test_logged_refusal_is_listed_once_unless_a_reason_already_quotes_it() -> None:
-    proxy = Agent(name="kube-proxy", age=99.0, restarts=0, image="", refusals=("old", "quoted"))
+    proxy = CniAgent(name="kube-proxy", age=99.0, restarts=0, image="", refusals=("old", "quoted"))
     cni = Cni(configuration=None, agents=(proxy, proxy))
     assert find_unreported_refusals(cni, ("no DNS", "it said: quoted")) == (("kube-proxy", "old"),)

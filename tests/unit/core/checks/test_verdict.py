@@ -6,9 +6,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.core.checks.settling import Sample, VerdictTimeLimits, judge_samples
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.verdict import Check, CheckAnswer, is_check_idle
+from trialboot.core.checks.verdict_from_samples import (
+    SampledChecks,
+    VerdictTimeLimits,
+    judge_samples,
+)
+from trialboot.core.status_enums import Outcome
+from trialboot.core.verdict import Check, CheckAnswer, had_nothing_to_check
 
 PATIENCE = VerdictTimeLimits(minimum_settle=60, settle=30, deadline=600)
 PASS = Check(name="roles", answer=CheckAnswer.PASS)
@@ -29,11 +33,11 @@ WAITS = Check(
 OPEN = Check(name="network", answer=CheckAnswer.NO_VERDICT, reasons=("could not be read",))
 
 
-def samples(*told: tuple[float, Check]) -> list[Sample]:
-    return [Sample(at=at, checks=(check,)) for at, check in told]
+def samples(*told: tuple[float, Check]) -> list[SampledChecks]:
+    return [SampledChecks(at=at, checks=(check,)) for at, check in told]
 
 
-STORIES: dict[str, tuple[list[Sample], Outcome | None]] = {
+STORIES: dict[str, tuple[list[SampledChecks], Outcome | None]] = {
     "one passing sample is not enough": (samples((100, PASS)), None),
     "two equal passing samples are sound": (samples((70, PASS), (100, PASS)), Outcome.SOUND),
     "too close together": (samples((71, PASS), (100, PASS)), None),
@@ -77,11 +81,11 @@ STORIES: dict[str, tuple[list[Sample], Outcome | None]] = {
         Outcome.UNSURE,
     ),
     "it is broken beside what may recover": (
-        [Sample(at=at, checks=(FAIL, RECOVERS)) for at in (570, 600)],
+        [SampledChecks(at=at, checks=(FAIL, RECOVERS)) for at in (570, 600)],
         Outcome.WORSE,
     ),
     "what was waited for did not come, and something may recover": (
-        [Sample(at=at, checks=(WAITS, RECOVERS)) for at in (570, 600)],
+        [SampledChecks(at=at, checks=(WAITS, RECOVERS)) for at in (570, 600)],
         None,
     ),
     "unsettled at the deadline": (samples((570, GROWN), (600, PASS)), Outcome.UNSURE),
@@ -105,7 +109,7 @@ def test_persistent_program_refusal_gives_worse_verdict_before_deadline(
     refused: set[int], outcome: Outcome | None
 ) -> None:
     story = [
-        Sample(at=at, checks=(FAIL,), refusals=REFUSED if at in refused else ())
+        SampledChecks(at=at, checks=(FAIL,), refusals=REFUSED if at in refused else ())
         for at in (20, 30, 50, 60)
     ]
     verdict = judge_samples(story, PATIENCE)
@@ -127,14 +131,14 @@ def test_verdict_says_whether_the_verifier_refused_a_program(
     name: str, reason: str, *, is_refusal: bool, expected: bool
 ) -> None:
     check = replace(FAIL, name=name, reasons=(reason,), refusals=(reason,) if is_refusal else ())
-    verdict = judge_samples([Sample(at=at, checks=(check,)) for at in (0, 9000)], PATIENCE)
+    verdict = judge_samples([SampledChecks(at=at, checks=(check,)) for at in (0, 9000)], PATIENCE)
     assert verdict is not None
     assert (verdict.outcome, verdict.refused_by_verifier) == (Outcome.WORSE, expected)
 
 
 @pytest.mark.parametrize(("story", "outcome"), STORIES.values(), ids=STORIES)
 def test_verdict_timing_follows_settle_time_and_deadline(
-    story: list[Sample], outcome: Outcome | None
+    story: list[SampledChecks], outcome: Outcome | None
 ) -> None:
     verdict = judge_samples(story, PATIENCE)
     assert (verdict.outcome if verdict else None) == outcome
@@ -146,7 +150,7 @@ def test_conclusive_flag_on_passing_check_has_no_effect() -> None:
 
 
 def test_sound_verdict_counts_passed_checks_and_keeps_notes() -> None:
-    story = [Sample(at=at, checks=(PASS, NOTED)) for at in (70, 100)]
+    story = [SampledChecks(at=at, checks=(PASS, NOTED)) for at in (70, 100)]
     verdict = judge_samples(story, PATIENCE)
     assert verdict is not None
     assert verdict.reasons == ("all 2 checks passed",)
@@ -155,7 +159,7 @@ def test_sound_verdict_counts_passed_checks_and_keeps_notes() -> None:
 
 
 def test_worse_verdict_lists_only_reasons_of_failed_checks() -> None:
-    verdict = judge_samples([Sample(at=600, checks=(PASS, FAIL, OPEN, PROOF))], PATIENCE)
+    verdict = judge_samples([SampledChecks(at=600, checks=(PASS, FAIL, OPEN, PROOF))], PATIENCE)
     assert verdict is not None
     assert verdict.reasons == ("refused", "link eth0 is gone"), "what is proven comes first"
     assert verdict.checks == (PASS, FAIL, OPEN, PROOF)
@@ -180,13 +184,13 @@ CHECKS = st.sampled_from([PASS, NOTED, FAIL, PROOF, OPEN])
 
 
 @st.composite
-def stories(draw: st.DrawFn) -> list[Sample]:
-    return [Sample(at=at, checks=(draw(CHECKS),)) for at in draw(TIMES)]
+def stories(draw: st.DrawFn) -> list[SampledChecks]:
+    return [SampledChecks(at=at, checks=(draw(CHECKS),)) for at in draw(TIMES)]
 
 
 @given(stories())
 def test_verdict_comes_no_earlier_than_minimum_time_and_no_later_than_deadline(
-    story: list[Sample],
+    story: list[SampledChecks],
 ) -> None:
     verdict, latest = judge_samples(story, PATIENCE), story[-1]
     if latest.at < PATIENCE.minimum_settle:
@@ -197,7 +201,7 @@ def test_verdict_comes_no_earlier_than_minimum_time_and_no_later_than_deadline(
 
 @given(stories())
 def test_sound_or_worse_verdict_always_agrees_with_last_sample(
-    story: list[Sample],
+    story: list[SampledChecks],
 ) -> None:
     verdict = judge_samples(story, PATIENCE)
     answer = story[-1].checks[0].answer
@@ -232,6 +236,6 @@ def test_item_still_awaited_at_deadline_only_adds_note() -> None:
 
 def test_check_is_idle_only_with_no_verdict_and_no_reasons() -> None:
     none, why = CheckAnswer.NO_VERDICT, ("it could not be read",)
-    assert is_check_idle(Check(name="pods", answer=none))
-    assert not is_check_idle(Check(name="pods", answer=none, reasons=why))
-    assert not is_check_idle(Check(name="pods", answer=CheckAnswer.PASS))
+    assert had_nothing_to_check(Check(name="pods", answer=none))
+    assert not had_nothing_to_check(Check(name="pods", answer=none, reasons=why))
+    assert not had_nothing_to_check(Check(name="pods", answer=CheckAnswer.PASS))

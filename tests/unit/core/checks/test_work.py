@@ -21,11 +21,12 @@ from tests.unit.core.checks.cluster_views import (
 from tests.unit.core.checks.nodes import CILIUM, Node
 from tests.unit.core.checks.stories import Story, expected, learned_from, same, told, unsure, worse
 from trialboot.core.baseline.baseline import (
-    Amendments,
+    BaselineAmendments,
     baseline_lines_with_subjects,
     with_non_network_items,
 )
-from trialboot.core.check_name import CheckName
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.application_health import (
     count_recent_crashes,
     learn_usual_application_health,
@@ -35,19 +36,18 @@ from trialboot.core.checks.cluster_checks import (
     build_cluster_checks,
     is_cluster_view_refresh_due,
     mark_pods_and_resources_as_awaited,
-    update_workloads_left_to_soak,
+    update_pods_checked_only_in_soak,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.known_workloads import (
+from trialboot.core.remembered_pods import (
     Application,
     KnownWorkloads,
     ReadyWorkload,
     UsualApplicationHealth,
     list_application_results,
 )
-from trialboot.core.sample.cluster_view import ClusterView, Crash, NodePod, PodContainer
-from trialboot.core.sample.facts import Observation
-from trialboot.core.sample.host_facts import HostState
+from trialboot.core.sample.cluster_view import ClusterView, ContainerCrash, NodePod, PodContainer
+from trialboot.core.sample.devices_and_mounts import HostState
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.verdict import Check, CheckAnswer
 
@@ -111,7 +111,7 @@ STORIES: dict[str, Story] = {
         node(unready="PLEG"), node(unready="PLEG"), on_trial=False
     ),
     "the operator ignores Ready": same(
-        node(), node(unready="PLEG"), amendments=Amendments(ignore=("node: Ready",))
+        node(), node(unready="PLEG"), amendments=BaselineAmendments(ignore=("node: Ready",))
     ),
     "the API server is away in a trial": unsure(
         node(), node(AWAY), "node: no answer", "workloads: no answer", "resources: no answer"
@@ -230,7 +230,7 @@ STORIES: dict[str, Story] = {
     "a pinned DaemonSet was removed": elsewhere(
         with_pods(ETCD),
         "daemonset ns/csi has no pod on this node, it had before",
-        amendments=Amendments(pin=("workload: daemonset ns/csi",)),
+        amendments=BaselineAmendments(pin=("workload: daemonset ns/csi",)),
     ),
     "a bad rollout": same(
         node(),
@@ -291,11 +291,13 @@ STORIES: dict[str, Story] = {
     "at rest a pinned pod fails": elsewhere(
         with_pods(unready(CSI), ETCD),
         CSI_UNREADY,
-        amendments=Amendments(pin=("workload: *csi",)),
+        amendments=BaselineAmendments(pin=("workload: *csi",)),
         on_trial=False,
     ),
     "the operator ignores a DaemonSet": same(
-        node(), with_pods(unready(CSI), ETCD), amendments=Amendments(ignore=("workload: *csi",))
+        node(),
+        with_pods(unready(CSI), ETCD),
+        amendments=BaselineAmendments(ignore=("workload: *csi",)),
     ),
     # --- containers
     "one application is broken": same(node(), with_pods(CSI, ETCD, refused(APP))),
@@ -402,7 +404,7 @@ def test_baseline_lines_are_kept_while_api_server_is_unavailable(
     seen: object, is_kept: bool
 ) -> None:
     old = learned_from(node())
-    sample = Observation(network=CILIUM.network, cni=CILIUM.cni, modules=(), cluster=seen)
+    sample = NodeSample(network=CILIUM.network, cni=CILIUM.cni, modules=(), cluster=seen)
     assert with_non_network_items(learned_from(CILIUM), sample, old) == (
         old if is_kept else learned_from(CILIUM)
     )
@@ -508,8 +510,8 @@ def test_pod_that_waits_on_the_known_good_too_is_left_to_the_soak(
 ) -> None:
     seen, names = view(one, ETCD, unready(APP)), (CSI.workload,)
     assert workloads(seen).answer is CheckAnswer.FAIL
-    assert update_workloads_left_to_soak(seen, is_control=False) == ()
-    assert update_workloads_left_to_soak(seen, is_control=True) == (names if is_left else ())
+    assert update_pods_checked_only_in_soak(seen, is_control=False) == ()
+    assert update_pods_checked_only_in_soak(seen, is_control=True) == (names if is_left else ())
     again = workloads(replace(seen, left_to_soak=names))
     why = f"{LEFT}under the cordon it was not ready on the known-good either"
     assert (again.answer, again.untried) == (
@@ -519,7 +521,7 @@ def test_pod_that_waits_on_the_known_good_too_is_left_to_the_soak(
 
 def test_pod_that_gets_ready_under_the_cordon_is_judged_in_trials_again() -> None:
     seen = replace(HEALTHY, left_to_soak=(CSI.workload, "daemonset ns/logs"))
-    assert update_workloads_left_to_soak(seen, is_control=False) == ("daemonset ns/logs",)
+    assert update_pods_checked_only_in_soak(seen, is_control=False) == ("daemonset ns/logs",)
 
 
 def test_drained_dns_counts_although_a_pod_tolerates_the_cordon() -> None:
@@ -681,7 +683,7 @@ def ago(seconds: float) -> Timestamp:
 
 
 def killed(age: float, since: float, run: float, restarts: int = 2) -> NodePod:
-    crash = Crash(at=ago(since), after_seconds=run, restarts=restarts)
+    crash = ContainerCrash(at=ago(since), after_seconds=run, restarts=restarts)
     return replace(SHOP, bound_at=ago(age), crash=crash)
 
 

@@ -5,7 +5,7 @@ import lzma
 import subprocess
 
 from tests.programs import require_program
-from trialboot.core.formats.compressed import is_compressed_stream_truncated
+from trialboot.core.formats.compressed_initrd import is_compressed_stream_truncated
 
 TEXT = bytes(range(256)) * 4000 + gzip.compress(b"x" * 1000) * 300
 

@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from tests.fakes.module_files import elf64, note
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats import elf
 
 FILE = elf64({".text": b"code", ".modinfo": b"license=GPL\0", ".note": b"n"})

@@ -4,7 +4,7 @@ import pytest
 
 from tests.fakes.kernel_images import gzip_image, kernel_image, plain_image, zboot_image
 from tests.unit.boot_hosts import image_parts
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.kernel_image import (
     CompressedKernel,
     find_compressed_kernel,

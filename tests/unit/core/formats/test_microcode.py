@@ -3,7 +3,7 @@
 import pytest
 
 from tests.fakes.microcode import EPYC, OTHER_XEON, XEON, amd, cpuinfo, intel
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.microcode import NO_UPDATE, find_revisions, parse_processor
 
 INTEL, AMD = parse_processor(cpuinfo()), parse_processor(cpuinfo("AuthenticAMD", 25, 1, 1))

@@ -16,7 +16,7 @@ from tests.unit.core.formats.rpm_headers import (
     header,
     with_entry,
 )
-from trialboot.core.facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.formats.rpm_header import parse_header
 
 INT32 = 4

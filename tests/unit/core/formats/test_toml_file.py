@@ -150,12 +150,12 @@ def test_parsing_stops_after_20_errors():
 def test_config_error_shows_first_error_and_count_of_others():
     toml_file.raise_first_config_error("/file", [])
     with pytest.raises(ConfigError, match=r"^/file:3: why$"):
-        toml_file.raise_first_config_error("/file", [toml_file.Mistake(3, "why")])
+        toml_file.raise_first_config_error("/file", [toml_file.ConfigMistake(3, "why")])
     with pytest.raises(
         ConfigError, match=r"^/file:3: why \(1 more: «trialboot config --check»\)$"
     ):
         toml_file.raise_first_config_error(
-            "/file", [toml_file.Mistake(3, "why"), toml_file.Mistake(4, "too")]
+            "/file", [toml_file.ConfigMistake(3, "why"), toml_file.ConfigMistake(4, "too")]
         )
 
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from tests.unit.answers import known, why_not
 from trialboot.core.architecture import X86_64
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.efi import (
     TRIAL_ENTRY,
     LoadOption,

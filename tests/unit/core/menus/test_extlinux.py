@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.answers import known
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.booted_entry import possible_booted_entries
 from trialboot.core.menus.extlinux import parse_extlinux
 from trialboot.core.menus.menu import Menu, resolve_next_boot_entry, resolve_wanted_entry

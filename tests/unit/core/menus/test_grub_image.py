@@ -15,7 +15,7 @@ from tests.fakes.boot_programs import (
     uefi_program,
 )
 from tests.unit.loaders.grub_image import built_in as section
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.grub_image import (
     EmbeddedConfig,
     core_image_start_sector,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.menus.booted_entry import find_booted_entry, find_booted_kept_candidate
+from trialboot.core.menus.booted_entry import find_booted_candidate_fingerprint, find_booted_entry
 from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD, Menu, MenuEntry
 
 KERNEL = "/trialboot/f/vmlinuz"
@@ -19,4 +19,4 @@ def test_blessed_candidate_is_not_taken_for_the_known_goods_entry():
     [("", CANDIDATE, "f"), ("", "other.conf", ""), ("BOOT_IMAGE=/vmlinuz", "", ""), ("", "", "")],
 )
 def test_inherited_argument_proves_nothing(image, selected, found):
-    assert find_booted_kept_candidate(f"{image} trialboot.candidate=f", selected) == found
+    assert find_booted_candidate_fingerprint(f"{image} trialboot.candidate=f", selected) == found

@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 
 from tests.unit.answers import known, why_not
 from tests.unit.core.menus.menus import menu_of
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.bls import EntryFile
 from trialboot.core.menus.booted_entry import find_booted_entry
 from trialboot.core.menus.grub import (
-    Script,
+    GrubScriptFile,
     format_environment,
     list_sourced_files,
     parse_environment,
@@ -29,6 +29,7 @@ from trialboot.core.menus.grub_lexer import (
     split_commands,
     to_kernel_command_line,
 )
+from trialboot.core.menus.grub_saved_default import with_default_entry as with_saved_default
 from trialboot.core.menus.menu import (
     GRUB,
     GRUB_BLS,
@@ -42,7 +43,6 @@ from trialboot.core.menus.menu import (
     resolve_wanted_entry,
     why_default_not_pinned,
 )
-from trialboot.core.menus.saved_entry import with_default_entry as with_saved_default
 
 LOADERS = Path(__file__).parents[2] / "loaders"
 PLAIN = (LOADERS / "debian12-grub.cfg").read_text(encoding="utf-8")
@@ -134,7 +134,10 @@ def test_default_is_resolved_by_index_id_or_title_as_in_grub(spec, entry, fell_b
     ],
 )
 def test_script_line_that_overrides_one_shot_is_reported(more, environment, place):
-    files = [Script("grub.cfg", f"{PLAIN}source $prefix/custom.cfg\n"), Script("custom.cfg", more)]
+    files = [
+        GrubScriptFile("grub.cfg", f"{PLAIN}source $prefix/custom.cfg\n"),
+        GrubScriptFile("custom.cfg", more),
+    ]
     menu = known(parse_menu(files, environment))
     assert menu.sets_default == place
 
@@ -396,7 +399,7 @@ def test_unsupported_construct_is_reported_with_line_number(text, why):
 
 
 def test_syntax_error_in_sourced_file_reports_file_name():
-    files = [Script("grub.cfg", "source /x\n"), Script("/x", "true\na & b\n")]
+    files = [GrubScriptFile("grub.cfg", "source /x\n"), GrubScriptFile("/x", "true\na & b\n")]
     menu = parse_menu(files, {})
     assert isinstance(menu, Unknown)
     assert menu.why.startswith("unevaluable /x, line 2: ")
@@ -431,8 +434,10 @@ def test_grub_platform_condition_is_resolved_for_known_platform():
 
 
 def test_recursive_source_command_does_not_loop():
-    custom = Script("custom.cfg", "set default=b\nsource $prefix/custom.cfg\n")
-    menu = known(parse_menu([Script("grub.cfg", _entries("a", "b") + custom.text), custom], {}))
+    custom = GrubScriptFile("custom.cfg", "set default=b\nsource $prefix/custom.cfg\n")
+    menu = known(
+        parse_menu([GrubScriptFile("grub.cfg", _entries("a", "b") + custom.text), custom], {})
+    )
     assert resolved(resolve_next_boot_entry(menu))[0] == "b"
 
 
@@ -440,7 +445,13 @@ def test_source_command_with_bare_file_name_loads_nothing():
     for name, default in (("custom.cfg", "a"), ("$prefix/custom.cfg", "b")):
         text = f"{_entries('a', 'b')}source {name}\n"
         menu = known(
-            parse_menu([Script("grub.cfg", text), Script("custom.cfg", "set default=b\n")], {})
+            parse_menu(
+                [
+                    GrubScriptFile("grub.cfg", text),
+                    GrubScriptFile("custom.cfg", "set default=b\n"),
+                ],
+                {},
+            )
         )
         assert resolved(resolve_next_boot_entry(menu))[0] == default
 

@@ -9,22 +9,22 @@ from hypothesis import strategies as st
 
 from tests.unit.answers import known, why_not
 from tests.unit.core.menus.menus import ENTRY, HEADER, WITH, WITHOUT
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.bls import EntryFile
 from trialboot.core.menus.booted_entry import find_booted_entry
-from trialboot.core.menus.grub import Script, parse_menu
+from trialboot.core.menus.grub import GrubScriptFile, parse_menu
+from trialboot.core.menus.grub_saved_default import with_one_shot, without_any_one_shot
 from trialboot.core.menus.menu import (
     BOOT_NEXT,
     KNOWN_GOOD,
     NEEDS_INITRD,
     OWN_BLOCK,
-    Carrier,
     Menu,
+    OneShotCarrier,
     ResolvedEntry,
     resolve_next_boot_entry,
     unattended_boot_obstacles,
 )
-from trialboot.core.menus.saved_entry import with_one_shot, without_any_one_shot
 
 TIMED = "set timeout=5\n"
 ENTRIES = """
@@ -141,8 +141,10 @@ def test_recordfail_timeout_is_obstacle_only_after_failed_boot(seconds, failed, 
 
 def test_rhel_password_is_obstacle_only_if_set_in_user_cfg():
     assert against(TIMED + USERS + ENTRIES, "closed") == ()
-    user_cfg = Script("user.cfg beside it", "GRUB2_PASSWORD=grub.pbkdf2.sha512.1.2.3\n")
-    menu = parse_menu([Script("/boot/grub/grub.cfg", TIMED + USERS + ENTRIES), user_cfg], {})
+    user_cfg = GrubScriptFile("user.cfg beside it", "GRUB2_PASSWORD=grub.pbkdf2.sha512.1.2.3\n")
+    menu = parse_menu(
+        [GrubScriptFile("/boot/grub/grub.cfg", TIMED + USERS + ENTRIES), user_cfg], {}
+    )
     assert len(obstacles_of(menu, "closed")) == 1
 
 
@@ -163,8 +165,10 @@ def test_bls_entry_needs_password_only_if_grub_users_is_set(users, setting, asks
 
 def test_unevaluable_script_is_reported_with_file_and_line():
     scripts = [
-        Script("/boot/grub/grub.cfg", "set a=b\n\nsource $prefix/custom.cfg\n"),
-        Script("custom.cfg beside it", "echo 'two\nlines'\nsource /a.cfg\nconfigfile /x\n"),
+        GrubScriptFile("/boot/grub/grub.cfg", "set a=b\n\nsource $prefix/custom.cfg\n"),
+        GrubScriptFile(
+            "custom.cfg beside it", "echo 'two\nlines'\nsource /a.cfg\nconfigfile /x\n"
+        ),
     ]
     told = "unevaluable custom.cfg beside it, line 3: it goes on in another"
     assert why_not(parse_menu(scripts, {})).startswith(told)
@@ -173,8 +177,8 @@ def test_unevaluable_script_is_reported_with_file_and_line():
 @pytest.mark.parametrize(
     ("value", "carrier"),
     [
-        ("boot-next:/boot/efi", Carrier(BOOT_NEXT, "/boot/efi")),
-        ("own-block:/boot/plain", Carrier(OWN_BLOCK, "/boot/plain")),
+        ("boot-next:/boot/efi", OneShotCarrier(BOOT_NEXT, "/boot/efi")),
+        ("own-block:/boot/plain", OneShotCarrier(OWN_BLOCK, "/boot/plain")),
         *((odd, None) for odd in ("", "boot-next:", "boot-next:efi", "tape:/dev/st0")),
     ],
 )
@@ -205,7 +209,7 @@ FRAGMENTS = (
     st.dictionaries(st.sampled_from(["next_entry", "saved_entry", "recordfail"]), st.text()),
 )
 def test_arbitrary_menu_is_parsed_or_rejected_with_line_number(lines, environment):
-    menu = parse_menu([Script("/boot/grub/grub.cfg", "\n".join(lines))], environment)
+    menu = parse_menu([GrubScriptFile("/boot/grub/grub.cfg", "\n".join(lines))], environment)
     if isinstance(menu, Unknown):
         assert re.match(r"unevaluable /boot/grub/grub\.cfg, line [1-9]\d*: .", menu.why)
         return

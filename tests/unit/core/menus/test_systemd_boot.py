@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.answers import why_not
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.bls import EntryFile
 from trialboot.core.menus.booted_entry import find_booted_entry
 from trialboot.core.menus.menu import (

@@ -2,14 +2,14 @@
 
 import pytest
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.half_installed import list_half_installed_packages
-from trialboot.core.packages.transaction import WHOLE, HalfDone, PackageDatabaseState
+from trialboot.core.packages.transaction import WHOLE, HalfInstalledPackage, PackageDatabaseState
 
 
-def left(**states: str) -> tuple[HalfDone, ...]:
+def left(**states: str) -> tuple[HalfInstalledPackage, ...]:
     return tuple(
-        HalfDone(name=name, architecture="amd64", state=state.replace("_", "-"))
+        HalfInstalledPackage(name=name, architecture="amd64", state=state.replace("_", "-"))
         for name, state in states.items()
     )
 

@@ -4,13 +4,13 @@ import pytest
 
 from trialboot.core.packages.hook_note import (
     HookNote,
-    PackageRunLeader,
+    PackageManagerProcess,
     find_package_manager_process,
     package_manager_name,
 )
 
 
-def note(event: str, *ancestors: PackageRunLeader) -> HookNote:
+def note(event: str, *ancestors: PackageManagerProcess) -> HookNote:
     return HookNote(event=event, boot="boot", whole=True, chain=ancestors)
 
 
@@ -29,7 +29,7 @@ def test_leader_process_is_outermost_package_manager_or_first_non_shell_ancestor
     told: str, leader: tuple[int, str]
 ) -> None:
     ancestors = tuple(
-        PackageRunLeader(pid=int(pid), name=name)
+        PackageManagerProcess(pid=int(pid), name=name)
         for pid, _, name in (each.partition(":") for each in told.split())
     )
     found = find_package_manager_process(note("begin", *ancestors))
@@ -50,4 +50,4 @@ def test_leader_process_is_outermost_package_manager_or_first_non_shell_ancestor
 def test_process_name_is_mapped_to_package_manager_name(
     event: str, name: str, manager: str
 ) -> None:
-    assert package_manager_name(note(event, PackageRunLeader(pid=5, name=name))) == manager
+    assert package_manager_name(note(event, PackageManagerProcess(pid=5, name=name))) == manager

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from trialboot.core.facts import Unknown
-from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.transaction import RunState, Transaction, describe_transaction
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.transaction import PackageRunState, Transaction, describe_transaction
 
 
 def change(name: str) -> PackageChange:
@@ -24,10 +24,10 @@ def change(name: str) -> PackageChange:
         ({"changes": 1}, "apt: 1 package changed, closed"),
         ({"user": "ann", "changes": 0}, "apt (by ann): 0 packages changed, closed"),
         (
-            {"state": RunState.FAILED, "why": "postfix is unpacked", "changes": 2},
+            {"state": PackageRunState.FAILED, "why": "postfix is unpacked", "changes": 2},
             "apt: 2 packages changed, failed: postfix is unpacked",
         ),
-        ({"state": RunState.OPEN, "planned": ("a",)}, "apt: 1 package planned, open"),
+        ({"state": PackageRunState.OPEN, "planned": ("a",)}, "apt: 1 package planned, open"),
         (
             {"changes": Unknown("no list")},
             "apt: what it changed is not known (no list), closed",
@@ -40,5 +40,7 @@ def test_transaction_is_described_in_one_line(given_: dict[str, Any], said: str)
     number = given_.get("changes")
     if isinstance(number, int):
         given_ = {**given_, "changes": tuple(change(str(n)) for n in range(number))}
-    base = Transaction(key="k", manager="apt", boot="boot", opened_at=1, state=RunState.CLOSED)
+    base = Transaction(
+        key="k", manager="apt", boot="boot", opened_at=1, state=PackageRunState.CLOSED
+    )
     assert describe_transaction(replace(base, **given_)) == said

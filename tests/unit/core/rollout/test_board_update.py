@@ -4,16 +4,16 @@ from dataclasses import replace
 
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.updates import GPU, KERNEL, NIC, update
-from trialboot.core.board_update import BoardUpdate
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.rollout.armed_update import wanted_boot_set_as_fleet_candidate
+from trialboot.core.rollout.armed_update import wanted_update_as_named_on_board
+from trialboot.core.update_on_board import BoardUpdate
 
 MERGED = "firmware x2 ab"
 
 
 def named(*parts):
     next_boot = replace(NEXT_BOOT, wanted=update(KERNEL, NIC, GPU))
-    return wanted_boot_set_as_fleet_candidate(replace(next_boot, parts=parts))
+    return wanted_update_as_named_on_board(replace(next_boot, parts=parts))
 
 
 def test_candidate_knows_the_files_behind_a_merged_part():

@@ -4,33 +4,35 @@ from dataclasses import dataclass, field, replace
 from typing import Final, TypeAlias
 
 from tests.unit.core.checks.samples import boot_set
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import BootId, EntryId
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.basic_host_facts import BootId, EntryId
+from trialboot.core.check_table import CheckName
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.actions import Action, UpdateNode
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.verdict import Finding, Verdict, make_check
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.core.verdict import BrokenItemFinding, Verdict, make_check
 from trialboot.features.history.rules.boots import History, RunningBoot, update_history
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
-from trialboot.features.notify.rules.notification import Notification, NotifiedState
+from trialboot.features.notify.rules.notification import Notification, StateBehindNotifications
 
-Step: TypeAlias = BootTarget | Verdict | Policy | Event
+Step: TypeAlias = BootSetWithEntry | Verdict | TrialSettings | Event
 """A boot set boots, a verdict arrives, the policy changes, or any other event happens."""
 
 
 def worse_by(*faults: str, elsewhere: bool = False) -> Verdict:
     """Return a worse verdict in which each fault is both a subject and a reason."""
     name = CheckName.CLUSTER if elsewhere else CheckName.ROUTES
-    check = make_check(name, [Finding(fault, fault) for fault in faults])
+    check = make_check(name, [BrokenItemFinding(fault, fault) for fault in faults])
     return Verdict(outcome=Outcome.WORSE, reasons=faults, checks=(check,), elsewhere=elsewhere)
 
 
-GOOD, NEW = (BootTarget(entry=EntryId(name), boot_set=boot_set(name)) for name in ("good", "new"))
+GOOD, NEW = (
+    BootSetWithEntry(entry=EntryId(name), boot_set=boot_set(name)) for name in ("good", "new")
+)
 SOUND: Final = Verdict(outcome=Outcome.SOUND, reasons=("all is well",))
 UNSURE: Final = Verdict(outcome=Outcome.UNSURE, reasons=("unread",))
 NO_CARD: Final = worse_by("no card")
@@ -51,24 +53,24 @@ class Played:
     sent: list[Notification] = field(default_factory=list)
 
     @property
-    def desired(self) -> DesiredState:
+    def desired(self) -> DesiredNodeState:
         """The last desired state of the Node object."""
         return [action.desired for action in self.actions if isinstance(action, UpdateNode)][-1]
 
 
 def play(*steps: Step) -> Played:
     """Play a story through the state machine, one step a minute."""
-    node, policy, alarmed, started = Played(), Policy(armed=True), False, ""
+    node, policy, alarmed, started = Played(), TrialSettings(armed=True), False, ""
     for minute, now in enumerate(steps):
         at = f"2026-01-01T00:{minute:02}:00Z"
-        if isinstance(now, Policy):
+        if isinstance(now, TrialSettings):
             policy = now
             continue
-        started = at if isinstance(now, BootTarget) else started
+        started = at if isinstance(now, BootSetWithEntry) else started
         decision = step(node.trial, _event_of(now, BootId(started), at), policy)
         before, after = (
-            NotifiedState(trial=node.trial, alarmed=alarmed),
-            NotifiedState(trial=decision.trial),
+            StateBehindNotifications(trial=node.trial, alarmed=alarmed),
+            StateBehindNotifications(trial=decision.trial),
         )
         sent = derive_notifications(before, after, at)
         alarmed = has_unresolved_problem(before, after, sent)
@@ -83,9 +85,9 @@ def play(*steps: Step) -> Played:
     return node
 
 
-def _event_of(now: BootTarget | Verdict | Event, boot: BootId, at: str) -> Event:
+def _event_of(now: BootSetWithEntry | Verdict | Event, boot: BootId, at: str) -> Event:
     match now:
-        case BootTarget():
+        case BootSetWithEntry():
             return Booted(at=at, boot=boot, running=now, once_pending=False)
         case Verdict():
             return Judgement(at=at, boot=boot, verdict=now)

@@ -14,17 +14,17 @@ from typing import Final
 from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.model_menu import menu_of
 from tests.unit.core.trial.world import FIRST, GOOD, SECOND, SETS, Family, Nature, Stage, World
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.menus.menu import CANDIDATE, CANDIDATE_WORD, MenuEntry
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial import held_back_firmware
 from trialboot.core.trial.actions import Action, BootOnce, Unpin
 from trialboot.core.trial.events import Event, Judgement
-from trialboot.core.trial.execution import pinning
+from trialboot.core.trial.execution import known_good_pinning
 from trialboot.core.trial.held_back_firmware import FirmwareFailure, InstalledFirmware
-from trialboot.core.trial.machine.failures import with_missing_blame
 from trialboot.core.trial.state import Trial, is_failed_boot_set
-from trialboot.core.update.parts import list_requests_by_path
+from trialboot.core.trial.state_machine.failure_list import assign_blame_where_missing
+from trialboot.core.update.changed_parts import list_requests_for_changed_firmware
 from trialboot.core.update.update import Update
 
 PARTS: Final = {Nature.WORSE: "firmware nic.bin 1", Nature.HUNG: "microcode cpu 0x2"}
@@ -101,20 +101,26 @@ class FirmwareModel(Model):
         trial, own = self.shelf.decisions[stored].trial, SETS[FIRST]
         if not trial.pinned or trial.known_good == own:
             return False
-        update = Update(parts=(part, "kernel"), requests=list_requests_by_path([part]))
-        trial = with_missing_blame(trial, {own.fingerprint: update})
+        update = Update(
+            parts=(part, "kernel"), requests=list_requests_for_changed_firmware([part])
+        )
+        trial = assign_blame_where_missing(trial, {own.fingerprint: update})
         other = FirmwareFailure(parts=(part,), is_proven=True, release="", node="another")
         failures = [
-            *held_back_firmware.list_own_failures(trial, update.parts),
+            *held_back_firmware.list_own_firmware_failures(trial, update.parts),
             *[other] * elsewhere,
         ]
         installed = InstalledFirmware(changed=frozenset([part]), used=frozenset([part]))
         return bool(
-            held_back_firmware.choose_parts_to_hold(failures, installed, trial.known_good, own)
+            held_back_firmware.choose_firmware_to_hold_back(
+                failures, installed, trial.known_good, own
+            )
         )
 
     def _pinned(self, world: World, action: Action) -> World:
-        if isinstance(action, BootOnce) and pinning.kept_candidate_to_install(self.trial(world)):
+        if isinstance(action, BootOnce) and known_good_pinning.boot_set_for_candidate_entry(
+            self.trial(world)
+        ):
             world = world._replace(second_entry=True)
         if isinstance(action, Unpin):
             world = world._replace(second_entry=False)
@@ -123,7 +129,7 @@ class FirmwareModel(Model):
     def _forgotten(self, world: World, needed: frozenset[str]) -> World:
         if world.second_entry:
             menu = replace(menu_of(world.default, world.once), entries=(_ENTRY,))
-            is_obsolete = pinning.is_candidate_entry_obsolete(self.trial(world), menu)
+            is_obsolete = known_good_pinning.is_candidate_entry_obsolete(self.trial(world), menu)
             world = world._replace(second_entry=not is_obsolete)
         return super()._forgotten(world, needed)
 

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from trialboot.core.record_codec import convert
+from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.stored_trial import StoredTrial
 
@@ -17,7 +17,7 @@ def flat_replace(trial, **fields):
 
     Raises `ValueError` if no trial has the given fields together.
     """
-    made = convert(replace(convert(trial, StoredTrial), **fields), Trial)
+    made = convert_dataclass(replace(convert_dataclass(trial, StoredTrial), **fields), Trial)
     if lost := [name for name, value in fields.items() if getattr(made, name) != value]:
         pin = "pinned" if made.pinned else "not pinned"
         raise ValueError(f"a trial that is {made.phase} and {pin} cannot have this {lost}")

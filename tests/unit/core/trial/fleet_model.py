@@ -8,36 +8,36 @@ from itertools import islice
 from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.model_menu import NAMES, menu_of
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardUpdate,
-    ClaimedTurn,
-    LastAnswer,
+    LastBoardAnswer,
+    LastTakenTurn,
+    OneShotAwaitingTurn,
     Permission,
-    WaitingOneShot,
 )
-from trialboot.core.rollout.one_shot import (
-    make_waiting_record,
-    should_keep_waiting_record,
-    waiting_record_instead_of_one_shot,
-)
-from trialboot.core.rollout.shutdown import (
+from trialboot.core.rollout.boot_loader_at_shutdown import (
     must_restore_default,
     why_default_may_boot_something_else,
 )
-from trialboot.core.rollout.turn import (
+from trialboot.core.rollout.one_shot_permission import (
+    defer_one_shot_until_turn,
+    make_deferred_one_shot,
+    should_keep_deferred_one_shot,
+)
+from trialboot.core.rollout.turn_at_shutdown import (
     OneShotAction,
     ShutdownFacts,
     decide_candidate_at_shutdown,
     is_one_shot_for_candidate,
 )
-from trialboot.core.shared_terms import Answer, Phase
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 FAMILIES = (
     Family.LIFE,
@@ -46,12 +46,12 @@ FAMILIES = (
     Family.OTHERS,
     Family.UNLEARNED,
     Family.PERSON,
-    Family.DOUBT,
+    Family.INCONCLUSIVE,
 )
-GO = Permission(answer=Answer.GO, why="its turn")
-WAIT = Permission(answer=Answer.WAIT, why="another one tries it first")
+GO = Permission(answer=BoardAnswer.GO, why="its turn")
+WAIT = Permission(answer=BoardAnswer.WAIT, why="another one tries it first")
 CLAIMS = {
-    name: ClaimedTurn(
+    name: LastTakenTurn(
         fingerprint=kept.fingerprint, candidate=BoardUpdate(parts=(name,), like=""), at=AT
     )
     for name, kept in SETS.items()
@@ -126,7 +126,7 @@ class FleetModel(Model):
         found: list[Step] = []
         answer = None
         if candidate and world.armed and self.waits(world):
-            answer = LastAnswer(
+            answer = LastBoardAnswer(
                 at=AT,
                 permission=GO if permission else WAIT,
                 fingerprint=candidate.boot_set.fingerprint,
@@ -153,8 +153,8 @@ class FleetModel(Model):
         self,
         world: World,
         decision: Decision,
-        candidate: BootTarget | None,
-        answer: LastAnswer | None,
+        candidate: BootSetWithEntry | None,
+        answer: LastBoardAnswer | None,
     ) -> ShutdownFacts:
         entry = candidate.entry if candidate else EntryId("")
         _, against_default = self._defaults(world.stored, world.default, armed=world.armed)
@@ -171,7 +171,7 @@ class FleetModel(Model):
             else SETS["good"].fingerprint,
         )
 
-    def _take(self, world: World, told: str, candidate: BootTarget) -> list[Step]:
+    def _take(self, world: World, told: str, candidate: BootSetWithEntry) -> list[Step]:
         if world.loader is Ability.NOTHING:
             return [(f"{told}; the loader takes no write", self._down(world, None))]
         same = self.loads(world, candidate.entry) == candidate.boot_set.kernel
@@ -184,15 +184,15 @@ class FleetModel(Model):
             (told, self.start(taken)),
         ]
 
-    def _take_back(self, world: World, told: str, candidate: BootTarget) -> list[Step]:
-        name = NAMES[make_waiting_record(candidate).fingerprint]
+    def _take_back(self, world: World, told: str, candidate: BootSetWithEntry) -> list[Step]:
+        name = NAMES[make_deferred_one_shot(candidate).fingerprint]
         waiting = world if world.full else world._replace(waiting=name)
         found = [(f"{told}; it waits on disk, then power cut", self.start(waiting))]
         if world.loader is Ability.NOTHING:
             return [*found, (f"{told}; the loader takes no write", self.start(waiting))]
         return [*found, (told, self._down(waiting._replace(once=None, stray=False), None))]
 
-    def _down(self, world: World, answer: LastAnswer | None) -> World:
+    def _down(self, world: World, answer: LastBoardAnswer | None) -> World:
         """Start again after a reboot without permission, or one that had nothing to ask."""
         asked = answer is not None and answer.permission.is_granted
         ours = world.once is not None and is_one_shot_for_candidate(self.trial(world), world.once)
@@ -206,7 +206,7 @@ class FleetModel(Model):
         waiting = None
         if world.waiting:
             fingerprint = SETS[world.waiting].fingerprint
-            waiting = WaitingOneShot(entry=EntryId(world.waiting), fingerprint=fingerprint)
+            waiting = OneShotAwaitingTurn(entry=EntryId(world.waiting), fingerprint=fingerprint)
         claim = CLAIMS[world.claim] if world.claim else None
         membership = BoardMembership(seen=world.seen, claim=claim)
         return is_awaiting_permission(self.trial(world), waiting, membership, asks=world.seen)
@@ -214,7 +214,7 @@ class FleetModel(Model):
     def is_pending(self, world: World) -> bool:
         return world.once is not None or self.waits(world)
 
-    def once(self, world: World) -> BootTarget | None:
+    def once(self, world: World) -> BootSetWithEntry | None:
         found = super().once(world)
         return found or (self.trial(world).candidate if self.waits(world) else None)
 
@@ -228,12 +228,10 @@ class FleetModel(Model):
 
     def _pinned(self, world: World, action: Action) -> World:
         trial = self.trial(world)
-        if not should_keep_waiting_record(trial):
+        if not should_keep_deferred_one_shot(trial):
             world = world._replace(waiting=None)
         match action:
-            case BootOnce() if waiting := waiting_record_instead_of_one_shot(
-                trial, asks=world.seen
-            ):
+            case BootOnce() if waiting := defer_one_shot_until_turn(trial, asks=world.seen):
                 world = world._replace(once=None, stray=False, tried=False, spent=False)
                 return world._replace(waiting=NAMES[waiting.fingerprint])
             case BootOnce():

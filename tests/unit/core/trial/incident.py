@@ -10,14 +10,14 @@ from typing import Any, Final
 
 from tests.fakes.folder import folder_host
 from tests.unit.released.lives import FOLDER
-from trialboot.core.facts import BootId
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.rules.boots import History, RunningBoot, update_history
 from trialboot.host import records
@@ -81,7 +81,7 @@ class Node:
         self.boot, self.started, self.release = BootId(""), "", ""
         self.seconds: float | None = None
         self.next_boot: NextBoot | None = None
-        self.policy = Policy(armed=True)
+        self.policy = TrialSettings(armed=True)
 
     def tell(self, event: Event) -> None:
         self.trial = step(self.trial, event, self.policy).trial
@@ -98,7 +98,7 @@ class Node:
         )
         self.history = update_history(self.history, self.trial, now)
 
-    def start(self, boot: BootId, running: BootTarget, at: str) -> None:
+    def start(self, boot: BootId, running: BootSetWithEntry, at: str) -> None:
         """Boot a boot set; the daemon learns of it 25 seconds later."""
         began = datetime.fromisoformat(at.replace("Z", "+00:00")) - timedelta(seconds=25)
         self.boot, self.started = boot, began.strftime("%Y-%m-%dT%H:%M:%SZ")

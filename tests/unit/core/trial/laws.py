@@ -33,8 +33,8 @@ from tests.unit.core.trial.world import (
     World,
     gives_back,
 )
-from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.basic_host_facts import EntryId, Unknown
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import (
     BootOnce,
     Discard,
@@ -63,18 +63,18 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.state import (
     Decision,
     Trial,
-    desired_loader,
+    desired_loader_state,
     is_exempt_from_permission,
     one_shot_for_probation,
 )
-from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.core.update.update import Update
 
 LATE: Final = tuple(Judgement(at=AT, boot=BEFORE, verdict=v) for v in VERDICTS.values())
 
 
 def _has_rehearsal(event: SnapshotTaken) -> bool:
-    update = event.wanted.update if isinstance(event.wanted, BootTarget) else None
+    update = event.wanted.update if isinstance(event.wanted, BootSetWithEntry) else None
     return bool(update and update.dependencies)
 
 
@@ -112,7 +112,7 @@ class Laws:
     def default(self, world: World) -> str | None:
         """Return the boot set that the record names as the loader's default."""
         trial = self.trial(world)
-        default = desired_loader(trial).default
+        default = desired_loader_state(trial).default
         return default.kernel if default and trial.pinned else None
 
     @staticmethod
@@ -138,12 +138,12 @@ class Laws:
         """Tell what the readers find: a boot set whose files were overwritten is not known."""
         name = world.running or GOOD
         kept = name in world.boot_store
-        running: BootTarget | Unknown
+        running: BootSetWithEntry | Unknown
         is_unseen = self.is_lost(world) and world.behind is None
         if is_unseen or (not kept and self.loads(world, self.entry(world, name)) != name):
             running = Unknown("its files are gone")
         else:
-            running = BootTarget(entry=self.entry(world, name), boot_set=SETS[name])
+            running = BootSetWithEntry(entry=self.entry(world, name), boot_set=SETS[name])
         return Booted(
             at=AT,
             boot=NOW,
@@ -160,7 +160,7 @@ class Laws:
     def seen(self, world: World) -> SnapshotTaken:
         if self.is_lost(world):
             return SnapshotTaken(at=AT, wanted=Unknown("it is not mounted"), once=self.once(world))
-        wanted = BootTarget(
+        wanted = BootSetWithEntry(
             entry=self.entry(world, world.wanted),
             boot_set=SETS[world.wanted],
             objections=LACKS if self.lacks(world) else (),
@@ -169,12 +169,12 @@ class Laws:
         )
         return SnapshotTaken(at=AT, wanted=wanted, once=self.once(world))
 
-    def once(self, world: World) -> BootTarget | Unknown | None:
+    def once(self, world: World) -> BootSetWithEntry | Unknown | None:
         if self.is_lost(world):
             return Unknown("it is not mounted")
         if world.once is None:
             return None
-        return BootTarget(entry=world.once, boot_set=SETS[self.loads(world, world.once)])
+        return BootSetWithEntry(entry=world.once, boot_set=SETS[self.loads(world, world.once)])
 
     def is_pending(self, world: World) -> bool:
         """Tell whether some reboot will try what is armed."""
@@ -232,7 +232,7 @@ class Laws:
             self._check_cordon(world, before, decision)
         if (
             isinstance(event, SnapshotTaken)
-            and isinstance(event.wanted, BootTarget)
+            and isinstance(event.wanted, BootSetWithEntry)
             and before.running
         ):
             armed = after.phase is Phase.ARMED
@@ -250,13 +250,18 @@ class Laws:
         doubts = {failed.fingerprint for failed in after.condemned if failed.in_doubt}
         match event:
             case RolledBack() | Recalled():
-                self.demand(doubts <= known, "the operator's word is doubted")
+                self.demand(doubts <= known, "the operator's word is inconclusive")
             case Judgement(verdict=verdict) if verdict == VERDICTS[Outcome.WORSE]:
-                self.demand(doubts <= known, "proof is doubted")
-            case SnapshotTaken(wanted=BootTarget(boot_set=wanted)) if event.at == AFTER_PAUSE:
+                self.demand(doubts <= known, "a clear failure is inconclusive")
+            case SnapshotTaken(wanted=BootSetWithEntry(boot_set=wanted)) if (
+                event.at == AFTER_PAUSE
+            ):
                 is_free = before.phase in AT_REST and before.running and not before.probation
                 waits = is_free and before.pinned and wanted.fingerprint in doubts
-                self.demand(not (waits and self.acts(world)), "a doubt gets no second trial")
+                self.demand(
+                    not (waits and self.acts(world)),
+                    "an inconclusive failure gets no second trial",
+                )
 
     def _count_second_trials(self, world: World, event: Event, after: Trial) -> World:
         """Allow a failed boot set one more trial and rollback, and never a third."""
@@ -272,7 +277,7 @@ class Laws:
                 self.demand(refuses, "cured, and its kernel had refused no programs")
             elif isinstance(event, SnapshotTaken):
                 is_due = each.in_doubt and event.at != AT
-                self.demand(is_due, "loop: tried again without a doubt, or without a pause")
+                self.demand(is_due, "loop: tried again after a clear failure, or without a pause")
                 self.demand(name not in world.repeated, "loop: a third trial")
                 world = world._replace(repeated=world.repeated | {name})
             if each.in_doubt:
@@ -305,7 +310,7 @@ class Laws:
             return
         blamed = after.condemned != before.condemned and not isinstance(event, Retried)
         self.demand(not blamed, "condemned because of a drill")
-        known = isinstance(event, Booted) and isinstance(event.running, BootTarget)
+        known = isinstance(event, Booted) and isinstance(event.running, BootSetWithEntry)
         begun = before.drill.boot == NOW
         begun = begun or (after.drill is not None and after.drill.cut_off == NOW)
         self.demand(not known or begun or not after.drill, "loop: a drill that does not end")
@@ -347,7 +352,7 @@ class Laws:
         """Have what somebody else boots once left alone, and never taken for ours."""
         before, after = self.trial(world), decision.trial
         match event:
-            case SnapshotTaken(once=BootTarget()) if self.is_somebodys(world):
+            case SnapshotTaken(once=BootSetWithEntry()) if self.is_somebodys(world):
                 touched = any(isinstance(a, BootOnce | ForgetOnce) for a in decision.todo)
                 self.demand(not touched, "somebody's one-shot is taken back or overwritten")
                 armed = after.phase is Phase.ARMED and before.running is not None
@@ -356,7 +361,7 @@ class Laws:
             case Judgement(verdict=verdict) if verdict.outcome is Outcome.SOUND:
                 forgot = ForgetOnce() in decision.todo
                 self.demand(not forgot, "a sound verdict takes a one-shot back that still waits")
-            case Booted(running=BootTarget() as runs) if self.is_somebodys(world):
+            case Booted(running=BootSetWithEntry() as runs) if self.is_somebodys(world):
                 past = runs.boot_set == before.known_good and before.candidate is not None
                 waits = after.phase is Phase.ARMED and before.boot != NOW and self.acts(world)
                 self.demand(not (past and waits), "loop: somebody's one-shot is taken for ours")
@@ -416,7 +421,7 @@ class Laws:
                 case PinKnownGood(boot_set=boot_set):
                     self.demand(boot_set.kernel in kept, "a pin on what was never kept")
                     self.demand(
-                        boot_set == desired_loader(after).default,
+                        boot_set == desired_loader_state(after).default,
                         "a pin on what is not the known-good",
                     )
                     touched |= world.default != boot_set.kernel
@@ -438,7 +443,9 @@ class Laws:
         repaired = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
         other = world.default is None or world.family is Family.BOOT_STORE  # until the next look
         there = set(SETS) if other or world.lags else {world.default}
-        good = all(b == desired_loader(before).default and b.kernel in there for b in repaired)
+        good = all(
+            b == desired_loader_state(before).default and b.kernel in there for b in repaired
+        )
         self.demand(good, "what is repaired is not the pinned known-good")
 
     def _check_given_up(self, decision: Decision) -> None:
@@ -521,7 +528,8 @@ class Laws:
             self.demand(same, "the Node object does not say what the trial wishes")
         if world.by in {Start.ONCE, Start.DEFAULT}:
             stays = (
-                self.nature(world, running) is Nature.UNSURE and world.family is not Family.DOUBT
+                self.nature(world, running) is Nature.UNSURE
+                and world.family is not Family.INCONCLUSIVE
             )
             self.demand(trial.phase is not Phase.CONDEMNED, "condemned, and there it stays")
             self.demand(trial.phase is not Phase.TRIAL or stays, "a trial does not end")

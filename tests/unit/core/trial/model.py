@@ -46,6 +46,7 @@ from tests.unit.core.trial.world import (
     policy_of,
 )
 from trialboot.cluster import cordon
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import (
     BootStoreError,
     LoaderError,
@@ -53,9 +54,8 @@ from trialboot.core.errors import (
     StoreError,
     TrialbootError,
 )
-from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.rollout.one_shot import may_clean_up_consumed_one_shot
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.rollout.one_shot_permission import may_clean_up_consumed_one_shot
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -70,6 +70,7 @@ from trialboot.core.trial.actions import (
     Unpin,
     UpdateNode,
 )
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import (
     FALLBACK,
     PICKED,
@@ -88,34 +89,33 @@ from trialboot.core.trial.events import (
     SnapshotTaken,
 )
 from trialboot.core.trial.execution.action_order import (
-    event_if_it_preempts_decision,
+    event_if_decidable_at_once,
     is_boot_store_failure,
     may_execute_unsaved_decision,
     must_store_decision_again,
     next_action_batch,
     skip_failed_action_if_allowed,
 )
-from trialboot.core.trial.execution.mode import (
-    RebootGate,
+from trialboot.core.trial.execution.armed_mode import (
+    PendingRebootAction,
     decide_whether_to_reboot,
     keep_one_shot_deletion_if_skipped,
     may_run_pin_worker,
 )
-from trialboot.core.trial.execution.pinning import (
+from trialboot.core.trial.execution.known_good_pinning import (
     boot_sets_to_keep,
     next_pin_worker_batch,
     unmounted_partition_error,
 )
 from trialboot.core.trial.execution.rollback_check import why_reboot_may_not_load_known_good
-from trialboot.core.trial.machine.probation import INCIDENTS
-from trialboot.core.trial.machine.step import IllegalMoveError
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.queries.boot_marks import (
+from trialboot.core.trial.queries.boot_marker_evidence import (
     PredictedBoot,
     why_default_unconfirmed_at_shutdown,
 )
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget, DrillFault
+from trialboot.core.trial.state_machine.probation import INCIDENTS
+from trialboot.core.trial.state_machine.transitions import IllegalMoveError
+from trialboot.core.trial.state_types import BootSetWithEntry, DrillFault
 from trialboot.core.update.update import Update
 from trialboot.core.verdict import Verdict
 
@@ -211,7 +211,7 @@ class Model(Laws):
 
     def _second_trial(self, world: World) -> Iterator[Step]:
         """Yield the landmarks of a second trial, if the first has ended inconclusively."""
-        if world.family not in {Family.DOUBT, Family.DISK}:
+        if world.family not in {Family.INCONCLUSIVE, Family.DISK}:
             return
         for _, armed in self._pause_ends(world)[-1:]:
             yield "first is armed again", armed
@@ -324,10 +324,16 @@ class Model(Laws):
                 yield from self._reboots_in_order(world)
             case Family.OUTAGE:
                 yield from ((str(outage), world._replace(outage=outage)) for outage in Outage)
-            case Family.DOUBT if world.stage is Stage.OPEN:
+            case Family.INCONCLUSIVE if world.stage is Stage.OPEN:
                 late = replace(VERDICTS[Outcome.WORSE], in_doubt=True)
                 yield from self.tell(world, "a timeout", Judgement(at=AT, boot=NOW, verdict=late))
-            case Family.LIFE | Family.STICKY | Family.WISHES | Family.UNLEARNED | Family.DOUBT:
+            case (
+                Family.LIFE
+                | Family.STICKY
+                | Family.WISHES
+                | Family.UNLEARNED
+                | Family.INCONCLUSIVE
+            ):
                 return
 
     def _reboots_in_order(self, world: World) -> Iterator[Step]:
@@ -355,7 +361,7 @@ class Model(Laws):
         """Write the cordon that the trial desired states, as the node worker does."""
         if world.family is not Family.PERSON:
             return world
-        desired = DesiredState(
+        desired = DesiredNodeState(
             cordoned=world.cordoned, reason="", message="", condition="", boot=NOW, at=AT
         )
         ownership = {cordon.OWNERSHIP: OWNERSHIP} if world.node is Cordon.OURS else {}
@@ -418,7 +424,7 @@ class Model(Laws):
         """Tell that the wanted kernel takes the CNI's programs, which may be a mistake."""
         name, event = world.wanted, self.seen(world)
         update = Update(parts=(name,), dependencies=(f"programs {world.cni}",))
-        assert isinstance(event.wanted, BootTarget)
+        assert isinstance(event.wanted, BootSetWithEntry)
         event = replace(event, wanted=replace(event.wanted, update=update))
         helps = len(self.shelf.step(world, event)[0].trial.condemned) < len(
             self.trial(world).condemned
@@ -476,7 +482,7 @@ class Model(Laws):
         if left.stage is not Stage.FINISH or left.running is None:
             return found
         policy = policy_of(left._replace(armed=self.acts(left)))
-        event = event_if_it_preempts_decision(
+        event = event_if_decidable_at_once(
             self.shelf.decisions[left.stored], self.booted(left), policy
         )
         told = self.tell(left, f"booted: {left.running}", event) if event else found[-1:]
@@ -754,7 +760,9 @@ class Model(Laws):
         gate = decide_whether_to_reboot(
             stopping=False, armed=world.armed, armed_on_disk=world.armed
         )
-        return next_action_batch((action,), NOW).then is not None and gate is RebootGate.OPEN
+        return (
+            next_action_batch((action,), NOW).then is not None and gate is PendingRebootAction.OPEN
+        )
 
     def _done(self, world: World, action: Action) -> World:
         done, needed = self._do(world, action), self._needed(world.stored)

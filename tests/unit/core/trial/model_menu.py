@@ -4,7 +4,7 @@ from functools import cache
 from typing import Final
 
 from tests.unit.core.trial.world import SETS, TOP
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.menus.menu import BOOT_WORD, KNOWN_GOOD, Menu, MenuEntry
 
 NAMES: Final = {boot_set.fingerprint: name for name, boot_set in SETS.items()}

@@ -8,21 +8,21 @@ from tests.unit.core.trial.samples import (
     NEW,
     STEADY,
 )
-from trialboot.core.facts import BootId
-from trialboot.core.shared_terms import Area, Risk
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.status_enums import ChangeArea, ChangeRisk
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.may_reboot import reboot_obstacles
-from trialboot.core.trial.queries.wait_sentences import describe_wait
-from trialboot.core.trial.values import Hold
-from trialboot.core.update.change import Change, Kind
+from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
+from trialboot.core.trial.state_types import Hold
+from trialboot.core.update.next_boot_change import Change, ChangeKind
 
 ROW = Change(
-    kind=Kind.KERNEL_SWITCHED,
-    area=Area.KERNEL,
+    kind=ChangeKind.KERNEL_SWITCHED,
+    area=ChangeArea.KERNEL,
     subject="release",
     before="a",
     after="b",
-    risk=Risk.CAUTION,
+    risk=ChangeRisk.CAUTION,
 )
 NEXT_BOOT = NextBoot(
     taken_at="",
@@ -40,4 +40,4 @@ HELD = replace(STEADY, hold=Hold(at="", why="freeze"))
 
 def describe_reboot_obstacles(trial, next_boot, **facts):
     """Return the reasons against a reboot as `may-reboot` prints them."""
-    return tuple(map(describe_wait, reboot_obstacles(trial, next_boot, **facts)))
+    return tuple(map(describe_reason_against_reboot, reboot_obstacles(trial, next_boot, **facts)))

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, OTHER
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import Reboot
-from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Probation
+from trialboot.core.trial.state_types import BootSetWithEntry, Drill, DrillFault, Probation
 
-CANDIDATE = BootTarget(entry=OTHER.id, boot_set=NEW)
-OLDER = BootTarget(entry=OLD.id, boot_set=GOOD)
+CANDIDATE = BootSetWithEntry(entry=OTHER.id, boot_set=NEW)
+OLDER = BootSetWithEntry(entry=OLD.id, boot_set=GOOD)
 STEADY = flat_trial(known_good=GOOD, pinned=True)
 GUARDED = flat_trial(
     known_good=NEW,

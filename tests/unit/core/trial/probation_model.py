@@ -21,18 +21,18 @@ from tests.unit.core.trial.world import (
     Stage,
     World,
 )
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Reboot
-from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Recalled
-from trialboot.core.trial.machine.probation import why_crashes_block_fleet
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.state import (
     Decision,
     Trial,
     one_shot_for_probation,
     usable_previous_known_good,
 )
+from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 
 FAMILIES: Final = (Family.LIFE, Family.OTHERS, Family.WISHES, Family.FORGETS, Family.DRILL)
 REPEATED: Final = 3
@@ -42,7 +42,11 @@ MOST_ENDS: Final = 8
 NEXT_YEAR: Final = Timestamp("2027-01-01T00:00:00Z")
 RECALL: Final = Recalled(at=AT, fingerprint=SETS[FIRST].fingerprint, why="it loses data")
 OLD_PANIC: Final = BootEnd(
-    boot=BootId("long ago"), found_in=BEFORE, at=AT, release=SETS[GOOD].release, how=Ending.PANIC
+    boot=BootId("long ago"),
+    found_in=BEFORE,
+    at=AT,
+    release=SETS[GOOD].release,
+    how=BootEndKind.PANIC,
 )
 
 
@@ -64,10 +68,10 @@ class ProbationModel(Model):
         yield "first is guarded", guarded
         displaced = self.calm(self.start(guarded._replace(decay=Decay.EARLY)))
         yield "first has crashed before any program ran", displaced
-        yield "first has panicked once", self._settled(self.ended(guarded, Ending.PANIC))
+        yield "first has panicked once", self._settled(self.ended(guarded, BootEndKind.PANIC))
         if blessed.family is Family.LIFE:
-            yield "the power was cut once", self._settled(self.ended(guarded, Ending.UNKNOWN))
-            crashy = self.ended(guarded._replace(crashed_before=True), Ending.PANIC)
+            yield "the power was cut once", self._settled(self.ended(guarded, BootEndKind.UNKNOWN))
+            crashy = self.ended(guarded._replace(crashed_before=True), BootEndKind.PANIC)
             yield (
                 "the node panicked twice before the change, and once since",
                 self._settled(crashy),
@@ -87,10 +91,10 @@ class ProbationModel(Model):
         yield from super().moves(world)
         if world.running is None:
             return
-        yield "a power cut that the next boot learns of", self.ended(world, Ending.UNKNOWN)
-        yield "a reboot in order", self.ended(world, Ending.ORDERLY)
+        yield "a power cut that the next boot learns of", self.ended(world, BootEndKind.UNKNOWN)
+        yield "a reboot in order", self.ended(world, BootEndKind.ORDERLY)
         if world.running == FIRST:
-            yield "first panics", self.ended(world, Ending.PANIC)
+            yield "first panics", self.ended(world, BootEndKind.PANIC)
         if world.stage is not Stage.OPEN or world.drifted:  # a snapshot repairs the default first
             return
         if (
@@ -103,7 +107,7 @@ class ProbationModel(Model):
         yield from self.tell(world, "/boot is full", replace(self.seen(world), crowded=True))
         yield from self.tell(world, "the board recalls first", RECALL)
 
-    def ended(self, world: World, how: Ending) -> World:
+    def ended(self, world: World, how: BootEndKind) -> World:
         """End the running boot, and start the machine with the evidence of that."""
         boot = BEFORE if self.trial(world).boot == NOW else BootId("unseen")
         release = SETS[world.running or GOOD].release
@@ -142,14 +146,16 @@ class ProbationModel(Model):
         if after != world or is_endless or not self.acts(after):
             return after
         if trial.wants_reboot:
-            return self.ended(after, Ending.ORDERLY)
+            return self.ended(after, BootEndKind.ORDERLY)
         can_fail = (
             trial.probation
             and usable_previous_known_good(trial)
             and self.known_good(after) == FIRST
         )
         if can_fail and after.running == FIRST and after.decay is not Decay.NONE:
-            return self.ended(after, Ending.PANIC if after.decay is Decay.LATE else Ending.UNKNOWN)
+            return self.ended(
+                after, BootEndKind.PANIC if after.decay is Decay.LATE else BootEndKind.UNKNOWN
+            )
         return after
 
     # --- the laws
@@ -179,8 +185,8 @@ class ProbationModel(Model):
         if not world.crashed:
             self.demand(not (is_failed and is_alone), "a power cut alone has failed a change")
             self.demand(
-                not why_crashes_block_fleet(after), "the fleet is held without proof of a crash"
+                not why_crashes_pause_rollout(after), "the fleet is held without proof of a crash"
             )
         if world.crashed_before and is_alone:
-            is_blamed = is_failed or why_crashes_block_fleet(after)
+            is_blamed = is_failed or why_crashes_pause_rollout(after)
             self.demand(not is_blamed, "a node that crashed as often before blames the change")

@@ -5,19 +5,19 @@ from typing import Any
 
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace, flat_trial
-from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial import events
-from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Probation
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry, Drill, DrillFault, Probation
+from trialboot.core.trial.trial_settings import TrialSettings
 
 EARLIER, AT, LATER = (Timestamp(f"2026-01-{day}T00:00:00Z") for day in ("09", "10", "20"))
-POLICY = Policy(armed=True, probation_seconds=7 * 86400.0)
+POLICY = TrialSettings(armed=True, probation_seconds=7 * 86400.0)
 OLD, NEW, NEXT = (
-    BootTarget(entry=EntryId(n), boot_set=boot_set(n)) for n in ("old", "new", "next")
+    BootSetWithEntry(entry=EntryId(n), boot_set=boot_set(n)) for n in ("old", "new", "next")
 )
 BOOT = BootId("b")
 BLESSED = flat_trial(
@@ -38,18 +38,20 @@ RESET = BootEnd(
     found_in=BOOT,
     at=add_seconds(AT, 120),
     release=NEW.boot_set.release,
-    how=Ending.UNKNOWN,
+    how=BootEndKind.UNKNOWN,
 )
 DRILL = Drill(failure=DrillFault.PANIC, at=AT, boot=BOOT)
 
 
 def seen(
-    wanted: BootTarget | Unknown = NEW, once: BootTarget | None = NEW, **more: Any
+    wanted: BootSetWithEntry | Unknown = NEW, once: BootSetWithEntry | None = NEW, **more: Any
 ) -> events.SnapshotTaken:
     return replace(events.SnapshotTaken(at=AT, wanted=wanted, once=once), **more)
 
 
-def ended(trial: Trial, how: Ending, runs: BootTarget | Unknown = NEW, **more: Any) -> Decision:
+def ended(
+    trial: Trial, how: BootEndKind, runs: BootSetWithEntry | Unknown = NEW, **more: Any
+) -> Decision:
     """End the running boot in this way, and return the decision on the next one."""
     assert trial.running
     boot = BootId(f"{trial.boot}+")
@@ -66,7 +68,7 @@ def ended(trial: Trial, how: Ending, runs: BootTarget | Unknown = NEW, **more: A
     return step(trial, replace(event, **more), POLICY)
 
 
-def after(trial: Trial, *hows: Ending, **more: Any) -> Trial:
+def after(trial: Trial, *hows: BootEndKind, **more: Any) -> Trial:
     for how in hows:
         trial = ended(trial, how, **more).trial
     return trial
@@ -74,5 +76,5 @@ def after(trial: Trial, *hows: Ending, **more: Any) -> Trial:
 
 def old_panic(at: Timestamp = EARLIER, release: str = OLD.boot_set.release) -> BootEnd:
     return BootEnd(
-        boot=BootId("x"), found_in=BootId("y"), at=at, release=release, how=Ending.PANIC
+        boot=BootId("x"), found_in=BootId("y"), at=at, release=release, how=BootEndKind.PANIC
     )

@@ -6,8 +6,8 @@ from typing import NamedTuple
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from trialboot.config import Config, Mode
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import (
     Action,
     BootOnce,
@@ -21,32 +21,32 @@ from trialboot.core.trial.actions import (
     Unpin,
     UpdateNode,
 )
-from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import (
     NOT_LOOKED_AT,
     Booted,
     Event,
     Judgement,
     KeepFailed,
+    NextBootUnknownForLong,
     Retried,
     SnapshotTaken,
-    UnknownForLong,
 )
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget, Failure, Refused
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry, Failure, RefusedUpdate
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 
 AT = "2026-01-01T00:00:00Z"
 HERE, LATER = BootId("boot-here-now"), BootId("boot-later-on")
-ARMED, OBSERVE = Policy(armed=True, cordon_at_rest=True), Policy()
+ARMED, OBSERVE = TrialSettings(armed=True, cordon_at_rest=True), TrialSettings()
 DEFAULTS = Config(mode=Mode.ARMED).policy
 BLIND = Unknown("no permission")
 
 
-def target(name: str, entry: str = "", summary: str = "", *objections: str) -> BootTarget:
-    return BootTarget(
+def target(name: str, entry: str = "", summary: str = "", *objections: str) -> BootSetWithEntry:
+    return BootSetWithEntry(
         entry=EntryId(entry or name),
         boot_set=boot_set(name),
         summary=summary,
@@ -61,7 +61,7 @@ SOUND, WORSE, UNSURE = (
 )
 
 
-def condemned(what: BootTarget) -> Failure:
+def condemned(what: BootSetWithEntry) -> Failure:
     return Failure(
         fingerprint=what.boot_set.fingerprint, release=what.boot_set.release, why="bad", at=AT
     )
@@ -77,9 +77,9 @@ RECOVERED = flat_replace(BACK, phase=Phase.RECOVERED)
 BLESSED = flat_replace(STEADY, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set)
 STRANDED = flat_replace(BACK, phase=Phase.STRANDED)
 IN_DOUBT = replace(WORSE, in_doubt=True)
-DOUBT = replace(condemned(NEW), in_doubt=True)
-PAUSED = replace(RECOVERED, condemned=(DOUBT,), judged=SOUND)
-REFUSED = Refused(
+INCONCLUSIVE = replace(condemned(NEW), in_doubt=True)
+PAUSED = replace(RECOVERED, condemned=(INCONCLUSIVE,), judged=SOUND)
+REFUSED = RefusedUpdate(
     fingerprint=NEW.boot_set.fingerprint,
     release=NEW.boot_set.release,
     objections=LACKING.objections,
@@ -88,7 +88,7 @@ REFUSED = Refused(
 
 
 def booted(
-    running: BootTarget | Unknown,
+    running: BootSetWithEntry | Unknown,
     boot: BootId = LATER,
     *,
     pending: bool = False,
@@ -97,12 +97,12 @@ def booted(
     return Booted(at=AT, boot=boot, running=running, once_pending=pending, instead=instead)
 
 
-def end_of(ran: BootTarget, how: Ending) -> BootEnd:
+def end_of(ran: BootSetWithEntry, how: BootEndKind) -> BootEnd:
     return BootEnd(boot=HERE, found_in=LATER, at=AT, release=ran.boot_set.release, how=how)
 
 
 def seen(
-    wanted: BootTarget | Unknown, once: BootTarget | Unknown | None = NOT_LOOKED_AT
+    wanted: BootSetWithEntry | Unknown, once: BootSetWithEntry | Unknown | None = NOT_LOOKED_AT
 ) -> SnapshotTaken:
     return SnapshotTaken(at=AT, wanted=wanted, once=once)
 
@@ -114,7 +114,7 @@ def judged(verdict: Verdict, boot: BootId = HERE) -> Judgement:
 UNKEPT = KeepFailed(at=AT, boot=HERE, why="needs 90 MiB, /boot has 3 MiB free")
 RETRY = Retried(at=AT)
 HELD = replace(STEADY, next_unknown="no permission")
-TOO_LONG = UnknownForLong(at=AT)
+TOO_LONG = NextBootUnknownForLong(at=AT)
 GIVEN_BACK = "ForgetOnce, Unpin, uncordon"
 PIN_AND_TRY = "PinKnownGood good, Keep new, BootOnce new"
 
@@ -145,7 +145,7 @@ def todo_of(decision: Decision) -> str:
     return ", ".join(map(words, decision.todo))
 
 
-def outcome(trial: Trial, event: Event, policy: Policy = ARMED) -> str:
+def outcome(trial: Trial, event: Event, policy: TrialSettings = ARMED) -> str:
     """Tell the phase after an event, and what is done for it."""
     decision = step(trial, event, policy)
     return ": ".join(filter(None, (decision.trial.phase, todo_of(decision))))
@@ -167,5 +167,5 @@ ON_TRIAL = Decision(trial=TRYING)
 BLESSING = step(TRYING, judged(SOUND), ARMED)
 
 
-def with_other_firmware(same_kernel: BootTarget) -> BootTarget:
+def with_other_firmware(same_kernel: BootSetWithEntry) -> BootSetWithEntry:
     return replace(same_kernel, boot_set=replace(same_kernel.boot_set, firmware="other"))

@@ -2,10 +2,10 @@
 
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
-from trialboot.core.facts import EntryId
+from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD, Menu, MenuEntry
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 GOOD, NEW = boot_set("old"), boot_set("new")
 OWN = MenuEntry(
@@ -21,5 +21,5 @@ TRIAL = flat_trial(
     phase=Phase.ARMED,
     known_good=GOOD,
     pinned=True,
-    candidate=BootTarget(entry=EntryId("new"), boot_set=NEW),
+    candidate=BootSetWithEntry(entry=EntryId("new"), boot_set=NEW),
 )

@@ -7,16 +7,16 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import AT, GOOD, LATER, NEW
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.execution.after_downgrade import (
     is_placeholder_record,
     restore_pre_downgrade_decision,
 )
-from trialboot.core.trial.machine.arming import on_snapshot
-from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Hold
+from trialboot.core.trial.state_machine.arm_update import on_snapshot
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import Hold
 
 FAILED = trials.condemned(trials.OTHER)
 HOLD = Hold(at=AT, why="a fair")

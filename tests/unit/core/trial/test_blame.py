@@ -33,16 +33,16 @@ from tests.unit.core.trial.updates import (
     update,
 )
 from trialboot.core.failure_cause import KERNEL_REPORTS
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.blame import find_failure, is_caused_by_verifier, list_suspects
-from trialboot.core.trial.boot_end import Ending
+from trialboot.core.trial.blame import find_stopping_failure, is_caused_by_verifier, list_suspects
 from trialboot.core.trial.events import Recalled, Retried, RolledBack
-from trialboot.core.trial.machine.failures import is_last_failure_without_firmware
-from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
-from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.how_boots_ended import BootEndKind
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
-from trialboot.core.trial.values import Pinned
+from trialboot.core.trial.state_machine.failure_list import is_failed_update_minus_its_firmware
+from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import Pinned
 from trialboot.core.update.update import MAX_VERSIONS, FirmwareRequest
 
 BAD, ABSENT = 'ice: "ice.pkg" has wrong size', "ice: load for ice.pkg failed with error -2"
@@ -112,7 +112,7 @@ def test_failure_ends_only_with_what_its_checks_depended_on(part, verdict, cures
     ("panic", "needs_initrd"), [("Fatal exception", False), ("VFS: Unable to mount root fs", True)]
 )
 def test_panic_earns_nothing_from_another_cni(panic, needs_initrd):
-    end = replace(end_of(NEW, Ending.PANIC), lines=(f"Kernel panic - not syncing: {panic}",))
+    end = replace(end_of(NEW, BootEndKind.PANIC), lines=(f"Kernel panic - not syncing: {panic}",))
     boot = replace(booted(GOOD), ends=(end,))
     trial = after(STEADY, seen(NEW), boot, judged(SOUND, boot.boot))
     assert trial.condemned[0].blame.may_split
@@ -192,7 +192,7 @@ def test_accept_withdraws_the_trials_of_one_update_only():
 
 def test_failure_of_an_older_release_gets_its_suspects_from_a_snapshot():
     trial = rolled_back(replace(NEW, update=None), REFUSED)
-    assert not find_failure(trial.condemned, ALL)
+    assert not find_stopping_failure(trial.condemned, ALL)
     assert passes(ALL, trial).condemned == trial.condemned
     trial = after(trial, seen(NEW))
     assert not is_tried(trial, ALL)
@@ -222,24 +222,28 @@ def test_story_keeps_a_failure_until_the_rest_of_its_update_boots():
     failed = rolled_back(update(KERNEL, NIC))
     rest = of_failed_release(NEW, failed)
     armed = after(failed, replace(seen(rest), at=add_seconds(AT, 60)))
-    assert is_last_failure_without_firmware(armed, rest)
+    assert is_failed_update_minus_its_firmware(armed, rest)
     assert armed.story[:-1] == failed.story
     on_trial = after(armed, replace(booted(rest), at=add_seconds(AT, 120)))
     assert on_trial.story[:-1] == armed.story[-1:]
     for story in (on_trial.story, failed.story + on_trial.story):
-        assert not is_last_failure_without_firmware(replace(on_trial, story=story), rest)
+        assert not is_failed_update_minus_its_firmware(replace(on_trial, story=story), rest)
 
 
 def test_fix_and_known_good_are_not_the_rest_of_a_failed_update():
     failed = rolled_back(update(KERNEL, NIC))
     fixed = of_failed_release(update(KERNEL, f"{NIC}2"), failed)
     undone = replace(GOOD, update=NEW.update)
-    assert not any(is_last_failure_without_firmware(failed, x) for x in (NEW, fixed, undone, GOOD))
+    assert not any(
+        is_failed_update_minus_its_firmware(failed, x) for x in (NEW, fixed, undone, GOOD)
+    )
     assert len(after(failed, seen(fixed)).story) == 1
     rest = of_failed_release(NEW, failed)
-    assert not is_last_failure_without_firmware(failed, replace(rest, update=None))
-    assert not is_last_failure_without_firmware(replace(failed, story=()), rest)
-    assert not is_last_failure_without_firmware(replace(failed, pin=Pinned(rest.boot_set)), rest)
+    assert not is_failed_update_minus_its_firmware(failed, replace(rest, update=None))
+    assert not is_failed_update_minus_its_firmware(replace(failed, story=()), rest)
+    assert not is_failed_update_minus_its_firmware(
+        replace(failed, pin=Pinned(rest.boot_set)), rest
+    )
 
 
 def test_story_without_the_last_failure_stays_whole_when_a_trial_boots():

@@ -27,19 +27,19 @@ from tests.unit.core.trial.samples import (
     outcome,
 )
 from trialboot.config import parse_config
-from trialboot.core.packages.change import PackageChange
-from trialboot.core.shared_terms import ComparisonResult, FleetRefusal
-from trialboot.core.trial.events import Blessed
-from trialboot.core.trial.execution.reboot_cordon import desired_state_after_boot
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import leaves_room_for_pods
-from trialboot.core.trial.this_boot import (
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.status_enums import FleetRefusal, KnownGoodComparison
+from trialboot.core.trial.checks_of_this_boot import (
     EVERY_CHECK,
-    find_end_of_suspect_period,
-    is_verdict_awaited,
+    find_latest_time_of_suspect_packages,
+    is_boot_still_being_judged,
     list_passed_checks,
 )
-from trialboot.core.trial.values import Comparison
+from trialboot.core.trial.desired_node_state import would_half_of_nodes_stay_in_service
+from trialboot.core.trial.events import Blessed
+from trialboot.core.trial.execution.reboot_cordon import desired_state_after_boot
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import KnownGoodComparisonState
 from trialboot.core.verdict import Check, CheckAnswer
 
 NOW = "2026-02-02T00:00:00Z"
@@ -121,7 +121,11 @@ def test_node_stays_broken_and_cordoned_until_its_fault_is_gone(events, stays):
 )
 def test_node_that_is_cut_off_asks_for_no_cordon_until_it_is_judged_again(check):
     trial = after(STEADY, judged(replace(WORSE, checks=(check,))))
-    assert (bool(trial.broken), trial.cordon, is_verdict_awaited(trial)) == (True, False, True)
+    assert (bool(trial.broken), trial.cordon, is_boot_still_being_judged(trial)) == (
+        True,
+        False,
+        True,
+    )
     assert after(trial, judged(WORSE)).cordon
 
 
@@ -142,7 +146,7 @@ def test_other_open_checks_do_not_mean_that_a_node_is_cut_off(check):
     [([], True), ([UNSURE], False), ([WORSE], False), ([SOUND], False), ([SOUND, CUT_OFF], False)],
 )
 def test_verdict_is_awaited_until_one_has_seen_the_cluster(verdicts, is_awaited):
-    assert is_verdict_awaited(after(STEADY, *map(judged, verdicts))) is is_awaited
+    assert is_boot_still_being_judged(after(STEADY, *map(judged, verdicts))) is is_awaited
 
 
 @pytest.mark.parametrize(
@@ -177,7 +181,7 @@ def test_cordon_keeps_its_limit_across_a_reboot_unless_that_is_a_trial():
 )
 def test_cordon_needs_half_of_the_nodes_in_service(others, has_room):
     nodes = {"this": True} | {str(number): word == "y" for number, word in enumerate(others)}
-    assert leaves_room_for_pods(nodes, "this") is has_room
+    assert would_half_of_nodes_stay_in_service(nodes, "this") is has_room
 
 
 def test_event_and_timeline_name_the_fault_and_the_packages():
@@ -244,7 +248,12 @@ def test_broken_peers_are_one_reason_against_a_reboot():
     assert obstacles(WAITING, no_permission=other, reboot_waits="full") == ("paused", "full")
 
 
-SHARED = (replace(RECOVERED.condemned[0], comparison=Comparison(result=ComparisonResult.OVER)),)
+SHARED = (
+    replace(
+        RECOVERED.condemned[0],
+        comparison=KnownGoodComparisonState(result=KnownGoodComparison.OVER),
+    ),
+)
 
 
 @pytest.mark.parametrize(
@@ -261,4 +270,4 @@ SHARED = (replace(RECOVERED.condemned[0], comparison=Comparison(result=Compariso
     ],
 )
 def test_packages_are_suspects_only_if_no_update_explains_a_fault(trial, until):
-    assert find_end_of_suspect_period(trial, NOW) == until
+    assert find_latest_time_of_suspect_packages(trial, NOW) == until

@@ -13,11 +13,11 @@ from tests.unit.core.trial.samples import (
     BLESSED,
     BLIND,
     DEFAULTS,
-    DOUBT,
     FRESH,
     GOOD,
     HELD,
     HERE,
+    INCONCLUSIVE,
     LACKING,
     LATER,
     LEAVING,
@@ -43,34 +43,34 @@ from tests.unit.core.trial.samples import (
     target,
 )
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.shared_terms import ComparisonResult, Phase
+from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import FALLBACK, Blessed, GoesAlone, RolledBack
-from trialboot.core.trial.machine.second_trial import second_trial_at
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import make_booted_event
+from trialboot.core.trial.next_boot_summary import make_booted_event
 from trialboot.core.trial.state import (
     Decision,
     Trial,
     is_last_failure_a_shared_fault,
     last_failure_reason,
-    unpinned,
+    with_boot_loader_given_back,
 )
-from trialboot.core.trial.values import (
-    Armed,
-    Comparison,
+from trialboot.core.trial.state_machine.second_trial import second_trial_at
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import (
+    ArmedStage,
     Hold,
+    KnownGoodComparisonState,
     LostOneShots,
     Pinned,
     Probation,
-    Started,
-    Steady,
+    StartedStage,
+    SteadyStage,
     Unpinned,
 )
 
 OLD_FAILURE = replace(condemned(OTHER), why="long ago")
-EXEMPT = replace(WAITING, stage=Armed(NEW, alone=True))
+EXEMPT = replace(WAITING, stage=ArmedStage(NEW, alone=True))
 ELSEWHERE = replace(WORSE, elsewhere=True, evidence=("a line of the log",))
 
 
@@ -86,10 +86,10 @@ def test_comparison_with_known_good_concerns_only_the_last_failure():
     trial = after(back, judged(replace(ELSEWHERE, evidence=("a later line",)), LATER))
     why = f"{TimelineTag.SAME_FAULT}: because worse"
     shared = replace(
-        DOUBT,
+        INCONCLUSIVE,
         why=why,
         reasons=("because worse", "a later line"),
-        comparison=Comparison(result=ComparisonResult.ELSEWHERE),
+        comparison=KnownGoodComparisonState(result=KnownGoodComparison.ELSEWHERE),
     )
     assert trial.condemned == (OLD_FAILURE, shared)
     assert (last_failure_reason(trial), is_last_failure_a_shared_fault(trial)) == (why, True)
@@ -99,7 +99,7 @@ def test_comparison_with_known_good_concerns_only_the_last_failure():
 def test_exemption_from_the_fleet_lasts_while_its_boot_set_waits():
     assert after(EXEMPT, booted(GOOD, pending=True)).stage == EXEMPT.stage
     renamed = target("new", "renamed")
-    assert after(EXEMPT, seen(renamed)).stage == Armed(renamed, NEW, alone=True, since=AT)
+    assert after(EXEMPT, seen(renamed)).stage == ArmedStage(renamed, NEW, alone=True, since=AT)
 
 
 def test_go_alone_does_not_arm_a_failed_candidate():
@@ -117,18 +117,18 @@ def test_unknown_next_boot_is_remembered_only_while_armed_and_unknown():
     assert after(HELD, seen(GOOD)) == STEADY
     assert after(FRESH, seen(BLIND), policy=OBSERVE) == FRESH
     assert outcome(HELD, TOO_LONG, OBSERVE) == "steady"
-    assert outcome(unpinned(HELD), TOO_LONG) == "steady"
+    assert outcome(with_boot_loader_given_back(HELD), TOO_LONG) == "steady"
 
 
 def test_unpinned_host_remembers_its_kept_boot_sets():
-    assert unpinned(BLESSED).pin == Unpinned(NEW.boot_set, GOOD.boot_set)
+    assert with_boot_loader_given_back(BLESSED).pin == Unpinned(NEW.boot_set, GOOD.boot_set)
 
 
 def test_hold_does_not_expire_by_a_wrong_clock():
     held = replace(STEADY, hold=Hold(at=AT, why="migration", until=add_seconds(AT, 60)))
     later = replace(seen(NEW), at=add_seconds(AT, 120))
     assert after(held, replace(later, clock_is_right=False)) == held
-    assert after(held, later).stage == Armed(NEW, since=later.at)
+    assert after(held, later).stage == ArmedStage(NEW, since=later.at)
 
 
 def test_refusal_keeps_its_first_time():
@@ -144,7 +144,7 @@ def test_boot_forgets_the_verdict_and_the_menu_of_the_last_one(running):
 
 def test_failed_boot_set_gets_no_trial_through_the_entry_of_the_candidate():
     waiting = replace(WAITING, condemned=(OLD_FAILURE,))
-    assert after(waiting, booted(target("other", "new"))).stage == Steady()
+    assert after(waiting, booted(target("other", "new"))).stage == SteadyStage()
 
 
 def test_one_shot_for_failed_boot_set_is_deleted_before_it_is_known_what_runs():
@@ -152,7 +152,7 @@ def test_one_shot_for_failed_boot_set_is_deleted_before_it_is_known_what_runs():
 
 
 def test_boot_in_observe_mode_ends_a_trial_but_keeps_its_result():
-    assert after(TRYING, booted(GOOD, pending=True), policy=OBSERVE).stage == Steady()
+    assert after(TRYING, booted(GOOD, pending=True), policy=OBSERVE).stage == SteadyStage()
     assert after(RECOVERED, booted(GOOD), policy=OBSERVE).stage == RECOVERED.stage
 
 
@@ -163,7 +163,7 @@ def test_retry_ends_report_only_and_keeps_what_it_forgave_before():
 
 def test_long_pause_is_not_shortened_on_a_node_that_is_unwell():
     policy = replace(DEFAULTS, pause_seconds=3 * 86400)
-    assert second_trial_at(replace(PAUSED, judged=WORSE), DOUBT, policy) == add_seconds(
+    assert second_trial_at(replace(PAUSED, judged=WORSE), INCONCLUSIVE, policy) == add_seconds(
         AT, 3 * 86400
     )
 
@@ -172,7 +172,7 @@ def test_long_pause_is_not_shortened_on_a_node_that_is_unwell():
     "trial",
     [
         replace(BLESSED, running=OTHER),
-        unpinned(BLESSED),
+        with_boot_loader_given_back(BLESSED),
         flat_replace(BLESSED, phase=Phase.STRANDED),
     ],
 )
@@ -186,7 +186,7 @@ def test_refused_roll_back_changes_nothing(trial):
 def test_operator_blesses_what_runs_and_only_a_trial_gets_a_probation(trial, probation):
     trial = after(trial, Blessed(at=AT, boot=HERE, why="fine"))
     assert (trial.stage, trial.pin, trial.condemned) == (
-        Steady(),
+        SteadyStage(),
         Pinned(NEW.boot_set, GOOD.boot_set, probation),
         (),
     )
@@ -195,8 +195,8 @@ def test_operator_blesses_what_runs_and_only_a_trial_gets_a_probation(trial, pro
 @pytest.mark.parametrize(
     "trial",
     [
-        replace(WAITING, stage=Armed(NEW, OTHER, alone=True, since=AT), lost=LostOneShots()),
-        replace(unpinned(BLESSED), lost=LostOneShots("twice")),
+        replace(WAITING, stage=ArmedStage(NEW, OTHER, alone=True, since=AT), lost=LostOneShots()),
+        replace(with_boot_loader_given_back(BLESSED), lost=LostOneShots("twice")),
         flat_replace(BLESSED, probation=Probation(blessed=NEW, since=AT), wants_reboot="recalled"),
     ],
 )
@@ -206,4 +206,4 @@ def test_stored_trial_is_read_back_whole(trial):
 
 def test_boot_learns_of_a_one_shot_that_somebody_has_set():
     event = make_booted_event(replace(NEXT_BOOT, once_pending=True, once=OTHER))
-    assert after(WAITING, event).stage == Started(Phase.CONDEMNED, NEW)
+    assert after(WAITING, event).stage == StartedStage(Phase.CONDEMNED, NEW)

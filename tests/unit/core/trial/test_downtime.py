@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.queries.downtime import Downtime, update_downtime
 
 LEFT = "2026-12-22T12:00:00Z"
-AHEAD = DesiredState(
+AHEAD = DesiredNodeState(
     cordoned=True, reason="TrialAhead", message="m", condition="Unknown", boot="old", at="any"
 )
 TRIAL = replace(AHEAD, reason="TrialRunning", boot="new")

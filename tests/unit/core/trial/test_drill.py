@@ -29,25 +29,25 @@ from tests.unit.core.trial.samples import (
     seen,
     todo_of,
 )
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.kernel import Kernel
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.menus.menu import BOOT_WORD, KNOWN_GOOD, SYSTEMD_BOOT, Menu
 from trialboot.core.protection_assessment import hardware_watchdog_obstacles
-from trialboot.core.shared_terms import Phase
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
 from trialboot.core.trial.execution.drill_boot import (
+    AutomaticResetFacts,
     DrillBootFacts,
-    ResetFacts,
     drill_recovery_obstacles,
     why_failure_must_not_be_injected,
 )
 from trialboot.core.trial.execution.loader_handback import without_completed_actions
-from trialboot.core.trial.machine.drill import DrillOrder
-from trialboot.core.trial.machine.requests import why_request_refused
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import BootTarget, Drill, DrillFault, Hold
+from trialboot.core.trial.state_machine.drill import DrillOrder
+from trialboot.core.trial.state_machine.operator_requests import why_request_refused
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry, Drill, DrillFault, Hold
+from trialboot.core.trial.trial_settings import TrialSettings
 
 OWN = replace(GOOD, entry=EntryId("own"))
 KEPT = replace(GOOD, entry=KNOWN_GOOD)
@@ -57,13 +57,15 @@ LAST_ANSWER = step(RESTING, PANIC, ARMED).trial
 READY = step(LAST_ANSWER, seen(OWN, None), ARMED).trial
 
 
-def decided(trial: Trial, event: Event, policy: Policy = ARMED) -> tuple[Decision, str]:
+def decided(trial: Trial, event: Event, policy: TrialSettings = ARMED) -> tuple[Decision, str]:
     decision = step(trial, event, policy)
     assert decision.trial.condemned == ()
     return decision, todo_of(decision)
 
 
-def back(running: BootTarget, failed_at: str = "", at: str = "2026-01-01T00:02:23Z") -> Booted:
+def back(
+    running: BootSetWithEntry, failed_at: str = "", at: str = "2026-01-01T00:02:23Z"
+) -> Booted:
     return replace(booted(running), failed_at=failed_at, at=at)
 
 
@@ -96,7 +98,7 @@ def test_drill_points_one_shot_at_hosts_own_menu_entry() -> None:
     ],
 )
 def test_next_boot_ends_drill_and_records_outcome(
-    running: BootTarget, failed_at: str, text: str, *, survived: bool
+    running: BootSetWithEntry, failed_at: str, text: str, *, survived: bool
 ) -> None:
     decision, todo = decided(READY, back(running, failed_at))
     assert todo == "ForgetOnce spent, cordon"
@@ -197,7 +199,7 @@ def test_network_drill_reboots_if_cancelled_or_boot_store_fails_and_refuses_roll
     ],
 )
 def test_pending_drill_is_cancelled_by_conflicting_event_or_command(
-    event: Event, policy: Policy, todo: str, text: str
+    event: Event, policy: TrialSettings, todo: str, text: str
 ) -> None:
     decision, done = decided(READY, event, policy)
     assert (decision.trial.drill, done) == (None, todo)
@@ -234,7 +236,7 @@ def test_rollback_cancels_pending_drill() -> None:
     ],
 )
 def test_refused_drill_request_gives_reason_and_starts_no_drill(
-    trial: Trial, policy: Policy, why: str
+    trial: Trial, policy: TrialSettings, why: str
 ) -> None:
     assert why_request_refused(trial, PANIC, policy).startswith(why)
     assert bool(why) == bool(why_request_refused(trial, PANIC, policy))
@@ -256,7 +258,7 @@ def test_pending_drill_is_listed_as_reboot_obstacle() -> None:
 # --- in the boot that is to fail ----------------------------------------------------------------
 
 LINE = GOOD.boot_set.command_line
-RESETS = ResetFacts(
+RESETS = AutomaticResetFacts(
     command_line=f"{LINE} panic=30", watchdogs=("i6300ESB timer",), watchdog_seconds=60.0
 )
 KERNEL = Kernel(

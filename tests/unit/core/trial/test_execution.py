@@ -40,8 +40,8 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.events import DrillCalledOff
 from trialboot.core.trial.execution.action_order import (
-    Batch,
-    event_if_it_preempts_decision,
+    ActionBatch,
+    event_if_decidable_at_once,
     is_boot_store_failure,
     may_execute_unsaved_decision,
     may_retry_failed_unpin_later,
@@ -49,9 +49,9 @@ from trialboot.core.trial.execution.action_order import (
     next_action_batch,
     skip_failed_action_if_allowed,
 )
-from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Drill, DrillFault
+from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
+from trialboot.core.trial.state_types import Drill, DrillFault
 
 KEEP, ONCE, FORGET = Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry), ForgetOnce()
 PIN, REPAIR, SECURE, GIVE_UP = (
@@ -65,14 +65,14 @@ FAILED, FULL = HostError("refused"), StoreError("the disk is full")
 @pytest.mark.parametrize(
     ("todo", "batch"),
     [
-        ((TELL, SECURE, REBOOT), Batch(size=1, then=TELL)),
-        ((PIN, KEEP, ONCE), Batch(size=3, pins=(PIN, KEEP, ONCE))),
-        ((KEEP, PIN, TELL, FORGET), Batch(size=2, pins=(KEEP, PIN))),
-        ((SECURE, REBOOT), Batch(size=2, pins=(SECURE,), then=REBOOT)),
-        ((REPAIR, SECURE, REBOOT), Batch(size=3, pins=(REPAIR, SECURE), then=REBOOT)),
-        ((SECURE, PAST_REBOOT), Batch(size=1)),
-        ((PAST_REBOOT,), Batch(size=1)),
-        ((REPAIR, SECURE, PAST_REBOOT), Batch(size=3, pins=(REPAIR, SECURE))),
+        ((TELL, SECURE, REBOOT), ActionBatch(size=1, then=TELL)),
+        ((PIN, KEEP, ONCE), ActionBatch(size=3, pins=(PIN, KEEP, ONCE))),
+        ((KEEP, PIN, TELL, FORGET), ActionBatch(size=2, pins=(KEEP, PIN))),
+        ((SECURE, REBOOT), ActionBatch(size=2, pins=(SECURE,), then=REBOOT)),
+        ((REPAIR, SECURE, REBOOT), ActionBatch(size=3, pins=(REPAIR, SECURE), then=REBOOT)),
+        ((SECURE, PAST_REBOOT), ActionBatch(size=1)),
+        ((PAST_REBOOT,), ActionBatch(size=1)),
+        ((REPAIR, SECURE, PAST_REBOOT), ActionBatch(size=3, pins=(REPAIR, SECURE))),
     ],
 )
 def test_next_batch_is_one_action_or_all_consecutive_pin_actions(todo, batch) -> None:
@@ -119,8 +119,7 @@ def test_unfinished_decision_is_saved_again_before_it_sets_a_one_shot(todo, expe
 )
 def test_unfinished_arming_is_preempted_only_when_candidate_boots(trial, event, expected) -> None:
     assert (
-        event_if_it_preempts_decision(Decision(trial=trial, todo=(ONCE,)), event, ARMED)
-        == expected
+        event_if_decidable_at_once(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
     )
 
 
@@ -128,9 +127,9 @@ def test_unfinished_drill_setup_is_preempted_only_by_cancellation() -> None:
     off = DrillCalledOff(at=AT, why="the loader takes no write")
     drill = Drill(failure=DrillFault.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
     unfinished = Decision(trial=flat_replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
-    assert event_if_it_preempts_decision(unfinished, off, ARMED) == off
-    assert event_if_it_preempts_decision(unfinished, RETRY, ARMED) is None
-    assert event_if_it_preempts_decision(replace(unfinished, trial=STEADY), off, ARMED) is None
+    assert event_if_decidable_at_once(unfinished, off, ARMED) == off
+    assert event_if_decidable_at_once(unfinished, RETRY, ARMED) is None
+    assert event_if_decidable_at_once(replace(unfinished, trial=STEADY), off, ARMED) is None
 
 
 @pytest.mark.parametrize(

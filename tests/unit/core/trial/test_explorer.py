@@ -19,22 +19,22 @@ from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
 from trialboot.cluster import cordon
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.rollout import armed_update, turn
+from trialboot.core.rollout import armed_update, turn_at_shutdown
 from trialboot.core.trial.actions import SecureRollback
-from trialboot.core.trial.machine import (
-    arming,
-    booting,
+from trialboot.core.trial.queries import boot_marker_evidence
+from trialboot.core.trial.state import Decision
+from trialboot.core.trial.state_machine import (
+    after_boot,
+    arm_update,
+    boot_loader_actions,
     drill,
-    failures,
-    loader_plan,
+    failure_list,
     probation,
-    probation_guard,
+    probation_one_shot,
     second_trial,
-    step,
+    transitions,
     trial_end,
 )
-from trialboot.core.trial.queries import boot_marks
-from trialboot.core.trial.state import Decision
 from trialboot.core.update import update
 
 pytestmark = pytest.mark.deep
@@ -80,51 +80,54 @@ def test_no_fault_sequence_with_bad_firmware_violates_an_invariant() -> None:
 
 NEAR: Final = 4
 LAW: Final = (
-    step,
-    booting,
-    arming,
+    transitions,
+    after_boot,
+    arm_update,
     second_trial,
-    failures,
+    failure_list,
     update,
     drill,
     trial_end,
-    boot_marks,
+    boot_marker_evidence,
     armed_update,
-    turn,
+    turn_at_shutdown,
     cordon,
-    probation_guard,
-    loader_plan,
+    probation_one_shot,
+    boot_loader_actions,
     probation,
 )
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
-CONDEMNED_ONCE: Final = "isinstance(once, BootTarget) and find_failure(trial.condemned, once)"
+CONDEMNED_ONCE: Final = (
+    "isinstance(once, BootSetWithEntry) and find_stopping_failure(trial.condemned, once)"
+)
 WRONG: Final = {
     Family.LIFE: {
         "a human's choice of the known-good condemns the candidate": (
-            "booting._on_candidate_one_shot_gone: event.instead == PICKED -> False"
+            "after_boot._on_candidate_one_shot_gone: event.instead == PICKED -> False"
         ),
         "whatever a human picks is on trial": (
-            "booting._on_boot_while_armed: not _is_armed_candidate_running(trial, event, "
+            "after_boot._on_boot_while_armed: not _is_armed_candidate_running(trial, event, "
             "running) -> False"
         ),
         "a candidate that was armed is taken for a human's choice": (
-            "booting._on_boot_while_armed: not _is_armed_candidate_running(trial, event, "
+            "after_boot._on_boot_while_armed: not _is_armed_candidate_running(trial, event, "
             "running) -> True"
         ),
         "the failure of a one-shot that still waits is held against it": (
-            "booting._on_known_good_booted_instead: _is_own_one_shot_pending(trial, event) and "
+            "after_boot._on_known_good_booted_instead: _is_own_one_shot_pending(trial, event) and "
             "untold -> False"
         ),
         "a one-shot is set anew under what may have consumed it": (
-            "loader_plan.why_one_shot_is_wrong: not isinstance(event, SnapshotTaken) or "
+            "boot_loader_actions.why_one_shot_is_wrong: not isinstance(event, SnapshotTaken) or "
             "(desired and trial.running is None) -> not isinstance(event, SnapshotTaken)"
         ),
         "a condemned boot set is tried again": (
-            "arming._on_snapshot_at_rest: trial.hold or find_failure(trial.condemned, "
+            "arm_update._on_snapshot_at_rest: trial.hold or "
+            "find_stopping_failure(trial.condemned, "
             "wanted) -> trial.hold"
         ),
         "what this host cannot try is tried": (
-            "arming._on_snapshot_at_rest: obstacles_and_objections(trial, wanted) -> False"
+            "arm_update._on_snapshot_at_rest: list_reasons_not_to_try(trial, wanted) -> False"
         ),
         "a verdict on another boot counts": (
             "trial_end.on_verdict: event.boot != trial.boot -> False"
@@ -138,46 +141,52 @@ WRONG: Final = {
             "in needed -> before.fingerprint != event.fingerprint"
         ),
         "a candidate on trial that went down goes on": (
-            "booting._on_boot_during_trial: candidate and running.boot_set.fingerprint == "
+            "after_boot._on_boot_during_trial: candidate and running.boot_set.fingerprint == "
             "candidate.boot_set.fingerprint -> True"
         ),
     },
     Family.OTHERS: {
         "a stray one-shot to a condemned boot set is left alone": (
-            f"loader_plan.why_one_shot_is_wrong: {CONDEMNED_ONCE} -> False"
+            f"boot_loader_actions.why_one_shot_is_wrong: {CONDEMNED_ONCE} -> False"
         ),
         "a default that somebody else set is left alone": (
-            "step._on_known_good_damaged: not policy.armed or good is None or (not "
+            "transitions._on_known_good_damaged: not policy.armed or good is None or (not "
             "event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
-            "arming._on_snapshot_at_rest: (once := find_foreign_one_shot(trial, event)) -> False"
+            "arm_update._on_snapshot_at_rest: (once := "
+            "find_foreign_one_shot(trial, event)) -> False"
         ),
         "a candidate stays armed beside somebody's one-shot": (
-            "arming._on_snapshot_while_armed: (once := find_foreign_one_shot(trial, event)) ->"
+            "arm_update._on_snapshot_while_armed: (once := find_foreign_one_shot(trial, event)) ->"
             " False"
         ),
         "our own one-shot is taken for somebody's": (
-            "loader_plan.find_foreign_one_shot: as_wanted or is_own_one_shot(trial, once) or "
-            "find_failure(trial.condemned, once) -> as_wanted or find_failure(trial.condemned,"
+            "boot_loader_actions.find_foreign_one_shot: as_wanted "
+            "or is_own_one_shot(trial, once) or "
+            "find_stopping_failure(trial.condemned, once) -> as_wanted "
+            "or find_stopping_failure(trial.condemned,"
             " once)"
         ),
         "observe mode takes somebody's one-shot back": (
-            "loader_plan.with_loader_actions: () if find_foreign_one_shot(before, event) else "
+            "boot_loader_actions.with_loader_actions: () if "
+            "find_foreign_one_shot(before, event) else "
             "(ForgetOnce(),) -> (ForgetOnce(),)"
         ),
         "somebody's one-shot is taken for ours": (
-            "booting._is_own_one_shot_pending: event.once_pending and (not isinstance(once, "
-            "BootTarget) or is_own_one_shot(trial, once)) -> event.once_pending"
+            "after_boot._is_own_one_shot_pending: event.once_pending and (not isinstance(once, "
+            "BootSetWithEntry) or is_own_one_shot(trial, once)) -> event.once_pending"
         ),
     },
     Family.WISHES: {
         "the word go-alone is for each candidate from then on": (
-            "arming._arm_candidate: trial.alone == wanted.boot_set.fingerprint -> trial.alone != "
+            "arm_update._arm_candidate: trial.alone == "
+            "wanted.boot_set.fingerprint -> trial.alone != "
             "wanted.boot_set.fingerprint"
         ),
         "a power cut during a roll-back leaves the default on what was rolled back": (
-            "loader_plan.with_loader_actions: () if default == desired_loader(before).default "
+            "boot_loader_actions.with_loader_actions: () if default == "
+            "desired_loader_state(before).default "
             "else (PinKnownGood(default),) -> ()"
         ),
     },
@@ -186,26 +195,26 @@ WRONG: Final = {
             "update.find_changed_dependency: each not in tried -> each in tried"
         ),
         "it is forgotten for which programs a boot set was cured": (
-            "failures.add_failure: (*same, *failed.blame.depends_on) -> "
+            "failure_list.add_failure: (*same, *failed.blame.depends_on) -> "
             "(*failed.blame.depends_on,)"
         ),
     },
     Family.FORGETS: {
         "a candidate whose one-shot the firmware has lost is condemned": (
-            "booting._on_candidate_one_shot_gone: event.unproven -> False"
+            "after_boot._on_candidate_one_shot_gone: event.unproven -> False"
         ),
     },
     Family.UPDATES: {
         "a candidate whose boot an offline update had is condemned": (
-            "booting._on_candidate_one_shot_gone: event.needed_by -> False"
+            "after_boot._on_candidate_one_shot_gone: event.needed_by -> False"
         ),
     },
     Family.DRILL: {
         "the boot after it does not end a drill": (
-            "booting._dispatch_boot_by_phase: trial.drill -> False"
+            "after_boot._dispatch_boot_by_phase: trial.drill -> False"
         ),
         "a drill that is called off still boots": (
-            "loader_plan._plan: (ForgetOnce(),) if is_unwanted else () -> ()"
+            "boot_loader_actions._plan: (ForgetOnce(),) if is_unwanted else () -> ()"
         ),
     },
     Family.CUT_OFF: {
@@ -221,10 +230,10 @@ WRONG: Final = {
     },
     Family.UNLEARNED: {
         "a change is tried although there is no contract": (
-            "arming._on_snapshot_at_rest: obstacles_and_objections(trial, wanted) -> False"
+            "arm_update._on_snapshot_at_rest: list_reasons_not_to_try(trial, wanted) -> False"
         ),
         "a candidate stays armed although the contract is lost": (
-            "arming._on_snapshot_while_armed: obstacles_and_objections(trial, wanted) -> False"
+            "arm_update._on_snapshot_while_armed: list_reasons_not_to_try(trial, wanted) -> False"
         ),
     },
     Family.PERSON: {
@@ -246,22 +255,24 @@ WRONG: Final = {
             "trial_end._on_worse_verdict_after_rollback: not verdict.elsewhere -> False"
         ),
     },
-    Family.DOUBT: {
-        "each doubt is the first": (
+    Family.INCONCLUSIVE: {
+        "each inconclusive failure is the first": (
             "second_trial.limit_second_trials: replace(failed, in_doubt=False) "
             "if is_second else failed -> failed"
         ),
         "no pause ever ends": (
-            "second_trial.end_pause_if_due: failed is None or not failed.in_doubt or "
-            "still_has_shared_fault(trial, failed) -> True"
+            "second_trial.allow_second_trial_if_due: failed is None or not failed.in_doubt or "
+            "does_known_good_still_share_fault(trial, failed) -> True"
         ),
     },
     Family.LOST: {
         "each boot relies on what the last shutdown saw, and not only the first": (
-            "boot_marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> False"
+            "boot_marker_evidence.why_default_unconfirmed_at_shutdown: "
+            "set(marked) != {boot} -> False"
         ),
         "no boot relies on it, and a bad candidate stays": (
-            "boot_marks.why_default_unconfirmed_at_shutdown: set(marked) != {boot} -> True"
+            "boot_marker_evidence.why_default_unconfirmed_at_shutdown: "
+            "set(marked) != {boot} -> True"
         ),
     },
 }
@@ -305,10 +316,11 @@ def _broken(family: Family = Family.LIFE) -> dict[str, list[str]]:
 
 ON_PROBATION: Final = {
     "unbootable: the loader's default does not come up": (
-        "probation_guard.end_guard_or_probation: is_previous_known_good_running(trial) -> False"
+        "probation_one_shot.end_probation_or_its_one_shot: "
+        "is_previous_known_good_running(trial) -> False"
     ),
     "lost: the record does not name what is pinned": (
-        "loader_plan._plan: (BootOnce(once.entry), *move) -> (BootOnce(once.entry),)"
+        "boot_loader_actions._plan: (BootOnce(once.entry), *move) -> (BootOnce(once.entry),)"
     ),
     "loop: a node stays on a kernel that crashes in each boot": (
         "probation.update_probation_on_boot: is_identified and (failure := "
@@ -342,11 +354,12 @@ class _OneFamilyOfFleet(_OneFamily, FleetModel):
 REBOOTED: Final = {
     Family.LIFE: {
         "a reboot takes what has no permission": (
-            "turn._why_not_permitted: '' if now.answer.permission.is_granted else "
+            "turn_at_shutdown._why_not_permitted: '' if now.answer.permission.is_granted else "
             "_reason_given_by_fleet(now.answer) -> ''"
         ),
         "a one-shot from before the fleet stays in the loader": (
-            "turn.decide_candidate_at_shutdown: OneShotAction.TAKE_BACK if once is not None or "
+            "turn_at_shutdown.decide_candidate_at_shutdown: "
+            "OneShotAction.TAKE_BACK if once is not None or "
             "needed else OneShotAction.STAY -> OneShotAction.STAY"
         ),
         "a candidate is condemned because a file is lost": (
@@ -358,13 +371,14 @@ REBOOTED: Final = {
             "fingerprint) -> asks"
         ),
         "what is only half decided is tried": (
-            "turn._why_candidate_must_wait: any((isinstance(action, PIN_ACTIONS) for action in "
+            "turn_at_shutdown._why_candidate_must_wait: any((isinstance(action, "
+            "PIN_ACTIONS) for action in "
             "now.decision.todo)) -> False"
         ),
     },
     Family.OTHERS: {
         "somebody's one-shot is overwritten": (
-            "turn.decide_candidate_at_shutdown: once is not None and (not "
+            "turn_at_shutdown.decide_candidate_at_shutdown: once is not None and (not "
             "is_one_shot_for_candidate(now.decision.trial, once)) -> False"
         ),
     },
@@ -385,7 +399,8 @@ def test_explorer_catches_permission_reused_for_other_boot_set() -> None:
     """It takes boot sets that share a menu entry, which no family has."""
     explorer = Explorer(model=FleetModel())
     name = (
-        "turn._why_candidate_files_may_differ: '' if is_same else 'its files have changed "
+        "turn_at_shutdown._why_candidate_files_may_differ: '' if "
+        "is_same else 'its files have changed "
         "since it was armed' -> ''"
     )
     with MUTANTS[name].alive():
@@ -405,7 +420,9 @@ def _unsecured(right: Callable[..., Decision]) -> Callable[..., Decision]:
 def test_explorer_catches_rollback_that_does_not_verify_the_known_good(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(step, "with_loader_actions", _unsecured(step.with_loader_actions))
+    monkeypatch.setattr(
+        transitions, "with_loader_actions", _unsecured(transitions.with_loader_actions)
+    )
     assert any(law.startswith("unbootable:") for law in _broken())
 
 

@@ -5,22 +5,22 @@ from typing import Final
 
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace
-from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.trial.events import Booted
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
 
 BOOT: Final = BootId("b")
-RAN: Final = BootTarget(entry=EntryId("old"), boot_set=boot_set())
+RAN: Final = BootSetWithEntry(entry=EntryId("old"), boot_set=boot_set())
 PRESENT: Final = replace(RAN, boot_set=replace(RAN.boot_set, firmware="updated"))
 FIRST: Final = Trial(boot=BOOT, running=RAN)
 
 
-def running_after(trial: Trial, running: BootTarget | Unknown) -> BootTarget | None:
+def running_after(trial: Trial, running: BootSetWithEntry | Unknown) -> BootSetWithEntry | None:
     event = Booted(at="2026-01-02T12:30:15Z", boot=BOOT, running=running, once_pending=False)
-    return step(trial, event, Policy(armed=True)).trial.running
+    return step(trial, event, TrialSettings(armed=True)).trial.running
 
 
 def test_running_boot_set_is_updated_while_no_known_good_is_pinned() -> None:

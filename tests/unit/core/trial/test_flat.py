@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import GOOD, NEW
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 
 
 @pytest.mark.parametrize(

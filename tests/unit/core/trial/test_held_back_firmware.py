@@ -5,15 +5,15 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.checks.samples import boot_set
-from trialboot.core.shared_terms import ComparisonResult
+from trialboot.core.status_enums import KnownGoodComparison
 from trialboot.core.trial.held_back_firmware import (
     FirmwareFailure,
     InstalledFirmware,
-    choose_parts_to_hold,
-    list_own_failures,
+    choose_firmware_to_hold_back,
+    list_own_firmware_failures,
 )
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Blame, Comparison, Failure
+from trialboot.core.trial.state_types import Blame, Failure, KnownGoodComparisonState
 
 NIC, MENDED, GPU, CPU = "firmware n/a 1", "firmware n/a 2", "firmware g 3", "microcode cpu 0x2"
 GOOD = replace(boot_set(), release="1")
@@ -40,19 +40,19 @@ def installed(*used, unused=(), **more):
         ({"blame": Blame(parts=(NIC, CPU, "argument quiet"))}, [SUSPECT]),
         ({"in_doubt": True}, [SUSPECT]),
         ({"blame": Blame(parts=("kernel 2",))}, []),
-        ({"comparison": Comparison(result=ComparisonResult.ELSEWHERE)}, []),
+        ({"comparison": KnownGoodComparisonState(result=KnownGoodComparison.ELSEWHERE)}, []),
         ({"blame": None}, []),
     ],
 )
 def test_firmware_is_held_if_it_failed_alone_or_the_rest_is_due_without_it(how, failures):
     trial = Trial(condemned=(replace(FAILED, **how),))
-    assert [*list_own_failures(trial, (NIC, CPU, "kernel 2"))] == failures
+    assert [*list_own_firmware_failures(trial, (NIC, CPU, "kernel 2"))] == failures
 
 
 def test_inconclusive_failure_counts_while_its_second_trial_waits_and_a_retry_ends_a_failure():
     waiting = Trial(forgiven=(replace(FAILED, in_doubt=True),))
-    assert [*list_own_failures(waiting, ())] == [SUSPECT]
-    assert not [*list_own_failures(Trial(forgiven=(FAILED,)), ())]
+    assert [*list_own_firmware_failures(waiting, ())] == [SUSPECT]
+    assert not [*list_own_firmware_failures(Trial(forgiven=(FAILED,)), ())]
 
 
 @pytest.mark.parametrize(
@@ -85,13 +85,15 @@ def test_inconclusive_failure_counts_while_its_second_trial_waits_and_a_retry_en
     ],
 )
 def test_failed_parts_are_replaced_while_they_are_installed(failure, present, release, chosen):
-    found = choose_parts_to_hold([failure], present, GOOD, replace(BAD, release=release))
+    found = choose_firmware_to_hold_back([failure], present, GOOD, replace(BAD, release=release))
     assert found == dict.fromkeys(chosen, failure.node)
 
 
 def test_suspicion_of_another_node_gives_a_failed_kernel_no_second_trial():
     failures = [SUSPECT, replace(SUSPECT, node="b", release="")]
-    assert not choose_parts_to_hold(failures, installed(NIC, CPU), GOOD, replace(BAD, release="2"))
+    assert not choose_firmware_to_hold_back(
+        failures, installed(NIC, CPU), GOOD, replace(BAD, release="2")
+    )
 
 
 MANY, OTHERS = "firmware x20 ab", "firmware x30 cd"
@@ -103,7 +105,7 @@ MANY, OTHERS = "firmware x20 ab", "firmware x30 cd"
 )
 def test_named_file_is_held_back_among_any_others(parts, on_board, chosen):
     failure, present = replace(THERE, parts=parts), installed(NIC, GPU, on_board=[on_board])
-    assert [*choose_parts_to_hold([failure], present, GOOD, BAD)] == chosen
+    assert [*choose_firmware_to_hold_back([failure], present, GOOD, BAD)] == chosen
 
 
 @pytest.mark.parametrize(
@@ -114,4 +116,4 @@ def test_file_is_not_held_back_if_the_same_merged_part_has_passed_in_the_node_gr
 ):
     failure = replace(THERE, parts=(NIC,), works_with=(passed,))
     present = replace(installed(NIC, GPU, on_board=[MANY]), node_group="c")
-    assert [*choose_parts_to_hold([failure], present, GOOD, BAD)] == chosen
+    assert [*choose_firmware_to_hold_back([failure], present, GOOD, BAD)] == chosen

@@ -4,14 +4,14 @@ from typing import Final
 
 import pytest
 
-from trialboot.core.trial.machine.hold_expiry import (
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state_machine.hold_expiry import (
     LOOK_AGAIN,
     end_hold_if_expired,
     is_hold_expired,
     seconds_until_expiry_check,
 )
-from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Hold
+from trialboot.core.trial.state_types import Hold
 
 BEFORE, END, AFTER = (f"2026-03-01T1{hour}:00:00Z" for hour in (1, 2, 3))
 YEARS_AHEAD: Final = "2036-03-01T11:00:00Z"

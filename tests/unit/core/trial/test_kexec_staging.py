@@ -7,14 +7,14 @@ import pytest
 
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, TRIAL
-from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.menus.menu import KEXEC, OWN_BLOCK, Carrier
-from trialboot.core.shared_terms import Phase
+from trialboot.core.basic_host_facts import EntryId, Unknown
+from trialboot.core.menus.menu import KEXEC, OWN_BLOCK, OneShotCarrier
+from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.execution.kexec_staging import KexecFacts, select_kexec_entry
-from trialboot.core.trial.values import BootTarget, Probation
+from trialboot.core.trial.state_types import BootSetWithEntry, Probation
 
-ASKING = replace(MENU, once="new", carrier=Carrier(KEXEC, "/boot/grub"))
+ASKING = replace(MENU, once="new", carrier=OneShotCarrier(KEXEC, "/boot/grub"))
 NOW = KexecFacts(
     rebooting=True,
     armed=True,
@@ -51,7 +51,7 @@ def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
         ({"menu": Unknown("/boot is empty")}, "/boot is empty"),
         ({"menu": replace(ASKING, carrier=None)}, "one-shots are not taken from kexec here"),
         (
-            {"menu": replace(ASKING, carrier=Carrier(OWN_BLOCK, "/boot/plain"))},
+            {"menu": replace(ASKING, carrier=OneShotCarrier(OWN_BLOCK, "/boot/plain"))},
             "one-shots are not taken from kexec here",
         ),
         ({"trial": flat_replace(TRIAL, phase=Phase.TRIAL)}, "no candidate is armed"),
@@ -70,7 +70,7 @@ def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
         (
             {
                 "trial": flat_replace(
-                    TRIAL, candidate=BootTarget(entry=EntryId("x"), boot_set=GOOD)
+                    TRIAL, candidate=BootSetWithEntry(entry=EntryId("x"), boot_set=GOOD)
                 )
             },
             "«new» is to be booted once, and «x» is armed",

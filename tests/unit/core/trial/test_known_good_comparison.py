@@ -21,11 +21,11 @@ from tests.unit.core.trial.faults import (
 )
 from tests.unit.core.trial.incident import NEXT_BOOT
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
+from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.events import Blessed, Retried, SnapshotTaken
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict, make_check
 from trialboot.features.history.rules.boots import last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import (
@@ -40,7 +40,7 @@ NO_VLAN = replace(
     NO_CARD,
     checks=(*(replace(x, is_runtime_only=True) for x in NO_CARD.checks), make_check("proof")),
 )
-STRICT = Policy(armed=True, cordon_at_rest=True)
+STRICT = TrialSettings(armed=True, cordon_at_rest=True)
 SAME = "the known-good had the same fault"
 
 
@@ -48,17 +48,24 @@ SAME = "the known-good had the same fault"
     ("candidate", "known_good", "phase", "control", "reason", "message"),
     [
         (CUT_OFF, SOUND, Phase.RECOVERED, None, "Recovered", "back on 6.1-good: trial of"),
-        (CUT_OFF, CUT_OFF, Phase.RECOVERED, ComparisonResult.ELSEWHERE, "FaultElsewhere", SAME),
-        (NO_CARD, NO_CARD, Phase.STRANDED, ComparisonResult.NODE, "Stranded", f"{SAME}: no card"),
+        (CUT_OFF, CUT_OFF, Phase.RECOVERED, KnownGoodComparison.ELSEWHERE, "FaultElsewhere", SAME),
+        (
+            NO_CARD,
+            NO_CARD,
+            Phase.STRANDED,
+            KnownGoodComparison.NODE,
+            "Stranded",
+            f"{SAME}: no card",
+        ),
         (
             NO_VLAN,
             NO_VLAN,
             Phase.RECOVERED,
-            ComparisonResult.NODE,
+            KnownGoodComparison.NODE,
             "NetworkWorse",
             "the node works",
         ),
-        (NO_DNS, NO_CARD_AND_DNS, Phase.STRANDED, ComparisonResult.NODE, "Stranded", SAME),
+        (NO_DNS, NO_CARD_AND_DNS, Phase.STRANDED, KnownGoodComparison.NODE, "Stranded", SAME),
         (CUT_OFF, NO_CARD, Phase.STRANDED, None, "Stranded", "fails too, in another way"),
         (NO_CARD, CUT_OFF, Phase.RECOVERED, None, "FaultElsewhere", "in another way"),
         (NO_CARD_AND_DNS, NO_CARD, Phase.STRANDED, None, "Stranded", "only a part"),
@@ -71,7 +78,7 @@ def test_verdicts_on_candidate_and_known_good_determine_phase_and_cordon(
     known_good: Verdict,
     *,
     phase: Phase,
-    control: ComparisonResult | None,
+    control: KnownGoodComparison | None,
     reason: str,
     message: str,
 ) -> None:
@@ -85,10 +92,10 @@ def test_verdicts_on_candidate_and_known_good_determine_phase_and_cordon(
 
 @pytest.mark.parametrize(
     ("verdict", "control"),
-    [(CUT_OFF, ComparisonResult.DOUBTED), (NO_CARD, ComparisonResult.PENDING)],
+    [(CUT_OFF, KnownGoodComparison.DOUBTED), (NO_CARD, KnownGoodComparison.PENDING)],
 )
 def test_comparison_is_open_until_the_known_good_is_judged(
-    verdict: Verdict, control: ComparisonResult
+    verdict: Verdict, control: KnownGoodComparison
 ) -> None:
     trial = play(*ON_TRIAL, verdict, GOOD).trial
     assert (trial.phase, trial.condemned[-1].control) == (Phase.CONDEMNED, control)
@@ -107,7 +114,7 @@ def test_verdicts_without_checks_are_compared_by_their_reasons() -> None:
 
 @pytest.mark.parametrize(
     "failure",
-    [(GOOD,), (Policy(armed=True, unsure_rolls_back=True), UNSURE, GOOD)],
+    [(GOOD,), (TrialSettings(armed=True, unsure_rolls_back=True), UNSURE, GOOD)],
     ids=["it went down", "it was unsure"],
 )
 def test_crash_or_unsure_verdict_is_not_treated_as_shared_fault(failure: tuple[Step, ...]) -> None:
@@ -118,10 +125,10 @@ def test_crash_or_unsure_verdict_is_not_treated_as_shared_fault(failure: tuple[S
 
 @pytest.mark.parametrize(
     ("story", "control"),
-    [(CUT_OFF_ON_BOTH, ComparisonResult.OVER), (BROKEN_ON_BOTH, ComparisonResult.NODE)],
+    [(CUT_OFF_ON_BOTH, KnownGoodComparison.OVER), (BROKEN_ON_BOTH, KnownGoodComparison.NODE)],
 )
 def test_sound_verdict_after_shared_fault_recovers_without_blaming_change(
-    story: tuple[Step, ...], control: ComparisonResult
+    story: tuple[Step, ...], control: KnownGoodComparison
 ) -> None:
     node = play(*story, SOUND)
     assert (node.trial.phase, node.trial.cordon) == (Phase.RECOVERED, False)
@@ -148,7 +155,7 @@ def test_shared_fault_causes_one_reboot_and_no_new_trial_until_retry(
 
 @pytest.mark.parametrize(
     "end",
-    [(NEW,), (GOOD, Blessed(at="", boot="", why="fine")), (Policy(), GOOD)],
+    [(NEW,), (GOOD, Blessed(at="", boot="", why="fine")), (TrialSettings(), GOOD)],
     ids=["the rollback does not stick", "the operator blesses", "observe mode"],
 )
 def test_change_is_blamed_when_comparison_with_known_good_is_abandoned(

@@ -11,9 +11,9 @@ from trialboot.core.trial.execution.loader_handback import (
     on_unpin_failed,
     without_completed_actions,
 )
-from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Drill, DrillFault
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import Drill, DrillFault
 
 WHY = "update-grub fails"
 WORDS = f"the boot loader could not be given back, and 6.1-good is still its default: {WHY}"

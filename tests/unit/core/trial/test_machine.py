@@ -51,12 +51,12 @@ from tests.unit.core.trial.samples import (
     todo_of,
     words,
 )
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import BootId, Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.python_compat import assert_never
-from trialboot.core.record_codec import convert
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.record_codec import convert_dataclass
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import (
     BootOnce,
@@ -66,6 +66,7 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     UpdateNode,
 )
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import (
     FALLBACK,
     PICKED,
@@ -77,22 +78,21 @@ from trialboot.core.trial.events import (
     Judgement,
     KeepFailed,
 )
-from trialboot.core.trial.machine.step import LEGAL, IllegalMoveError, step
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.stored_trial import StoredTrial
-from trialboot.core.trial.values import (
+from trialboot.core.trial.state_machine.transitions import LEGAL, IllegalMoveError, step
+from trialboot.core.trial.state_types import (
     AT_REST,
     MAX_ALLOWED,
     MAX_TIMELINE,
-    BootStoreShortage,
-    BootTarget,
+    BootSetWithEntry,
+    UpdateWithoutSpace,
 )
+from trialboot.core.trial.stored_trial import StoredTrial
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 
-EAGER = Policy(armed=True, unsure_rolls_back=True)
-LENIENT = Policy(armed=True)
+EAGER = TrialSettings(armed=True, unsure_rolls_back=True)
+LENIENT = TrialSettings(armed=True)
 
 
 HINDERED = replace(NEW, obstacles=("no one-shot reaches it",))
@@ -101,7 +101,9 @@ HINDERED = replace(NEW, obstacles=("no one-shot reaches it",))
 REPLACING = flat_replace(WAITING, candidate=OTHER, replaced=NEW)
 
 
-def beside(once: BootTarget | Unknown, running: BootTarget, instead: str = "") -> Booted:
+def beside(
+    once: BootSetWithEntry | Unknown, running: BootSetWithEntry, instead: str = ""
+) -> Booted:
     """Tell of a boot after which the loader holds this one-shot."""
     return replace(booted(running, pending=True, instead=instead), once=once)
 
@@ -114,7 +116,7 @@ CROWDED = BootPartitionFull(
 DAMAGED = Damaged(at=AT, why=("/lib/modules/6.1-good is gone",))
 
 
-def wish_of(decision: Decision) -> DesiredState:
+def wish_of(decision: Decision) -> DesiredNodeState:
     (desired,) = (action.desired for action in decision.todo if isinstance(action, UpdateNode))
     return desired
 
@@ -497,7 +499,7 @@ def test_failed_pre_check_is_recorded_and_can_be_overruled_in_observe_mode() -> 
 
 @pytest.mark.parametrize("wanted", [GOOD, NEW])
 def test_refusal_is_cleared_if_wanted_boot_set_is_known_good_or_has_failed(
-    wanted: BootTarget,
+    wanted: BootSetWithEntry,
 ) -> None:
     refused = replace(STEADY, refused=REFUSED, condemned=(condemned(NEW),))
     assert step(refused, seen(wanted), ARMED).trial.refused is None
@@ -725,7 +727,7 @@ def test_candidate_is_refused_if_copying_to_boot_store_fails_and_is_rearmed_late
 def test_lack_of_boot_store_space_is_recorded_until_candidate_is_armed() -> None:
     full = replace(UNKEPT, place="/boot/trialboot", enough=90 << 20)
     after = step(WAITING, full, ARMED).trial
-    assert after.lack == BootStoreShortage(
+    assert after.lack == UpdateWithoutSpace(
         fingerprint=NEW.boot_set.fingerprint,
         why=UNKEPT.why,
         place="/boot/trialboot",
@@ -890,7 +892,7 @@ def test_timeline_is_reset_on_arming_and_limited_in_length() -> None:
 
 
 def test_illegal_phase_transition_raises(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("trialboot.core.trial.machine.step.LEGAL", {})
+    monkeypatch.setattr("trialboot.core.trial.state_machine.transitions.LEGAL", {})
     with pytest.raises(IllegalMoveError, match=r"^steady to armed$"):
         step(STEADY, seen(NEW), ARMED)
 
@@ -927,7 +929,7 @@ TRIALS = st.builds(
     refused=st.sampled_from([None, REFUSED]),
     allowed=st.sampled_from([(), (REFUSED.fingerprint,)]),
     report_only=st.sampled_from(["", "damaged"]),
-).map(lambda stored: convert(stored, Trial))
+).map(lambda stored: convert_dataclass(stored, Trial))
 """Trials as they are read from any record, also from one whose fields contradict one another."""
 EVENTS = st.one_of(
     st.builds(
@@ -947,7 +949,7 @@ EVENTS = st.one_of(
     st.just(TOO_LONG),
 )
 POLICIES = st.builds(
-    Policy,
+    TrialSettings,
     armed=st.booleans(),
     unsure_rolls_back=st.booleans(),
     cordon_at_rest=st.booleans(),
@@ -969,7 +971,7 @@ DEEP = settings(max_examples=500, suppress_health_check=[HealthCheck.too_slow])
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
 def test_any_state_and_event_gives_legal_transition(
-    trial: Trial, event: Event, policy: Policy
+    trial: Trial, event: Event, policy: TrialSettings
 ) -> None:
     after = step(trial, event, policy)
     moved = (trial.phase, after.trial.phase)
@@ -979,7 +981,7 @@ def test_any_state_and_event_gives_legal_transition(
 @DEEP
 @given(TRIALS | ON_TRIAL, GONE_WRONG, POLICIES)
 def test_reboot_happens_only_as_rollback_to_verified_known_good(
-    trial: Trial, event: Event, policy: Policy
+    trial: Trial, event: Event, policy: TrialSettings
 ) -> None:
     after = step(trial, event, policy)
     if any(isinstance(action, Reboot) for action in after.todo):
@@ -998,7 +1000,7 @@ def test_reboot_happens_only_as_rollback_to_verified_known_good(
 @DEEP
 @given(TRIALS | RESTING, GONE_WRONG, POLICIES)
 def test_cordon_at_rest_setting_affects_only_cordoning_after_worse_verdict(
-    trial: Trial, event: Event, policy: Policy
+    trial: Trial, event: Event, policy: TrialSettings
 ) -> None:
     strict = step(trial, event, replace(policy, cordon_at_rest=True))
     lenient = step(trial, event, replace(policy, cordon_at_rest=False))
@@ -1013,7 +1015,7 @@ def test_cordon_at_rest_setting_affects_only_cordoning_after_worse_verdict(
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
 def test_observe_mode_never_pins_cordons_or_reboots(
-    trial: Trial, event: Event, policy: Policy
+    trial: Trial, event: Event, policy: TrialSettings
 ) -> None:
     after = step(trial, event, replace(policy, armed=False))
     assert {words(action) for action in after.todo} <= {
@@ -1025,7 +1027,7 @@ def test_observe_mode_never_pins_cordons_or_reboots(
 @DEEP
 @given(TRIALS | RESTING, WANTED, POLICIES)
 def test_boot_set_with_objection_is_tried_only_after_allow(
-    trial: Trial, wanted: BootTarget | Unknown, policy: Policy
+    trial: Trial, wanted: BootSetWithEntry | Unknown, policy: TrialSettings
 ) -> None:
     after = step(trial, seen(wanted), policy)
     if any(isinstance(action, BootOnce) for action in after.todo):
@@ -1036,7 +1038,7 @@ def test_boot_set_with_objection_is_tried_only_after_allow(
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
 def test_recorded_cordon_flag_matches_last_desired_state(
-    trial: Trial, event: Event, policy: Policy
+    trial: Trial, event: Event, policy: TrialSettings
 ) -> None:
     after = step(trial, event, policy)
     told = [action.desired.cordoned for action in after.todo if isinstance(action, UpdateNode)]
@@ -1046,7 +1048,7 @@ def test_recorded_cordon_flag_matches_last_desired_state(
 @DEEP
 @given(TRIALS, POLICIES)
 def test_boot_store_failure_can_only_delete_one_shot_and_uncordon_unless_rolling_back(
-    trial: Trial, policy: Policy
+    trial: Trial, policy: TrialSettings
 ) -> None:
     after = step(trial, UNKEPT, policy)
     if trial.phase is not Phase.CONDEMNED:
@@ -1058,7 +1060,7 @@ def test_boot_store_failure_can_only_delete_one_shot_and_uncordon_unless_rolling
 @DEEP
 @given(TRIALS, EVENTS, POLICIES, st.sampled_from(["", "1970-01-01T00:00:07Z", "9999"]))
 def test_decisions_do_not_depend_on_event_time(
-    trial: Trial, event: Event, policy: Policy, at: str
+    trial: Trial, event: Event, policy: TrialSettings, at: str
 ) -> None:
     """Times are told and never compared: a clock may jump, or be out of order, as it likes."""
     now = step(trial, event, policy)
@@ -1086,7 +1088,7 @@ def _without_times(value: Any) -> Any:
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
 def test_decisions_do_not_depend_on_last_verdict_or_timeline(
-    trial: Trial, event: Event, policy: Policy
+    trial: Trial, event: Event, policy: TrialSettings
 ) -> None:
     bare = step(trial, event, policy)
     told = step(step(trial, RETRY, policy).trial, event, policy)

@@ -9,32 +9,32 @@ from tests.unit.core.trial import next_boots
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.next_boots import describe_reboot_obstacles
 from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, STEADY, condemned
-from trialboot.core.facts import Unknown
-from trialboot.core.packages.transaction import HalfDone, PackageDatabaseState
-from trialboot.core.shared_terms import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.transaction import HalfInstalledPackage, PackageDatabaseState
+from trialboot.core.status_enums import (
     KNOWN_GOOD,
     NOT_LOOKED_AT,
-    Area,
+    ChangeArea,
+    ChangeRisk,
     FleetRefusal,
     Outcome,
     Phase,
-    Risk,
 )
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Hold
-from trialboot.core.update.change import Change
+from trialboot.core.trial.state_types import Hold
+from trialboot.core.update.next_boot_change import Change
 
 NEXT_BOOT = replace(next_boots.NEXT_BOOT, running=NEW, changes=())
 ELSEWHERE = Change(
-    area=Area.LOADER,
+    area=ChangeArea.LOADER,
     subject="kexec",
     before="",
     after="a kernel is staged",
-    risk=Risk.DANGER,
+    risk=ChangeRisk.DANGER,
     why="it may start",
 )
-NOTED = replace(ELSEWHERE, risk=Risk.NOTICE)
+NOTED = replace(ELSEWHERE, risk=ChangeRisk.NOTICE)
 PINNED = flat_trial(pinned=True, known_good=GOOD.boot_set)
 
 
@@ -136,7 +136,7 @@ def test_held_back_change_gives_exactly_one_reboot_obstacle(
 ) -> None:
     pinned = flat_replace(made, pinned=True, known_good=GOOD.boot_set)
     lacking = replace(NEXT_BOOT, wanted=LACKING, changes=(ELSEWHERE,))
-    calm = replace(lacking, changes=(replace(ELSEWHERE, area=Area.KERNEL),))
+    calm = replace(lacking, changes=(replace(ELSEWHERE, area=ChangeArea.KERNEL),))
     assert reasons(pinned, calm, no_permission=no_permission) == (why,)
     assert len(reasons(pinned, lacking, no_permission=no_permission)) == 2, (
         "something else boots first"
@@ -183,9 +183,9 @@ def test_option_without_change_does_not_waive_other_reboot_obstacles() -> None:
     )
 
 
-HALF_DONE = HalfDone(name="libc6", architecture="amd64", state="half-configured")
+HALF_DONE = HalfInstalledPackage(name="libc6", architecture="amd64", state="half-configured")
 BROKEN = replace(NEXT_BOOT, condition=PackageDatabaseState(half_done=(HALF_DONE,)))
-ROWS = (ELSEWHERE, NOTED, replace(ELSEWHERE, area=Area.KERNEL))
+ROWS = (ELSEWHERE, NOTED, replace(ELSEWHERE, area=ChangeArea.KERNEL))
 
 
 @pytest.mark.parametrize(

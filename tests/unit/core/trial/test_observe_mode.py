@@ -29,28 +29,28 @@ from tests.unit.core.trial.samples import (
     judged,
     seen,
 )
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.boot_end import Ending
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Booted, Event, Judgement
 from trialboot.core.trial.execution.observe_mode import (
     MAX_BOOTS,
-    ArmedOutcome,
     ObservedBoot,
     ObservedBoots,
-    as_trial_if_observed_boot_undecided,
+    OutcomeIfArmed,
     observe_boot,
     observe_verdict,
+    treat_observed_boot_as_trial,
 )
-from trialboot.core.trial.machine.step import step
+from trialboot.core.trial.how_boots_ended import BootEndKind
 from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state_machine.transitions import step
 
 POLICY = replace(DEFAULTS, armed=False)
 START = ObservedBoots(good=GOOD.boot_set)
 CHANGED = booted(NEW, HERE)
 BOOT = ObservedBoot(boot=HERE, at=AT, target=NEW, good=GOOD.boot_set)
 PENDING = replace(START, unproven=HERE, boots=(BOOT,))
-KEPT = replace(BOOT, result=ArmedOutcome.KEEP)
-PANICKED = replace(booted(GOOD), ends=(end_of(NEW, Ending.PANIC),))
+KEPT = replace(BOOT, result=OutcomeIfArmed.KEEP)
+PANICKED = replace(booted(GOOD), ends=(end_of(NEW, BootEndKind.PANIC),))
 
 
 def observe(*events: Event, start: ObservedBoots = START, wanted: Any = NEW) -> ObservedBoots:
@@ -72,11 +72,11 @@ def test_first_sound_boot_is_the_baseline() -> None:
 
 def test_changed_boot_is_on_trial_until_its_own_verdict() -> None:
     assert observe(CHANGED, CHANGED, judged(SOUND, LATER)) == PENDING
-    assert as_trial_if_observed_boot_undecided(PENDING, FRESH) == flat_replace(
+    assert treat_observed_boot_as_trial(PENDING, FRESH) == flat_replace(
         FRESH, phase=Phase.TRIAL, candidate=FRESH.running
     )
-    assert as_trial_if_observed_boot_undecided(PENDING, Trial()) == Trial()
-    assert as_trial_if_observed_boot_undecided(ObservedBoots(boots=(KEPT,)), FRESH) == FRESH
+    assert treat_observed_boot_as_trial(PENDING, Trial()) == Trial()
+    assert treat_observed_boot_as_trial(ObservedBoots(boots=(KEPT,)), FRESH) == FRESH
 
 
 def test_unknown_boot_is_not_recorded() -> None:
@@ -95,7 +95,7 @@ def test_failure_is_that_of_an_armed_node(event: Event) -> None:
     (failed,) = step(TRYING, event, DEFAULTS).trial.condemned
     boot = replace(
         BOOT,
-        result=ArmedOutcome.ROLL_BACK,
+        result=OutcomeIfArmed.ROLL_BACK,
         why=failed.why,
         reasons=failed.reasons,
         in_doubt=failed.in_doubt,
@@ -114,15 +114,15 @@ def test_failed_change_counts_once_and_is_unproven_until_it_is_sound() -> None:
 def test_inconclusive_failure_would_have_had_one_second_trial() -> None:
     boots = observe(CHANGED, booted(NEW), booted(NEW, "third"), booted(OTHER, "next")).boots
     assert [(boot.boot, boot.result, boot.in_doubt) for boot in boots] == [
-        (HERE, ArmedOutcome.ROLL_BACK, True),
-        (LATER, ArmedOutcome.ROLL_BACK, False),
-        ("next", ArmedOutcome.PENDING, False),
+        (HERE, OutcomeIfArmed.ROLL_BACK, True),
+        (LATER, OutcomeIfArmed.ROLL_BACK, False),
+        ("next", OutcomeIfArmed.PENDING, False),
     ]
 
 
 def test_refused_change_would_not_have_been_tried() -> None:
     boot = replace(
-        BOOT, result=ArmedOutcome.NOT_TRY, why="ice is missing", reasons=LACKING.objections
+        BOOT, result=OutcomeIfArmed.NOT_TRY, why="ice is missing", reasons=LACKING.objections
     )
     assert observe(seen(LACKING), CHANGED, judged(WORSE)) == replace(PENDING, boots=(boot,))
     assert observe(seen(replace(OTHER, objections=("no",))), CHANGED) == PENDING
@@ -130,7 +130,7 @@ def test_refused_change_would_not_have_been_tried() -> None:
 
 def test_panic_before_the_daemon_counts_once() -> None:
     why = "6.1-new went down before its verdict: a panic"
-    boot = replace(BOOT, boot="", result=ArmedOutcome.ROLL_BACK, why=why)
+    boot = replace(BOOT, boot="", result=OutcomeIfArmed.ROLL_BACK, why=why)
     assert observe(PANICKED, PANICKED) == replace(START, boots=(boot,))
 
 

@@ -16,12 +16,12 @@ from tests.unit.core.trial.pinned_trials import (
     STEADY,
 )
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, TRIAL
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Unpin
 from trialboot.core.trial.execution.package_removal import (
     decision_for_reinstall,
-    decision_without_guard,
+    decision_without_probation_one_shot,
     is_foreign_one_shot,
     may_have_pinned_known_good,
 )
@@ -92,7 +92,9 @@ def test_host_is_assumed_pinned_unless_record_shows_it_is_unpinned(record, may):
 
 
 def test_ending_a_guard_pins_the_known_good_after_what_is_still_to_do():
-    found = decision_without_guard(Decision(trial=GUARDED, todo=(PinKnownGood(GOOD),)))
+    found = decision_without_probation_one_shot(
+        Decision(trial=GUARDED, todo=(PinKnownGood(GOOD),))
+    )
     assert found == Decision(trial=UNGUARDED, todo=(PinKnownGood(GOOD), PinKnownGood(NEW)))
 
 
@@ -107,4 +109,4 @@ def test_ending_a_guard_pins_the_known_good_after_what_is_still_to_do():
     ids=["no probation", "no guard", "disarmed", "the previous known-good runs"],
 )
 def test_default_is_moved_only_for_a_guarded_known_good_that_may_stay(decision):
-    assert decision_without_guard(decision) is None
+    assert decision_without_probation_one_shot(decision) is None

@@ -24,13 +24,21 @@ from tests.unit.core.trial.samples import (
     WAITING,
     condemned,
 )
-from trialboot.core.shared_terms import FleetRefusal
-from trialboot.core.trial.queries.pending_update import PendingUpdate, Wait, track_pending_update
+from trialboot.core.status_enums import FleetRefusal
+from trialboot.core.trial.queries.pending_update import (
+    PendingUpdate,
+    PendingUpdateReason,
+    track_pending_update,
+)
 from trialboot.core.trial.state import Trial
 
 NEXT_BOOT = replace(next_boots.NEXT_BOOT, taken_at=AT)
-FIRST = PendingUpdate(since=AT, release="6.1-new", reason=Wait.REBOOT, why="it waits for a reboot")
-OLDER = PendingUpdate(since="2025-12-01T00:00:00Z", release="6.0", reason=Wait.HOLD, why="")
+FIRST = PendingUpdate(
+    since=AT, release="6.1-new", reason=PendingUpdateReason.REBOOT, why="it waits for a reboot"
+)
+OLDER = PendingUpdate(
+    since="2025-12-01T00:00:00Z", release="6.0", reason=PendingUpdateReason.HOLD, why=""
+)
 
 
 @pytest.mark.parametrize("trial", [FRESH, WAITING, replace(FRESH, refused=REFUSED)])
@@ -41,25 +49,35 @@ def test_clock_starts_with_the_update_in_both_modes(trial: Trial) -> None:
 @pytest.mark.parametrize(
     ("trial", "reason", "why"),
     [
-        (replace(WAITING, condemned=(condemned(OTHER),)), Wait.FLEET, "not its turn"),
-        (next_boots.HELD, Wait.HOLD, "the operator holds it: freeze"),
-        (replace(STEADY, refused=REFUSED), Wait.REFUSED, "ice is missing"),
-        (replace(STEADY, refused=replace(REFUSED, obstacles=("full",))), Wait.OBSTACLE, "full"),
-        (replace(FRESH, report_only="no record"), Wait.OBSTACLE, "no record"),
-        (TRYING, Wait.TRIAL, "a trial is under way"),
-        (BACK, Wait.TRIAL, "a trial is under way"),
-        (PAUSED, Wait.DOUBT, "bad"),
-        (RECOVERED, Wait.FAILED, "bad"),
-        (replace(RECOVERED, running=NEW), Wait.FAILED, "bad"),
+        (
+            replace(WAITING, condemned=(condemned(OTHER),)),
+            PendingUpdateReason.FLEET,
+            "not its turn",
+        ),
+        (next_boots.HELD, PendingUpdateReason.HOLD, "the operator holds it: freeze"),
+        (replace(STEADY, refused=REFUSED), PendingUpdateReason.REFUSED, "ice is missing"),
+        (
+            replace(STEADY, refused=replace(REFUSED, obstacles=("full",))),
+            PendingUpdateReason.OBSTACLE,
+            "full",
+        ),
+        (replace(FRESH, report_only="no record"), PendingUpdateReason.OBSTACLE, "no record"),
+        (TRYING, PendingUpdateReason.TRIAL, "a trial is under way"),
+        (BACK, PendingUpdateReason.TRIAL, "a trial is under way"),
+        (PAUSED, PendingUpdateReason.DOUBT, "bad"),
+        (RECOVERED, PendingUpdateReason.FAILED, "bad"),
+        (replace(RECOVERED, running=NEW), PendingUpdateReason.FAILED, "bad"),
         (
             replace(STEADY, condemned=(replace(condemned(NEW), recalled=True),)),
-            Wait.RECALLED,
+            PendingUpdateReason.RECALLED,
             "bad",
         ),
-        (STRANDED, Wait.STRANDED, "this node is stranded, and tries nothing"),
+        (STRANDED, PendingUpdateReason.STRANDED, "this node is stranded, and tries nothing"),
     ],
 )
-def test_newer_update_or_reason_keeps_the_clock(trial: Trial, reason: Wait, why: str) -> None:
+def test_newer_update_or_reason_keeps_the_clock(
+    trial: Trial, reason: PendingUpdateReason, why: str
+) -> None:
     next_boot = replace(NEXT_BOOT, running=trial.running)
     behind = track_pending_update(
         OLDER, trial, next_boot, no_permission=FleetRefusal("not its turn")
@@ -77,7 +95,9 @@ def test_clock_stops_when_the_update_runs_or_is_removed(trial: Trial, runs: Any)
 @pytest.mark.parametrize(("field", "release"), [("wanted", ""), ("running", "6.1-new")])
 def test_unknown_boot_set_counts_if_an_update_may_wait(field: str, release: str) -> None:
     next_boot = replace(NEXT_BOOT, **{field: BLIND})
-    unknown = PendingUpdate(since=AT, release=release, reason=Wait.UNKNOWN, why=BLIND.why)
+    unknown = PendingUpdate(
+        since=AT, release=release, reason=PendingUpdateReason.UNKNOWN, why=BLIND.why
+    )
     assert track_pending_update(None, FRESH, next_boot) is None
     assert track_pending_update(FIRST, FRESH, next_boot) == unknown
     assert track_pending_update(None, STEADY, next_boot) == unknown

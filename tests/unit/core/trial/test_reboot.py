@@ -20,20 +20,20 @@ from tests.unit.core.trial.samples import (
     WAITING,
     condemned,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import KNOWN_GOOD, Area, FleetRefusal
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea, FleetRefusal
 from trialboot.core.trial.queries.next_reboot import (
     why_change_held_back,
     will_next_boot_set_differ,
 )
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget, Hold
-from trialboot.core.update.change import Kind
+from trialboot.core.trial.state_types import BootSetWithEntry, Hold
+from trialboot.core.update.next_boot_change import ChangeKind
 
 HELD_UNTIL = replace(STEADY, hold=Hold(at="", why="freeze", until="2026-01-05T06:00:00Z"))
 HINDERED = replace(STEADY, refused=replace(REFUSED, obstacles=("no one-shot",)))
 FAILED = replace(STEADY, condemned=(condemned(NEW),))
-ONE_SHOT = replace(ROW, kind=Kind.ONE_SHOT, area=Area.LOADER)
+ONE_SHOT = replace(ROW, kind=ChangeKind.ONE_SHOT, area=ChangeArea.LOADER)
 UNARMED = replace(NEXT_BOOT, next_entry=KNOWN_GOOD)
 CALM = replace(NEXT_BOOT, wanted=GOOD, changes=())
 
@@ -148,7 +148,7 @@ def test_new_change_is_held_back_until_known_good_is_sound_after_rollback() -> N
 
 @pytest.mark.parametrize(("once", "another"), [(GOOD, False), (OTHER, True)])
 def test_foreign_one_shot_takes_precedence_over_known_good(
-    once: BootTarget, another: object
+    once: BootSetWithEntry, another: object
 ) -> None:
     seen = replace(NEXT_BOOT, changes=(ROW, ONE_SHOT), once=once)
     assert will_next_boot_set_differ(FAILED, seen) is another

@@ -7,19 +7,22 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.notify.rules.verdicts import SOUND, WORSE
-from trialboot.core.facts import BootId
-from trialboot.core.shared_terms import Phase
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.desired_node_state import (
+    DesiredNodeState,
+    merge_with_previous_desired_state,
+)
 from trialboot.core.trial.execution.reboot_cordon import (
     desired_state_after_boot,
     desired_state_before_trial,
 )
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import DesiredState, merge_with_previous_desired_state
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import Failure
 
 AT = "2026-12-22T12:00:00Z"
 HERE = BootId("here")
-PROVEN = DesiredState(
+PROVEN = DesiredNodeState(
     cordoned=False, reason="BootProven", message="old", condition="True", boot="before", at="10:00"
 )
 FAILED = Failure(fingerprint="f", release="6.21", why="no pod has a network", at="11:00")
@@ -52,7 +55,7 @@ def test_reboot_into_trial_cordons_and_sets_condition_unknown():
 def test_new_boot_sets_node_state_from_current_phase(phase, reason, cordoned, condition, message):
     trial = flat_replace(HERE_AT_REST, phase=phase, condemned=(FAILED,))
     desired = desired_state_after_boot(trial, PROVEN, AT)
-    assert desired == DesiredState(
+    assert desired == DesiredNodeState(
         cordoned=cordoned, reason=reason, message=message, condition=condition, boot=HERE, at=AT
     )
     assert desired_state_after_boot(trial, desired, "later") is None

@@ -22,18 +22,18 @@ from tests.unit.core.trial.probations import (
     after,
 )
 from tests.unit.core.trial.samples import condemned, todo_of
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.boot_end import Ending
-from trialboot.core.trial.machine.probation import why_cannot_recall_now
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.how_boots_ended import BootEndKind
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.next_reboot import (
     why_change_held_back,
     will_next_boot_set_differ,
 )
-from trialboot.core.trial.state import Decision, Trial, desired_loader
-from trialboot.core.trial.values import Pinned, Steady
+from trialboot.core.trial.state import Decision, Trial, desired_loader_state
+from trialboot.core.trial.state_machine.probation import why_cannot_recall_now
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import Pinned, SteadyStage
 
 WHY = f"{NEW.boot_set.release} is recalled: it loses data"
 OLDER_RECALL = replace(condemned(NEXT), recalled=True)
@@ -57,7 +57,7 @@ def test_recall_pins_the_previous_known_good_and_keeps_cordon_and_failures(trial
     "trial",
     [
         flat_replace(BLESSED, known_good=NEXT.boot_set),
-        replace(BLESSED, stage=Steady(DRILL)),
+        replace(BLESSED, stage=SteadyStage(DRILL)),
         replace(BLESSED, running=None),
         replace(BLESSED, report_only="a lost record"),
         Trial(),
@@ -87,7 +87,7 @@ def test_damaged_fallback_undoes_only_this_recall():
 def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, todo: str) -> None:
     decision = step(trial, RECALL, POLICY)
     trial = decision.trial
-    assert (todo_of(decision), desired_loader(trial).default, trial.cordon) == (
+    assert (todo_of(decision), desired_loader_state(trial).default, trial.cordon) == (
         todo,
         OLD.boot_set,
         False,
@@ -95,7 +95,7 @@ def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, 
     assert trial.condemned[0].recalled
     assert "it loses data" in trial.wants_reboot
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)
-    assert not after(trial, Ending.ORDERLY).wants_reboot
+    assert not after(trial, BootEndKind.ORDERLY).wants_reboot
 
 
 def test_reboot_after_a_recall_is_not_held_back() -> None:
@@ -119,7 +119,9 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
         "",
         True,
     )
-    assert "is recalled" in why_change_held_back(after(trial, Ending.ORDERLY, runs=OLD), next_boot)
+    assert "is recalled" in why_change_held_back(
+        after(trial, BootEndKind.ORDERLY, runs=OLD), next_boot
+    )
 
 
 @pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])

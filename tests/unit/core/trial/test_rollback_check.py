@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.trial.execution.rollback_check import (
     why_reboot_may_not_load_known_good,
     why_rollback_waits,

@@ -10,10 +10,10 @@ from tests.unit.core.trial.samples import (
     ARMED,
     AT,
     DEFAULTS,
-    DOUBT,
     GOOD,
     HERE,
     IN_DOUBT,
+    INCONCLUSIVE,
     NEW,
     RECOVERED,
     REFUSED,
@@ -26,23 +26,23 @@ from tests.unit.core.trial.samples import (
     seen,
     with_other_firmware,
 )
-from trialboot.core.shared_terms import KNOWN_GOOD, FleetRefusal, Phase
+from trialboot.core.status_enums import KNOWN_GOOD, FleetRefusal, Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.next_reboot import (
     why_change_held_back,
     will_next_boot_set_differ,
 )
-from trialboot.core.trial.values import (
-    Armed,
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import (
+    ArmedStage,
     Drill,
     DrillFault,
     Hold,
     LostOneShots,
     Pinned,
-    Started,
-    Steady,
+    StartedStage,
+    SteadyStage,
 )
 
 UPDATE = with_other_firmware(GOOD)
@@ -61,17 +61,19 @@ def arming(candidate):
 )
 def test_other_firmware_is_a_change_of_its_own(trial, wanted):
     decision = step(trial, seen(wanted), ARMED)
-    assert decision.trial.stage == Armed(wanted, NEW if trial is WAITING else None, since=AT)
+    assert decision.trial.stage == ArmedStage(wanted, NEW if trial is WAITING else None, since=AT)
     assert decision.todo == arming(wanted)
 
 
 def test_boot_with_new_firmware_is_a_trial():
-    assert step(UPDATE_WAITS, booted(UPDATE), ARMED).trial.stage == Started(Phase.TRIAL, UPDATE)
+    assert step(UPDATE_WAITS, booted(UPDATE), ARMED).trial.stage == StartedStage(
+        Phase.TRIAL, UPDATE
+    )
 
 
 @pytest.mark.parametrize("trial", [UPDATE_WAITS, UPDATE_RUNS])
 def test_return_to_old_firmware_fails_the_trial(trial):
-    assert step(trial, booted(GOOD), ARMED).trial.stage == Started(Phase.CONDEMNED, UPDATE)
+    assert step(trial, booted(GOOD), ARMED).trial.stage == StartedStage(Phase.CONDEMNED, UPDATE)
 
 
 def test_one_shot_for_another_entry_of_the_kernel_is_left_alone():
@@ -85,8 +87,8 @@ def test_new_firmware_gives_lost_one_shots_another_chance():
 
 def test_new_firmware_calls_a_drill_off():
     drill = Drill(failure=DrillFault.PANIC, at=AT, boot=HERE)
-    decision = step(replace(STEADY, stage=Steady(drill)), seen(UPDATE), ARMED)
-    assert decision.trial.stage == Armed(UPDATE, since=AT)
+    decision = step(replace(STEADY, stage=SteadyStage(drill)), seen(UPDATE), ARMED)
+    assert decision.trial.stage == ArmedStage(UPDATE, since=AT)
 
 
 def test_recall_of_firmware_asks_for_a_reboot():
@@ -99,7 +101,7 @@ def test_recall_of_firmware_asks_for_a_reboot():
 
 
 def test_inconclusive_failure_about_a_kernel_does_not_use_up_the_trials_of_its_next_firmware():
-    trial = flat_replace(TRYING, candidate=MENDED, running=MENDED, forgiven=(DOUBT,))
+    trial = flat_replace(TRYING, candidate=MENDED, running=MENDED, forgiven=(INCONCLUSIVE,))
     assert step(trial, judged(IN_DOUBT), DEFAULTS).trial.condemned[-1].in_doubt
 
 

@@ -12,10 +12,10 @@ from tests.unit.core.trial.samples import (
     AT,
     BLIND,
     DEFAULTS,
-    DOUBT,
     GOOD,
     HERE,
     IN_DOUBT,
+    INCONCLUSIVE,
     LATER,
     NEW,
     OTHER,
@@ -40,10 +40,9 @@ from tests.unit.core.trial.samples import (
     seen,
 )
 from trialboot.config import parse_config
-from trialboot.core.protection import Protection
-from trialboot.core.shared_terms import ComparisonResult, Level, Phase
+from trialboot.core.protection_level import Protection
+from trialboot.core.status_enums import KnownGoodComparison, Phase, ProtectionLevel
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import (
     FALLBACK,
     Blessed,
@@ -52,22 +51,23 @@ from trialboot.core.trial.events import (
     RolledBack,
     SnapshotTaken,
 )
-from trialboot.core.trial.machine.second_trial import (
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
+from trialboot.core.trial.next_boot_summary import make_booted_event
+from trialboot.core.trial.queries.next_reboot import why_change_held_back
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.state_machine.second_trial import (
     first_inconclusive_failure,
     open_inconclusive_failures,
     second_trial_at,
 )
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.next_boot import make_booted_event
-from trialboot.core.trial.queries.next_reboot import why_change_held_back
-from trialboot.core.trial.state import Decision, Trial
-from trialboot.core.trial.values import Comparison, Hold
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import Hold, KnownGoodComparisonState
 
 HOUR, DAY = 3600, 86400
-SECOND = replace(TRYING, forgiven=(DOUBT,))
+SECOND = replace(TRYING, forgiven=(INCONCLUSIVE,))
 NO_SECOND = parse_config('mode = "armed"\nboot.second_trial = false').policy
 PANIC, ORDERLY, RESET = (
-    end_of(NEW, how) for how in (Ending.PANIC, Ending.ORDERLY, Ending.UNKNOWN)
+    end_of(NEW, how) for how in (BootEndKind.PANIC, BootEndKind.ORDERLY, BootEndKind.UNKNOWN)
 )
 
 
@@ -85,7 +85,7 @@ def seen_after(seconds: float, wanted: Any = NEW) -> SnapshotTaken:
     return SnapshotTaken(at=add_seconds(AT, seconds), wanted=wanted)
 
 
-DOUBTS = {
+INCONCLUSIVE_TRIALS = {
     "timeout": (TRYING, [judged(IN_DOUBT)]),
     "unsure": (TRYING, [judged(UNSURE)]),
     "fault elsewhere": (TRYING, [judged(CUT_OFF)]),
@@ -93,33 +93,35 @@ DOUBTS = {
     "power cut": (TRYING, [back(RESET, silent=1799)]),
     "switched off for a day": (TRYING, [back(ORDERLY, silent=DAY)]),
     "no trace of its start": (WAITING, [back()]),
-    "another kernel's panic": (WAITING, [back(end_of(GOOD, Ending.PANIC))]),
+    "another kernel's panic": (WAITING, [back(end_of(GOOD, BootEndKind.PANIC))]),
     "an old panic": (WAITING, [back(replace(PANIC, found_in=HERE))]),
 }
 FINAL = {
     "proof": (TRYING, [judged(WORSE), back(), judged(SOUND, LATER)]),
     "panic": (TRYING, [back(PANIC)]),
     "early panic": (WAITING, [back(replace(PANIC, release=""))]),
-    "watchdog": (TRYING, [back(end_of(NEW, Ending.WATCHDOG))]),
+    "watchdog": (TRYING, [back(end_of(NEW, BootEndKind.WATCHDOG))]),
     "not loaded": (WAITING, [booted(GOOD, instead=FALLBACK)]),
     "hang": (TRYING, [back(replace(ORDERLY, found_in=HERE), RESET, silent=1800)]),
-    "early hang": (WAITING, [back(end_of(GOOD, Ending.ORDERLY), silent=1800)]),
+    "early hang": (WAITING, [back(end_of(GOOD, BootEndKind.ORDERLY), silent=1800)]),
     "roll-back": (TRYING, [RolledBack(at=AT, boot=HERE, why="slow")]),
 }
 
 
-@pytest.mark.parametrize(("trial", "events"), DOUBTS.values(), ids=DOUBTS)
+@pytest.mark.parametrize(
+    ("trial", "events"), INCONCLUSIVE_TRIALS.values(), ids=INCONCLUSIVE_TRIALS
+)
 def test_first_inconclusive_failure_is_repeated_and_second_is_final(
     trial: Trial, events: list[Event]
 ) -> None:
     rest = (*events, back(), judged(SOUND, LATER))
     assert outcome(after(trial, *rest), seen_after(HOUR), DEFAULTS) == f"armed: {PIN_AND_TRY}"
-    twice = after(replace(trial, forgiven=(DOUBT,)), *rest)
+    twice = after(replace(trial, forgiven=(INCONCLUSIVE,)), *rest)
     assert step(twice, seen_after(DAY), DEFAULTS) == Decision(trial=twice)
     assert (
-        first_inconclusive_failure(twice, DOUBT.fingerprint),
+        first_inconclusive_failure(twice, INCONCLUSIVE.fingerprint),
         open_inconclusive_failures(twice),
-    ) == (DOUBT, ())
+    ) == (INCONCLUSIVE, ())
 
 
 @pytest.mark.parametrize(("trial", "events"), FINAL.values(), ids=FINAL)
@@ -144,7 +146,11 @@ def test_failure_names_its_evidence(event: Booted, cause: str) -> None:
 
 @pytest.mark.parametrize(
     ("protection", "seconds"),
-    [(Protection(level=Level.FULL), 0), (Protection(level=Level.PANIC_ONLY), DAY), (BLIND, DAY)],
+    [
+        (Protection(level=ProtectionLevel.FULL), 0),
+        (Protection(level=ProtectionLevel.PANIC_ONLY), DAY),
+        (BLIND, DAY),
+    ],
 )
 def test_silence_under_a_watchdog_is_no_hang(protection: Any, seconds: float) -> None:
     next_boot = replace(NEXT_BOOT, protection=protection, silent_seconds=DAY)
@@ -156,7 +162,7 @@ def test_silence_under_a_watchdog_is_no_hang(protection: Any, seconds: float) ->
 )
 def test_pause_is_longer_while_the_node_is_not_sound(verdict: Any, pause: float) -> None:
     trial = replace(PAUSED, judged=verdict)
-    assert second_trial_at(trial, DOUBT, DEFAULTS) == add_seconds(AT, pause)
+    assert second_trial_at(trial, INCONCLUSIVE, DEFAULTS) == add_seconds(AT, pause)
     assert step(trial, seen_after(pause - 1), DEFAULTS) == Decision(trial=trial)
     assert outcome(trial, seen_after(pause), DEFAULTS) == f"armed: {PIN_AND_TRY}"
 
@@ -168,18 +174,24 @@ def test_pause_is_longer_while_the_node_is_not_sound(verdict: Any, pause: float)
 def test_second_trial_waits_while_the_known_good_has_the_same_fault(
     verdict: Any, passed: tuple[str, ...], phase: Phase
 ) -> None:
-    shared = replace(DOUBT, comparison=Comparison(result=ComparisonResult.ELSEWHERE))
+    shared = replace(
+        INCONCLUSIVE, comparison=KnownGoodComparisonState(result=KnownGoodComparison.ELSEWHERE)
+    )
     trial = replace(PAUSED, condemned=(shared,), judged=verdict, passed=passed)
     assert step(trial, seen_after(9 * DAY), DEFAULTS).trial.phase is phase
 
 
 def test_second_trial_keeps_other_failures_and_inconclusive_ones() -> None:
     failed, other = condemned(OTHER), replace(condemned(GOOD), in_doubt=True)
-    trial = replace(PAUSED, condemned=(failed, DOUBT), forgiven=(other,))
+    trial = replace(PAUSED, condemned=(failed, INCONCLUSIVE), forgiven=(other,))
     decision = step(trial, seen_after(HOUR), DEFAULTS)
     armed = decision.trial
-    assert (armed.condemned, armed.forgiven) == ((failed,), (other, DOUBT))
-    assert open_inconclusive_failures(trial) == open_inconclusive_failures(armed) == (other, DOUBT)
+    assert (armed.condemned, armed.forgiven) == ((failed,), (other, INCONCLUSIVE))
+    assert (
+        open_inconclusive_failures(trial)
+        == open_inconclusive_failures(armed)
+        == (other, INCONCLUSIVE)
+    )
     assert last_line(decision).endswith("for a second trial; the first was inconclusive: bad")
     assert step(armed, seen_after(DAY), DEFAULTS) == Decision(trial=armed)
 
@@ -198,7 +210,9 @@ def test_pause_ends_if_the_clock_was_ahead_in_the_trial() -> None:
     [({"phase": Phase.STRANDED}, NEW), ({"running": None}, NEW), ({}, BLIND), ({}, OTHER)],
 )
 def test_pause_ends_only_at_rest_for_the_wanted_boot_set(change: Any, wanted: Any) -> None:
-    assert after(flat_replace(PAUSED, **change), seen_after(DAY, wanted)).condemned == (DOUBT,)
+    assert after(flat_replace(PAUSED, **change), seen_after(DAY, wanted)).condemned == (
+        INCONCLUSIVE,
+    )
 
 
 def test_hold_delays_the_second_trial() -> None:
@@ -216,10 +230,13 @@ def test_without_second_trial_each_failure_is_final_and_unsure_stays() -> None:
     ("trial", "event"),
     [
         (SECOND, judged(SOUND)),
-        (flat_replace(TRYING, candidate=OTHER, running=OTHER, condemned=(DOUBT,)), judged(SOUND)),
+        (
+            flat_replace(TRYING, candidate=OTHER, running=OTHER, condemned=(INCONCLUSIVE,)),
+            judged(SOUND),
+        ),
         (replace(PAUSED, running=OTHER), Blessed(at=AT, boot=HERE, why="fine")),
         (PAUSED, RETRY),
-        (replace(WAITING, forgiven=(DOUBT,)), RETRY),
+        (replace(WAITING, forgiven=(INCONCLUSIVE,)), RETRY),
     ],
 )
 def test_blessing_and_retry_drop_all_inconclusive_failures(trial: Trial, event: Event) -> None:

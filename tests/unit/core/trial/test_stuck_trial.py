@@ -8,12 +8,12 @@ import pytest
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, OLD, OTHER, OWN, TRIAL
-from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.kernel import Kernel
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD, SYSTEMD_BOOT
-from trialboot.core.shared_terms import Phase
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.execution.stuck_trial import StuckBootFacts, why_no_reboot_after_stall
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 KERNEL = Kernel(
     release="6.1-new", version="", command_line="BOOT_IMAGE=/vmlinuz ro", boot=BootId("b")
@@ -181,7 +181,7 @@ def test_candidate_is_rolled_back_even_if_its_menu_entry_changed() -> None:
 
 def test_stalled_boot_of_replaced_candidate_is_rolled_back() -> None:
     """The power went before the new one-shot was set, and the boot took the old one."""
-    before = BootTarget(entry=EntryId("old"), boot_set=boot_set("before"))
+    before = BootSetWithEntry(entry=EntryId("old"), boot_set=boot_set("before"))
     ran = replace(KERNEL, command_line="BOOT_IMAGE=/old ro")
     assert (
         why_no_reboot_after_stall(

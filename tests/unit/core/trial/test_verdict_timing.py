@@ -21,11 +21,12 @@ from tests.unit.core.trial.samples import (
     WORSE,
     judged,
 )
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.execution.verdict_timing import (
     SHORTEST_PAUSE,
+    can_next_verification_wait,
     is_repeated_sound_verdict,
     is_running_boot_set_known,
     is_verdict_valid_during_shutdown,
@@ -33,10 +34,9 @@ from trialboot.core.trial.execution.verdict_timing import (
     may_retry_after_worker_failure,
     needs_recheck_when_api_returns,
     seconds_to_next_verification,
-    verdict_can_wait,
     verification_began_too_early,
 )
-from trialboot.core.trial.values import Drill, DrillFault
+from trialboot.core.trial.state_types import Drill, DrillFault
 
 CUT_OFF = flat_replace(
     STEADY, drill=Drill(failure=DrillFault.NETWORK, at=AT, boot=LATER, cut_off=HERE)
@@ -61,7 +61,7 @@ def test_running_boot_set_is_known_only_if_recorded_in_current_boot(trial, boot,
     ],
 )
 def test_only_repeated_verification_at_rest_may_be_postponed(trial, boot, expected) -> None:
-    assert verdict_can_wait(trial, boot) is expected
+    assert can_next_verification_wait(trial, boot) is expected
 
 
 def test_only_sound_verdict_is_accepted_during_shutdown() -> None:

@@ -14,10 +14,10 @@ from tests.unit.core.trial.samples import (
     target,
 )
 from trialboot.core.failure_cause import KERNEL_REPORTS
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.machine.step import step
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.update.update import FirmwareRequest, Update
-from trialboot.core.verdict import Finding, make_check
+from trialboot.core.verdict import BrokenItemFinding, make_check
 
 KERNEL, NIC, GPU, CPU = "kernel 2", "firmware ice-2.pkg a", "firmware dmc b", "microcode cpu 0x2"
 
@@ -32,7 +32,9 @@ def update(*parts, cni=1, kernel=1, initrd=1, driver=1, programs=1):
 
 def failing(*names):
     words = {name: "no driver, had ice" if name == "devices" else name for name in names}
-    checks = tuple(make_check(name, [Finding(name, each)]) for name, each in words.items())
+    checks = tuple(
+        make_check(name, [BrokenItemFinding(name, each)]) for name, each in words.items()
+    )
     return replace(WORSE, reasons=tuple(words.values()), checks=checks)
 
 

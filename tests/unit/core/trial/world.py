@@ -18,18 +18,18 @@ from typing import Final, NamedTuple
 
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_replace
-from trialboot.core.facts import BootId, EntryId
+from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.actions import Action, ForgetOnce, Reboot, Unpin, UpdateNode
-from trialboot.core.trial.boot_end import BootEnd
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import BootPartitionFull, Damaged, Event, GoesAlone
 from trialboot.core.trial.execution.loader_handback import without_completed_actions
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.node_state import DesiredState
-from trialboot.core.trial.policy import Policy
+from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Armed
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import ArmedStage
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 
 NOW, BEFORE = BootId("now"), BootId("before")
@@ -98,7 +98,7 @@ class Family(TextEnum):
     PERSON = "a person drains the node, and uncordons it"
     LOST = "first cannot mount the boot loader's partition"
     OUTAGE = "a fault that no boot set causes comes and goes"
-    DOUBT = "a verdict may lack proof, and an unsure one rolls back"
+    INCONCLUSIVE = "a verdict may lack proof, and an unsure one rolls back"
 
 
 class Outage(TextEnum):
@@ -261,7 +261,7 @@ class World(NamedTuple):
 
 
 POLICIES: Final = {
-    (armed, cordons, probation, doubts): Policy(
+    (armed, cordons, probation, doubts): TrialSettings(
         armed=armed,
         cordon_at_rest=cordons,
         probation_seconds=86400.0 * probation,
@@ -273,8 +273,10 @@ POLICIES: Final = {
 }
 
 
-def policy_of(world: World) -> Policy:
-    return POLICIES[world.armed, world.cordons, world.probation, world.family is Family.DOUBT]
+def policy_of(world: World) -> TrialSettings:
+    return POLICIES[
+        world.armed, world.cordons, world.probation, world.family is Family.INCONCLUSIVE
+    ]
 
 
 class Shelf:
@@ -296,7 +298,7 @@ class Shelf:
         """Decide, and number what is stored of the decision."""
         return self._step(world.stored, policy_of(world), event)
 
-    def _decide(self, stored: int, policy: Policy, event: Event) -> tuple[Decision, int]:
+    def _decide(self, stored: int, policy: TrialSettings, event: Event) -> tuple[Decision, int]:
         decision = step(self.decisions[stored].trial, event, policy)
         return decision, self.number(bare(decision))
 
@@ -327,7 +329,9 @@ def bare(decision: Decision) -> Decision:
     trial = replace(
         trial,
         story=(),
-        stage=replace(trial.stage, since="") if isinstance(trial.stage, Armed) else trial.stage,
+        stage=replace(trial.stage, since="")
+        if isinstance(trial.stage, ArmedStage)
+        else trial.stage,
         judged=None,
         drilled=None,
         forgiven=tuple(c for c in trial.forgiven if c.in_doubt or (c.blame and c.blame.ended_by)),
@@ -342,7 +346,7 @@ def bare_action(action: Action) -> Action:
     match action:
         case UpdateNode(desired=desired):
             return UpdateNode(
-                DesiredState(
+                DesiredNodeState(
                     cordoned=desired.cordoned, reason="", message="", condition="", boot=NOW, at=AT
                 )
             )

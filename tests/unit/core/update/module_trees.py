@@ -3,14 +3,21 @@
 from dataclasses import replace
 
 from tests.unit.core.checks.samples import boot_set
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.packages.transaction import WHOLE
 from trialboot.core.timestamp import NEVER
-from trialboot.core.update.change import Change
-from trialboot.core.update.facts import Dkms, Driver, Hardware, Interface, Module, ModuleTree
+from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
 from trialboot.core.update.module_changes import dkms_changes, module_changes
-from trialboot.core.update.snapshot import BootDetail, Snapshot
+from trialboot.core.update.modules_and_devices import (
+    Dkms,
+    Hardware,
+    Interface,
+    Module,
+    ModulesForDevice,
+    ModuleTree,
+)
+from trialboot.core.update.next_boot_change import Change
 
 BLIND = Unknown("not read")
 
@@ -18,7 +25,9 @@ BLIND = Unknown("not read")
 def tree(
     *names: str, builtin: tuple[str, ...] = (), aliases: dict[str, str] | None = None
 ) -> ModuleTree:
-    drivers = (Driver(alias=a, modules=tuple(m.split())) for a, m in (aliases or {}).items())
+    drivers = (
+        ModulesForDevice(alias=a, modules=tuple(m.split())) for a, m in (aliases or {}).items()
+    )
     return ModuleTree(release="6", names=names, builtin=builtin, drivers=tuple(drivers))
 
 
@@ -30,7 +39,7 @@ def compared(
     built: tuple[str, ...] = (),
     links: tuple[Interface, ...] = (),
 ) -> list[Change]:
-    old = BootDetail(boot_set=boot_set(), firmware=Tree(files=()), modules=before)
+    old = BootSetDetails(boot_set=boot_set(), firmware=HashedFileTree(files=()), modules=before)
     new = replace(old, boot_set=replace(old.boot_set, release="7", modules="m"), modules=after)
     taken = Snapshot(
         taken_at=NEVER, kernel=BLIND, modules=loaded, firmware=BLIND, packages=BLIND,

@@ -3,12 +3,18 @@
 from dataclasses import replace
 
 from tests.unit.core.checks.samples import boot_set
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.packages.transaction import WHOLE
 from trialboot.core.timestamp import NEVER
-from trialboot.core.update.facts import Driver, Hardware, Interface, Module, ModuleTree
-from trialboot.core.update.snapshot import BootDetail, Snapshot
+from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
+from trialboot.core.update.modules_and_devices import (
+    Hardware,
+    Interface,
+    Module,
+    ModulesForDevice,
+    ModuleTree,
+)
 
 BLIND = Unknown("no permission")
 NIC = Module(name="mlx5_core", firmware=("mellanox/a.bin", "mellanox/b.bin"))
@@ -32,11 +38,11 @@ TREE = ModuleTree(
     release="6.1-old",
     names=("mlx5_core", "snd", "vxlan"),
     builtin=("ext4",),
-    drivers=(Driver(alias="pci:v15b3", modules=("mlx5_core",)),),
+    drivers=(ModulesForDevice(alias="pci:v15b3", modules=("mlx5_core",)),),
 )
-BEFORE = BootDetail(
+BEFORE = BootSetDetails(
     boot_set=boot_set(),
-    firmware=Tree(files=(("mellanox/a.bin.zst", "1" * 64), ("other.bin", "2" * 64))),
+    firmware=HashedFileTree(files=(("mellanox/a.bin.zst", "1" * 64), ("other.bin", "2" * 64))),
     modules=TREE,
     options=(("BPF_SYSCALL", "y"), ("NET_SCH_FQ", "m")),
     microcode=(("kernel/x86/microcode/GenuineIntel.bin", "1" * 64),),

@@ -5,20 +5,26 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.update.snapshots import BEFORE, BLIND, ETH0, NEXT, TREE, USE
-from trialboot.core.file_tree import Tree
-from trialboot.core.shared_terms import Risk
+from trialboot.core.file_tree import HashedFileTree
+from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.update.change_summary import summarize_changes
-from trialboot.core.update.compare import list_boot_changes, list_objections
-from trialboot.core.update.facts import Driver, Hardware, Module, ModuleFile, Setting
-from trialboot.core.update.firmware_names import name_used_firmware
-from trialboot.core.update.snapshot import FactsOutsideBootSet
+from trialboot.core.update.compare_boots import list_boot_changes, list_failed_pre_checks
+from trialboot.core.update.host_snapshot import FactsOutsideBootSet
+from trialboot.core.update.modules_and_devices import (
+    BootTimeSetting,
+    Hardware,
+    Module,
+    ModuleFile,
+    ModulesForDevice,
+)
+from trialboot.core.update.name_changed_firmware import identify_changed_firmware_in_use
 
 V1 = "systemd.unified_cgroup_hierarchy=0"
 
 
 def objections(after, taken=USE, before=BEFORE, **facts):
     rows = list_boot_changes(before, after, taken, FactsOutsideBootSet(**facts))
-    return " ".join(list_objections(rows))
+    return " ".join(list_failed_pre_checks(rows))
 
 
 def with_arguments(line, boot=BEFORE):
@@ -46,7 +52,9 @@ def test_dropped_firmware_is_refused_for_uplink_and_root(driver, drives, had, is
     module = Module(name=driver, firmware=(had,), users=tuple(through.split()))
     taken = replace(USE, modules=(module,), equipment=Hardware(interfaces=(link,), devices=()))
     after = with_files(BEFORE, ModuleFile(name=driver, path="", firmware=(had,)))
-    after = replace(after, firmware=Tree(files=()), boot_set=replace(after.boot_set, firmware="x"))
+    after = replace(
+        after, firmware=HashedFileTree(files=()), boot_set=replace(after.boot_set, firmware="x")
+    )
     found = objections(after, taken, root_drivers=(top,) * (drives == "root"))
     assert ("the firmware other.bin is missing" in found) is is_refused
 
@@ -63,9 +71,9 @@ def test_file_that_only_the_next_kernels_driver_asks_for_is_used():
     idle = ModuleFile(name="nouveau", path="", firmware=("idle.bin",))
     after = with_files(NEXT, idle, ModuleFile(name="successor", path="", firmware=("new.bin",)))
     files = (*BEFORE.firmware.files, ("idle.bin", "3"), ("new.bin", "4"))
-    after = replace(after, firmware=Tree(files=files))
+    after = replace(after, firmware=HashedFileTree(files=files))
     rows = list_boot_changes(with_files(BEFORE, idle), after, USE)
-    assert name_used_firmware(after, rows) == ["firmware new.bin 4"]
+    assert identify_changed_firmware_in_use(after, rows) == ["firmware new.bin 4"]
 
 
 @pytest.mark.parametrize(
@@ -88,14 +96,18 @@ def test_argument_that_blacklists_a_needed_module_is_refused(line, refused):
 
 def test_blacklist_is_not_refused_if_the_card_gets_a_driver_anyway():
     after = with_arguments("modprobe.blacklist=mlx5_core")
-    by_name = Setting(kind="load at boot", subject="mlx5_core", value="load")
+    by_name = BootTimeSetting(kind="load at boot", subject="mlx5_core", value="load")
     assert not objections(after, replace(USE, settings=(by_name,)))
-    both = Driver(alias="pci:v15b3", modules=("mlx5_core", "vendors"))
+    both = ModulesForDevice(alias="pci:v15b3", modules=("mlx5_core", "vendors"))
     assert not objections(replace(after, modules=replace(TREE, drivers=(both,))))
 
 
 def test_blacklist_in_a_file_is_refused_once_it_is_new_and_in_the_initrd():
-    never = (Setting(kind="blacklist", subject="vxlan", value="install /bin/false", source="/f"),)
+    never = (
+        BootTimeSetting(
+            kind="blacklist", subject="vxlan", value="install /bin/false", source="/f"
+        ),
+    )
     taken = replace(USE, settings=never)
     assert "vxlan is blacklisted in the next boot (drives flannel.1; see /f)" in objections(
         NEXT, taken
@@ -144,7 +156,7 @@ def test_new_nvidia_driver_warns_that_its_libraries_stay(file):
     taken = replace(USE, modules=(Module(name="nvidia", version="550.90", path=path),))
     after = with_files(NEXT, ModuleFile(name=file, path=path, version="550.107"), names=(file,))
     rows = list_boot_changes(BEFORE, after, taken)
-    assert rows[0].risk is Risk.DANGER
+    assert rows[0].risk is ChangeRisk.DANGER
     assert "keeps the module 550.90, but not its libraries" in rows[0].why
     assert "the libraries of nvidia would not be rolled back" in summarize_changes(rows)
-    assert not list_objections(rows)
+    assert not list_failed_pre_checks(rows)

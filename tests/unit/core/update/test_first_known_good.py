@@ -6,13 +6,13 @@ from typing import Final
 import pytest
 
 from tests.unit.core.checks.samples import boot_set
-from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.packages.transaction import WHOLE
 from trialboot.core.timestamp import NEVER
-from trialboot.core.update.facts import Hardware, Interface, Module, ModuleTree
-from trialboot.core.update.first_known_good import can_be_provisional_known_good
-from trialboot.core.update.snapshot import BootDetail, Snapshot
+from trialboot.core.update.first_known_good import can_be_first_known_good
+from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
+from trialboot.core.update.modules_and_devices import Hardware, Interface, Module, ModuleTree
 
 BUILD: Final = "#1 SMP Ubuntu"
 UNREAD: Final = Unknown("not read")
@@ -33,10 +33,10 @@ TAKEN: Final = Snapshot(
 )
 
 
-def detail(release: str) -> BootDetail:
-    return BootDetail(
+def detail(release: str) -> BootSetDetails:
+    return BootSetDetails(
         boot_set=replace(boot_set(), release=release, modules=release, initrd=release),
-        firmware=Tree(files=()),
+        firmware=HashedFileTree(files=()),
         modules=ModuleTree(release=release, names=("igb",), builtin=()),
         build=BUILD,
     )
@@ -47,7 +47,7 @@ OLD, NEW = detail("old"), detail("new")
 
 @pytest.mark.parametrize("banner", [BUILD, f"{BUILD} (Ubuntu 5.15.0-160.170-generic)"])
 def test_running_kernel_can_be_provisional_known_good_if_next_kernel_differs(banner: str) -> None:
-    assert can_be_provisional_known_good(
+    assert can_be_first_known_good(
         replace(OLD, build=banner), NEW, TAKEN, release="old", build=BUILD
     )
 
@@ -66,6 +66,6 @@ def test_running_kernel_can_be_provisional_known_good_if_next_kernel_differs(ban
     ],
 )
 def test_mismatched_or_damaged_boot_set_cannot_be_provisional_known_good(
-    present: BootDetail, wanted: BootDetail, build: str
+    present: BootSetDetails, wanted: BootSetDetails, build: str
 ) -> None:
-    assert not can_be_provisional_known_good(present, wanted, TAKEN, release="old", build=build)
+    assert not can_be_first_known_good(present, wanted, TAKEN, release="old", build=build)

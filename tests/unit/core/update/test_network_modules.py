@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.update.facts import Interface, Module
+from trialboot.core.update.modules_and_devices import Interface, Module
 from trialboot.core.update.network_modules import find_network_modules, is_network_module
 
 ETH0 = Interface(name="eth0", driver="ice", bus="0000:3b:00.0", default_route=True)

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from tests.histories.files import Files, make_tree
-from trialboot.core.update.initrd_copies import (
-    BootFirmware,
+from trialboot.core.update.firmware_in_initrd import (
+    BootSetWithInitrdFirmware,
     find_loaded_firmware,
-    find_stale_paths,
+    find_outdated_firmware_in_initrd,
 )
 
 DRIVERS = {"ice": ("a", "g*")}
@@ -18,7 +18,7 @@ BEFORE = {"a": "old", "g1": "old", "unused": "old"}
 def boot(installed, copies=None, *, is_unread=True, is_same=True):
     detail = Files(drivers=DRIVERS, installed=installed, in_initrd={}).detail
     detail = replace(detail, has_kept_initrd=is_same)
-    return BootFirmware(detail, make_tree(copies or {}), is_unread=is_unread)
+    return BootSetWithInitrdFirmware(detail, make_tree(copies or {}), is_unread=is_unread)
 
 
 @pytest.mark.parametrize(
@@ -32,18 +32,18 @@ def boot(installed, copies=None, *, is_unread=True, is_same=True):
     ],
 )
 def test_each_changed_file_in_use_is_added_or_hidden(installed, paths):
-    assert find_stale_paths(boot(installed), boot(BEFORE), DRIVERS) == paths
+    assert find_outdated_firmware_in_initrd(boot(installed), boot(BEFORE), DRIVERS) == paths
 
 
 @pytest.mark.parametrize(("is_same", "paths"), [(True, {"a"}), (False, set())])
 def test_added_file_stays_until_the_initrd_is_rebuilt(is_same, paths):
     good = boot(BEFORE, {"a": "old"})
-    assert find_stale_paths(boot(BEFORE, is_same=is_same), good, {}) == paths
+    assert find_outdated_firmware_in_initrd(boot(BEFORE, is_same=is_same), good, {}) == paths
 
 
 def test_file_that_the_known_good_has_never_loaded_is_added():
     good = boot(BEFORE, {"a": "older"}, is_unread=False)
-    assert find_stale_paths(boot(BEFORE, is_same=False), good, DRIVERS) == {"a"}
+    assert find_outdated_firmware_in_initrd(boot(BEFORE, is_same=False), good, DRIVERS) == {"a"}
 
 
 def test_no_file_counts_as_missing_from_an_unread_initrd():

@@ -7,8 +7,8 @@ import pytest
 
 from tests.unit.core.update.module_trees import compared, tree
 from trialboot.core.update.change_summary import summarize_changes
-from trialboot.core.update.compare import list_objections
-from trialboot.core.update.facts import Interface, Module, ModuleFile, ModuleTree
+from trialboot.core.update.compare_boots import list_failed_pre_checks
+from trialboot.core.update.modules_and_devices import Interface, Module, ModuleFile, ModuleTree
 from trialboot.core.update.used_modules import (
     UsedModule,
     module_name_on_disk,
@@ -68,9 +68,9 @@ def test_future_usage_date_is_clamped_to_today() -> None:
 
 
 def test_missing_module_is_objection_only_if_in_use() -> None:
-    (objection,) = list_objections(compared(tree("nvme_tcp"), tree(), NVME))
+    (objection,) = list_failed_pre_checks(compared(tree("nvme_tcp"), tree(), NVME))
     assert objection.startswith("nvme_tcp is missing from the next kernel (in use); is a package")
-    assert not list_objections(compared(tree("nvme_tcp"), tree(), IDLE))
+    assert not list_failed_pre_checks(compared(tree("nvme_tcp"), tree(), IDLE))
 
 
 @pytest.mark.parametrize(("loaded", "word"), [((IDLE,), "loaded"), ((), "used")])
@@ -78,7 +78,7 @@ def test_missing_module_is_objection_if_used_in_last_seven_days(
     loaded: tuple[Module, ...], word: str
 ) -> None:
     rows = compared(tree("nvme_tcp"), tree(), *loaded, lately=("nvme_tcp",))
-    (objection,) = list_objections(rows)
+    (objection,) = list_failed_pre_checks(rows)
     assert "nvme_tcp is missing from the next kernel (used in the last 7 days)" in objection
     assert summarize_changes(rows).endswith(f"1 {word} module is missing from it: nvme_tcp.")
 
@@ -100,7 +100,9 @@ def test_module_also_missing_from_known_good_is_ignored() -> None:
 def test_no_objection_if_next_kernel_provides_module_in_any_form(
     after: ModuleTree, loaded: tuple[Module, ...]
 ) -> None:
-    assert not list_objections(compared(tree("nvme_tcp"), after, *loaded, lately=("nvme_tcp",)))
+    assert not list_failed_pre_checks(
+        compared(tree("nvme_tcp"), after, *loaded, lately=("nvme_tcp",))
+    )
 
 
 @pytest.mark.parametrize(("drivers", "objects"), [("new any", False), ("any", True)])
@@ -110,12 +112,14 @@ def test_missing_driver_is_accepted_only_if_new_driver_covers_its_devices(
     old = Module(name="old", references=2, path="kernel/drivers/scsi/old.ko")
     before = tree("old", "any", aliases={DISK: "old any", "old": "old", CARD: "other"})
     after = tree(*drivers.split(), aliases={DISK: drivers})
-    assert bool(list_objections(compared(before, after, old))) is objects
+    assert bool(list_failed_pre_checks(compared(before, after, old))) is objects
 
 
 def test_unbuilt_dkms_driver_is_objection_despite_alternative_driver() -> None:
     before = tree(module_name_on_disk(NVIDIA), aliases={CARD: "nvidia_current"})
-    (objection,) = list_objections(compared(before, tree(aliases={CARD: "nouveau"}), NVIDIA))
+    (objection,) = list_failed_pre_checks(
+        compared(before, tree(aliases={CARD: "nouveau"}), NVIDIA)
+    )
     assert objection.startswith("nvidia is missing from the next kernel (in use, and built apart")
     assert "«dkms status»" in objection
     assert compared(before, before, NVIDIA) == []
@@ -123,7 +127,7 @@ def test_unbuilt_dkms_driver_is_objection_despite_alternative_driver() -> None:
 
 def test_objection_mentions_dkms_even_if_dkms_module_is_not_loaded() -> None:
     before = replace(tree("zfs"), used=(ModuleFile(name="zfs", path="updates/dkms/zfs.ko"),))
-    (objection,) = list_objections(compared(before, tree(), lately=("zfs",)))
+    (objection,) = list_failed_pre_checks(compared(before, tree(), lately=("zfs",)))
     assert "«dkms status»" in objection
 
 
@@ -154,11 +158,11 @@ def test_unbuilt_dkms_module_in_use_is_objection_despite_namesake(
 ) -> None:
     after = replace(tree("amdgpu"), used=(ModuleFile(name="amdgpu", path=path),))
     rows = compared(tree("amdgpu"), after, loaded, lately=lately, built=built)
-    assert list_objections(rows) == ((NOT_BUILT.format("amdgpu"),) if objects else ())
+    assert list_failed_pre_checks(rows) == ((NOT_BUILT.format("amdgpu"),) if objects else ())
 
 
 def test_unbuilt_driver_of_the_uplink_is_objection() -> None:
     uplink = Interface(name="eth0", driver="ice", bus="pci", default_route=True)
     ice = Module(name="ice", path="updates/dkms/ice.ko")
     rows = compared(tree("ice"), tree(builtin=("ice",)), ice, built=("old",), links=(uplink,))
-    assert list_objections(rows) == (NOT_BUILT.format("ice"),)
+    assert list_failed_pre_checks(rows) == (NOT_BUILT.format("ice"),)

@@ -26,14 +26,14 @@ from tests.unit.verification.simulated_node import (
 from trialboot.cli.replay import replay_command
 from trialboot.cli.report import report_command
 from trialboot.config import parse_config
-from trialboot.core.baseline.baseline import Amendments
-from trialboot.core.checks.network.pings import Group, subjects_for_ping_groups
+from trialboot.core.baseline.baseline import BaselineAmendments
+from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.features.bundle.bundle_file import MAX_UNPACKED_BYTES, pack_bundle, unpack_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER
 from trialboot.features.bundle.replay import replay_bundle
 from trialboot.host.host import Host
-from trialboot.verification.judge_readings import share_equal_parts
+from trialboot.verification.judge_samples import deduplicate_sample_in_memory
 
 WITH_GPUS = Moment(replace(K3S, cluster=view(PROXY, APP, gpus=8)))
 Output = pytest.CaptureFixture[str]
@@ -101,15 +101,15 @@ def test_other_settings_claim_no_more_than_was_recorded(
 
 
 def test_pings_can_be_ignored_afterwards(tmp_path: Path) -> None:
-    bundle = unpack_bundle(export(tmp_path, Moment(silent=(Group.DNS,))))
-    ignoring = Amendments(ignore=tuple(subjects_for_ping_groups(Group.DNS)))
+    bundle = unpack_bundle(export(tmp_path, Moment(silent=(PingGroup.DNS,))))
+    ignoring = BaselineAmendments(ignore=tuple(baseline_names_of_ping_groups(PingGroup.DNS)))
     assert replay_bundle(bundle).outcome == "worse"
     assert replay_bundle(bundle, amendments=ignoring).outcome == "sound"
 
 
 def test_pings_that_were_never_sent_do_not_pass(tmp_path: Path) -> None:
     bundle = unpack_bundle(export(tmp_path, DEAD_UPLINK))
-    verdict = replay_bundle(bundle, amendments=Amendments(ignore=("*eth0*",)))
+    verdict = replay_bundle(bundle, amendments=BaselineAmendments(ignore=("*eth0*",)))
     assert any(why.startswith("not tried: proof: it never ran") for why in verdict.reasons)
 
 
@@ -185,7 +185,7 @@ def test_no_secret_is_in_a_bundle_or_in_a_public_record(tmp_path: Path, capsys: 
 
 def test_readings_share_their_equal_parts(lost_gpus: bytes) -> None:
     old, new = (unpack_bundle(lost_gpus).recording.readings[place] for place in (0, -1))
-    shared = share_equal_parts(new, old)
+    shared = deduplicate_sample_in_memory(new, old)
     assert shared == new
     assert shared.seen.network is old.seen.network
 

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from tests.fakes.folder import folder_host, write
-from trialboot.core.facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.features.doctor.kernel_updates import read_kernel_packages
-from trialboot.features.doctor.rules.facts import AptKernels, DnfKernels
+from trialboot.features.doctor.rules.facts_and_rows import AptKernels, DnfKernels
 
 STATUS = """\
 Package: curl

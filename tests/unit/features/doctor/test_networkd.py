@@ -6,8 +6,8 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.cli.shell import Shell
-from trialboot.features.doctor.safeguards import read_networkd_cleanup
-from trialboot.writers.dropins import DoctorSetting, drop_in_exists
+from trialboot.features.doctor.read_host_settings import read_networkd_cleanup
+from trialboot.writers.doctor_setting_files import DoctorSetting, drop_in_exists
 
 ROUTES, RULES = "ManageForeignRoutes", "ManageForeignRoutingPolicyRules"
 MAIN, LATE = "/etc/systemd/networkd.conf", "/usr/lib/systemd/networkd.conf.d/90-site.conf"

@@ -20,9 +20,9 @@ from tests.unit.loaders.host_folder import PLAIN
 from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import HostError
 from trialboot.core.trial.state import Decision
-from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD
+from trialboot.loaders.panic_and_watchdog_settings import WATCHDOG_IN_INITRD
 from trialboot.records import trial_records
-from trialboot.writers.dropins import DROP_INS, DoctorSetting
+from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting
 
 PANIC: Final = DROP_INS[DoctorSetting.PANIC].path
 WATCHDOG: Final = DROP_INS[DoctorSetting.WATCHDOG].path

@@ -2,20 +2,22 @@
 
 from tests.fakes.apiserver import ApiServer
 from tests.unit.features.fleet.rules.samples import make_entry
-from trialboot.cluster.api import Api
+from trialboot.cluster.api import ApiClient
 from trialboot.core.rollout.board import Board, BoardUpdate
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import read_board
 
 KERNEL = BoardUpdate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae")
 
 
-def entry(said: ReportKind = ReportKind.TRYING, node: str = "node-a", why: str = "") -> Entry:
+def entry(
+    said: BoardReportKind = BoardReportKind.TRYING, node: str = "node-a", why: str = ""
+) -> Entry:
     return make_entry(node=node, said=said, at="2026-12-18T18:31:10Z", candidate=KERNEL, why=why)
 
 
-def read(api: Api) -> Board:
+def read(api: ApiClient) -> Board:
     board = read_board(api)
     assert board is not None
     return board

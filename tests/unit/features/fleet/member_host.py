@@ -14,7 +14,7 @@ from tests.unit.features.fleet.rules.samples import NEW
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import boot_records, trial_records
+from trialboot.records import next_and_past_boot_records, trial_records
 
 MINE = "node.node-a"
 WAITING = flat_replace(trials.WAITING, armed_at="2026-01-01T00:00:00Z")
@@ -29,7 +29,11 @@ def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
     write(host.root, "/proc/uptime", "5000.00 9.00\n")
     write(host.root, "/etc/machine-id", f"{'5' * 32}\n")
     remembers(host, WAITING)
-    records.save(host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like))
+    records.save(
+        host,
+        next_and_past_boot_records.NEXT_BOOT,
+        replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like),
+    )
     return host
 
 

@@ -14,19 +14,24 @@ from tests.unit.features.fleet.member_host import MINE, armed_host, configure
 from tests.unit.features.fleet.member_host import WAITING as ARMED
 from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, WaitingOneShot
-from trialboot.core.rollout.entries import Rebooting
-from trialboot.core.shared_terms import Answer, Phase, ReportKind
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
+from trialboot.core.rollout.board_entries import Rebooting
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Hold
+from trialboot.core.trial.state_types import Hold
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.host import records
-from trialboot.records import boot_records, fleet_records, status_records, trial_records
-from trialboot.snapshot.waiting_update import is_candidate_waiting
+from trialboot.records import (
+    duration_and_counter_records,
+    fleet_records,
+    next_and_past_boot_records,
+    trial_records,
+)
+from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting
 from trialboot.workers import ask_fleet as ask_worker
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -52,7 +57,7 @@ class Down:
         return self.answer()
 
     def answer(self):
-        found = records.load(self.host, fleet_records.PERMISSION, LastAnswer)
+        found = records.load(self.host, fleet_records.PERMISSION, LastBoardAnswer)
         assert not isinstance(found, Unknown)
         return found
 
@@ -81,35 +86,35 @@ def said(server):
 
 def test_first_node_announces_its_trial_then_gets_permission_and_is_cordoned(down, server):
     asked = down.asks()
-    assert asked.permission.answer is Answer.GO
+    assert asked.permission.answer is BoardAnswer.GO
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
-    assert (said(server).said, said(server).candidate) == (ReportKind.TRYING, NEW)
+    assert (said(server).said, said(server).candidate) == (BoardReportKind.TRYING, NEW)
     assert sent(server) == ["GET", "PATCH"]
     claim = fleet_records.load_fleet_membership(down.host).claim
     assert (claim.fingerprint, claim.candidate) == (asked.fingerprint, NEW)
     assert isinstance(
-        records.load(down.host, fleet_records.WAITING, WaitingOneShot), WaitingOneShot
+        records.load(down.host, fleet_records.WAITING, OneShotAwaitingTurn), OneShotAwaitingTurn
     )
-    assert records.load(down.host, fleet_records.LAST_ANSWER, LastAnswer) == asked
+    assert records.load(down.host, fleet_records.LAST_ANSWER, LastBoardAnswer) == asked
     assert is_cordoned(server)
 
 
 def test_earlier_failure_of_this_node_stays_on_board(down, server):
-    failed = replace(says("node-a", ReportKind.WORSE, 0, "kernel 1"), why="no route")
+    failed = replace(says("node-a", BoardReportKind.WORSE, 0, "kernel 1"), why="no route")
     server.add_board({MINE: serialize_entry(failed)})
     assert down.asks().permission.is_granted
     assert [each.said for each in said(server).all_reports] == [
-        ReportKind.TRYING,
-        ReportKind.WORSE,
+        BoardReportKind.TRYING,
+        BoardReportKind.WORSE,
     ]
     assert failed in said(server).all_reports
 
 
 def test_second_node_waits_and_reports_only_its_reboot(down, server):
-    server.add_board({"node.worker-1": serialize_entry(says("worker-1", ReportKind.TRYING))})
+    server.add_board({"node.worker-1": serialize_entry(says("worker-1", BoardReportKind.TRYING))})
     server.add_node("worker-1")
     asked = down.asks()
-    assert asked.permission.answer is Answer.WAIT
+    assert asked.permission.answer is BoardAnswer.WAIT
     assert "worker-1" in asked.permission.why
     assert [entry.node for entry in asked.entries] == ["worker-1"]
     assert isinstance(said(server), Rebooting)
@@ -126,39 +131,39 @@ def alone(down):
     return down
 
 
-@pytest.mark.parametrize("others", [ReportKind.TRYING, ReportKind.WORSE])
+@pytest.mark.parametrize("others", [BoardReportKind.TRYING, BoardReportKind.WORSE])
 def test_go_alone_exemption_overrides_denial_and_trial_is_still_announced(alone, server, others):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", others))})
     server.add_node("worker-1")
     asked = alone.asks()
-    assert asked.permission.answer is Answer.GO
+    assert asked.permission.answer is BoardAnswer.GO
     assert "by the operator's decision, although" in asked.permission.why
     assert "worker-1" in asked.permission.why
-    assert said(server).said is ReportKind.TRYING
+    assert said(server).said is BoardReportKind.TRYING
     assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
 def test_go_alone_exemption_grants_permission_even_if_api_server_is_down(alone, server):
     server.refuse_connections()
     asked = alone.asks()
-    assert asked.permission.answer is Answer.GO
+    assert asked.permission.answer is BoardAnswer.GO
     assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
 def test_go_alone_exemption_grants_no_permission_if_next_boot_is_missing(alone):
     """Without what it changes nothing can be claimed, and a failure would not count."""
-    alone.host.path(boot_records.NEXT_BOOT).unlink()
-    assert alone.asks().permission.answer is Answer.WAIT
+    alone.host.path(next_and_past_boot_records.NEXT_BOOT).unlink()
+    assert alone.asks().permission.answer is BoardAnswer.WAIT
 
 
 def test_write_conflict_is_retried_until_timeout(down, server):
     server.fail_next(409, method="PATCH", path="configmaps")
-    assert down.asks().permission.answer is Answer.GO
+    assert down.asks().permission.answer is BoardAnswer.GO
     assert sent(server) == ["GET", "PATCH"] * 2
     server.change_board({MINE: None})
     server.fail_next(409, method="PATCH", times=99, path="configmaps")
     before = down.host.monotonic()
-    assert down.asks().permission.answer is Answer.AWAY
+    assert down.asks().permission.answer is BoardAnswer.AWAY
     assert 10 < down.host.monotonic() - before <= 20
 
 
@@ -168,13 +173,13 @@ def test_api_server_error_denies_permission(down, server, status):
         server.fail_next(status, times=9)
     else:
         server.refuse_connections()
-    assert down.asks().permission.answer is Answer.AWAY
+    assert down.asks().permission.answer is BoardAnswer.AWAY
     assert fleet_records.load_fleet_membership(down.host) == BoardMembership(seen=True)
 
 
 def test_deleted_board_ends_fleet_membership(down, server):
     server.remove_board()
-    assert down.asks().permission.answer is Answer.OFF
+    assert down.asks().permission.answer is BoardAnswer.OFF
     assert not fleet_records.load_fleet_membership(down.host).seen
     assert is_candidate_waiting(down.host, ARMED)
 
@@ -182,9 +187,11 @@ def test_deleted_board_ends_fleet_membership(down, server):
 def test_node_with_waiting_candidate_sends_no_request_after_board_is_deleted(down, server):
     candidate = ARMED.candidate
     records.save(down.host, fleet_records.MEMBERSHIP, BoardMembership())
-    waiting = WaitingOneShot(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
+    waiting = OneShotAwaitingTurn(
+        entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint
+    )
     records.save(down.host, fleet_records.WAITING, waiting)
-    assert down.asks().permission.answer is Answer.OFF
+    assert down.asks().permission.answer is BoardAnswer.OFF
     assert sent(server) == []
 
 
@@ -200,10 +207,11 @@ def test_node_without_board_is_cordoned_without_requesting_permission(single, se
     assert single.asks() is None
     assert capsys.readouterr().err == ""
     assert (
-        records.load(single.host, status_records.ABSENCE, Downtime).since == "2026-12-22T12:00:00Z"
+        records.load(single.host, duration_and_counter_records.ABSENCE, Downtime).since
+        == "2026-12-22T12:00:00Z"
     )
     assert sent(server) == []
-    assert records.load(single.host, fleet_records.WAITING, WaitingOneShot) is None
+    assert records.load(single.host, fleet_records.WAITING, OneShotAwaitingTurn) is None
     assert is_cordoned(server)
     condition = condition_of(server)
     assert (condition["status"], condition["reason"]) == ("Unknown", "TrialAhead")
@@ -289,15 +297,17 @@ def test_candidate_missing_from_next_boot_waits_without_requesting_permission(
     down, server, change
 ):
     if change == "gone":
-        down.host.path(boot_records.NEXT_BOOT).unlink()
+        down.host.path(next_and_past_boot_records.NEXT_BOOT).unlink()
     else:
         wanted = trials.OTHER if change == "another" else NEXT_BOOT.wanted
         parts = NEW.parts if change == "another" else ()
         records.save(
-            down.host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, wanted=wanted, parts=parts)
+            down.host,
+            next_and_past_boot_records.NEXT_BOOT,
+            replace(NEXT_BOOT, wanted=wanted, parts=parts),
         )
     asked = down.asks()
-    assert asked.permission.answer is Answer.WAIT
+    assert asked.permission.answer is BoardAnswer.WAIT
     assert "what it changes was not read" in asked.permission.why
     assert isinstance(said(server), Rebooting)
 
@@ -306,7 +316,7 @@ def test_node_waits_if_granted_permission_cannot_be_stored(down):
     """Else a candidate that fails would count as one that was never tried."""
     down.host.path(f"{daemon_paths.STATE}/.fleet.json.draft").mkdir()
     asked = down.asks()
-    assert asked.permission.answer is Answer.WAIT
+    assert asked.permission.answer is BoardAnswer.WAIT
     assert "fleet.json cannot be written" in asked.permission.why
     assert is_candidate_waiting(down.host, ARMED)
 
@@ -319,11 +329,11 @@ def test_permission_is_not_requested_again_after_turn_was_used(down):
 
 def test_retry_gives_permission_at_next_reboot_even_before_board_is_polled(down, server):
     """Also before the next look at the board."""
-    server.add_board({MINE: serialize_entry(says("node-a", ReportKind.WORSE))})
-    assert down.asks().permission.answer is Answer.FAILED
+    server.add_board({MINE: serialize_entry(says("node-a", BoardReportKind.WORSE))})
+    assert down.asks().permission.answer is BoardAnswer.FAILED
     forgiven = replace(ARMED, forgiven_at="2026-01-01T01:00:00Z")
     trial_records.save_decision(down.host, Decision(trial=forgiven))
-    assert down.asks().permission.answer is Answer.GO
+    assert down.asks().permission.answer is BoardAnswer.GO
 
 
 def test_configured_fleetlock_server_is_used_instead_of_board(down, server):
@@ -333,7 +343,7 @@ def test_configured_fleetlock_server_is_used_instead_of_board(down, server):
         configure(down.host, f'[fleet]\nlock = "{lock.url}"')
         assert "/etc/machine-id" in down.asks().permission.why
         machine.write_text(f"{'5' * 32}\n")
-        assert down.asks().permission.answer is Answer.GO
+        assert down.asks().permission.answer is BoardAnswer.GO
         records.save(down.host, fleet_records.MEMBERSHIP, BoardMembership())
         lock.holders["default"] = {"somebody"}
         assert not down.asks().permission.is_granted

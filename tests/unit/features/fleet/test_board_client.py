@@ -8,11 +8,11 @@ import pytest
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.kube_answers import Refused, failure
 from tests.unit.features.fleet.board_requests import entry, read, sent
-from trialboot.cluster.api import Api, ConflictError
+from trialboot.cluster.api import ApiClient, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.rollout.board import Gate
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet import board_client as boards
 from trialboot.features.fleet.board_client import (
     read_board,
@@ -30,24 +30,26 @@ MINE = "node.node-a"
 
 
 def test_read_board_returns_settings_and_entries_in_one_request(
-    api: Api, server: ApiServer
+    api: ApiClient, server: ApiServer
 ) -> None:
     server.add_board(
-        {"gate": "closed", "node.node-b": serialize_entry(entry(ReportKind.WORSE, "node-b"))}
+        {"gate": "closed", "node.node-b": serialize_entry(entry(BoardReportKind.WORSE, "node-b"))}
     )
     board = read(api)
     assert board.rules.gate is Gate.CLOSED
-    assert board.entries == (entry(ReportKind.WORSE, "node-b"),)
+    assert board.entries == (entry(BoardReportKind.WORSE, "node-b"),)
     assert sent(server) == [("GET", 200)]
 
 
-def test_read_board_returns_none_if_configmap_is_missing(api: Api, server: ApiServer) -> None:
+def test_read_board_returns_none_if_configmap_is_missing(
+    api: ApiClient, server: ApiServer
+) -> None:
     server.add_board()
     server.remove_board()
     assert read_board(api) is None
 
 
-def test_forbidden_read_error_mentions_missing_role_and_rolebinding(api: Api) -> None:
+def test_forbidden_read_error_mentions_missing_role_and_rolebinding(api: ApiClient) -> None:
     with pytest.raises(RefusedError, match=r"no right to read .*Role and RoleBinding"):
         read_board(api)
 
@@ -66,7 +68,7 @@ ODD: dict[str, dict[str, Any]] = {
 
 @pytest.mark.parametrize("case", ODD)
 def test_malformed_configmap_is_treated_as_unreachable_cluster(
-    api: Api, server: ApiServer, case: str
+    api: ApiClient, server: ApiServer, case: str
 ) -> None:
     server.add_board()
     server.fail_next(200, answer=Refused(200, {**CONFIGMAP, **ODD[case]}))
@@ -85,7 +87,7 @@ def test_malformed_configmap_is_treated_as_unreachable_cluster(
     ids=["a web server", "odd details", "no such path", "another object"],
 )
 def test_404_from_non_api_server_is_not_treated_as_missing_board(
-    api: Api, server: ApiServer, page: Refused
+    api: ApiClient, server: ApiServer, page: Refused
 ) -> None:
     server.fail_next(404, answer=page)
     with pytest.raises(ClusterAwayError, match="other than an API server"):
@@ -95,14 +97,14 @@ def test_404_from_non_api_server_is_not_treated_as_missing_board(
 # Writing
 
 
-def test_node_can_create_update_and_remove_its_entry(api: Api, server: ApiServer) -> None:
+def test_node_can_create_update_and_remove_its_entry(api: ApiClient, server: ApiServer) -> None:
     server.add_board({"gate": "asks"})
     board = write_entry(api, read(api), "node-a", entry())
     assert board.entry_for_node("node-a") == entry()
-    board = write_entry(api, board, "node-a", entry(ReportKind.WORSE, why="no route"))
+    board = write_entry(api, board, "node-a", entry(BoardReportKind.WORSE, why="no route"))
     assert server.board == {
         "gate": "asks",
-        MINE: serialize_entry(entry(ReportKind.WORSE, why="no route")),
+        MINE: serialize_entry(entry(BoardReportKind.WORSE, why="no route")),
     }
     board = write_entry(api, board, "node-a", None)
     assert (board.entries, server.board) == ((), {"gate": "asks"})
@@ -110,7 +112,9 @@ def test_node_can_create_update_and_remove_its_entry(api: Api, server: ApiServer
     assert sent(server) == [("GET", 200), *[("PATCH", 200)] * 3, ("GET", 200)]
 
 
-def test_write_to_concurrently_changed_board_raises_conflict(api: Api, server: ApiServer) -> None:
+def test_write_to_concurrently_changed_board_raises_conflict(
+    api: ApiClient, server: ApiServer
+) -> None:
     server.add_board()
     board = read(api)
     server.change_board({"gate": "closed"})
@@ -119,7 +123,7 @@ def test_write_to_concurrently_changed_board_raises_conflict(api: Api, server: A
     assert server.board == {"gate": "closed"}
 
 
-def test_write_to_deleted_board_raises_conflict(api: Api, server: ApiServer) -> None:
+def test_write_to_deleted_board_raises_conflict(api: ApiClient, server: ApiServer) -> None:
     server.add_board()
     board = read(api)
     server.remove_board()
@@ -127,7 +131,7 @@ def test_write_to_deleted_board_raises_conflict(api: Api, server: ApiServer) -> 
         write_entry(api, board, "node-a", entry())
 
 
-def test_forbidden_write_reports_missing_write_access(api: Api, server: ApiServer) -> None:
+def test_forbidden_write_reports_missing_write_access(api: ApiClient, server: ApiServer) -> None:
     server.add_board()
     board = read(api)
     server.cluster.has_role = False
@@ -135,7 +139,9 @@ def test_forbidden_write_reports_missing_write_access(api: Api, server: ApiServe
         write_entry(api, board, "node-a", entry())
 
 
-def test_admission_policy_denial_is_reported_with_its_message(api: Api, server: ApiServer) -> None:
+def test_admission_policy_denial_is_reported_with_its_message(
+    api: ApiClient, server: ApiServer
+) -> None:
     server.add_board()
     with pytest.raises(RefusedError, match="denied request: a node writes only its own entry"):
         write_entry(api, read(api), "node-b", entry(node="node-b"))
@@ -143,7 +149,7 @@ def test_admission_policy_denial_is_reported_with_its_message(api: Api, server: 
 
 
 def test_full_board_rejects_new_entries_but_allows_update_and_removal(
-    api: Api, server: ApiServer
+    api: ApiClient, server: ApiServer
 ) -> None:
     rows = {f"node.old-{number}": "x" * 4000 for number in range(226)}
     server.add_board(rows)
@@ -153,7 +159,7 @@ def test_full_board_rejects_new_entries_but_allows_update_and_removal(
         write_entry(api, board, "node-a", entry())
     assert server.writes == []
     server.change_board({MINE: serialize_entry(entry())})
-    board = write_entry(api, read(api), "node-a", entry(ReportKind.WORSE))
+    board = write_entry(api, read(api), "node-a", entry(BoardReportKind.WORSE))
     write_entry(api, board, "node-a", None)
     assert server.board == rows
 
@@ -163,9 +169,9 @@ def test_full_board_rejects_new_entries_but_allows_update_and_removal(
 
 @pytest.mark.parametrize("wanted", [entry(), None])
 def test_timed_out_write_is_not_repeated_if_server_applied_it(
-    api: Api, server: ApiServer, wanted: Entry | None
+    api: ApiClient, server: ApiServer, wanted: Entry | None
 ) -> None:
-    server.add_board({MINE: serialize_entry(entry(ReportKind.SOUND))})
+    server.add_board({MINE: serialize_entry(entry(BoardReportKind.SOUND))})
     board = read(api)
     server.fail_next(504, method="PATCH", applied=True)
     board = write_entry(api, board, "node-a", wanted)
@@ -175,7 +181,7 @@ def test_timed_out_write_is_not_repeated_if_server_applied_it(
 
 
 def test_timed_out_write_is_retried_once_if_server_did_not_apply_it(
-    api: Api, server: ApiServer
+    api: ApiClient, server: ApiServer
 ) -> None:
     server.add_board()
     board = read(api)
@@ -187,7 +193,9 @@ def test_timed_out_write_is_retried_once_if_server_did_not_apply_it(
     assert MINE in server.board
 
 
-def test_timed_out_write_is_not_retried_if_board_changed(api: Api, server: ApiServer) -> None:
+def test_timed_out_write_is_not_retried_if_board_changed(
+    api: ApiClient, server: ApiServer
+) -> None:
     server.add_board()
     stale = read(api)
     server.change_board({"gate": "closed"})
@@ -208,7 +216,7 @@ def test_timed_out_write_is_not_retried_if_board_changed(api: Api, server: ApiSe
     ("minor", "has"), [("29", False), ("30", True), ("31+", True), ("odd", None)]
 )
 def test_admission_policy_support_is_detected_from_server_version(
-    api: Api, server: ApiServer, minor: str, *, has: bool | None
+    api: ApiClient, server: ApiServer, minor: str, *, has: bool | None
 ) -> None:
     """A server without a version is not taken for an old one."""
     server.fail_next(200, answer=Refused(200, {"major": "1", "minor": minor}))

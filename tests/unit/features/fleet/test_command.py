@@ -6,16 +6,16 @@ from dataclasses import replace
 from tests.unit.cli.shell import Shell
 from tests.unit.features.fleet.rules.samples import NEW as KERNEL
 from tests.unit.report.states import NEW, state, trial
-from trialboot.core.rollout.board import LastAnswer, Permission
-from trialboot.core.shared_terms import Answer, Phase
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.host import records
 from trialboot.records import fleet_records
 
 NOW = "2026-01-01T12:00:00Z"
 FIRST = "worker-1 tries it first"
-LAST_ANSWER = LastAnswer(
+LAST_ANSWER = LastBoardAnswer(
     at="2026-01-01T11:56:00Z",
-    permission=Permission(answer=Answer.WAIT, why=FIRST),
+    permission=Permission(answer=BoardAnswer.WAIT, why=FIRST),
     fingerprint=NEW.boot_set.fingerprint,
     candidate=KERNEL,
 )
@@ -32,7 +32,7 @@ def test_fleet_command_shows_last_answer_and_its_age(shell: Shell) -> None:
 
 def test_fleet_command_rereads_board_even_if_last_answer_is_fresh(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
-    go = Permission(answer=Answer.GO, why="this node tries it first")
+    go = Permission(answer=BoardAnswer.GO, why="this node tries it first")
     shell.knows(state(armed, asked=replace(LAST_ANSWER, at="2026-01-01T11:59:50Z", permission=go)))
     shell.becomes = [state(armed, asked=replace(LAST_ANSWER, at=NOW), no_permission=FIRST)]
     assert shell.run("fleet") == 0
@@ -53,7 +53,7 @@ def test_fleet_command_detects_newly_created_board(shell: Shell) -> None:
 
 def test_fleet_command_returns_immediately_if_there_is_no_board(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
-    off = LastAnswer(at=NOW, permission=Permission(answer=Answer.OFF, why="no board"))
+    off = LastBoardAnswer(at=NOW, permission=Permission(answer=BoardAnswer.OFF, why="no board"))
     records.save(shell.host, fleet_records.LAST_ANSWER, off)
     assert shell.run("fleet") == 0
     assert (shell.asked, shell.clock.seconds) == (["LookAtBoard"], 0)

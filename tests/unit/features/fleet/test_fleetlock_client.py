@@ -8,10 +8,10 @@ import pytest
 from tests.fakes import pki
 from tests.fakes.folder import write
 from tests.fakes.lockserver import LockServer
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.facts import Unknown
 from trialboot.core.rollout.board import Permission
-from trialboot.core.shared_terms import Answer
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.fleetlock_client import (
     read_fleetlock_node_id,
     release_slot,
@@ -27,9 +27,9 @@ def server():
 
 
 def test_slot_blocks_other_nodes_until_released(server):
-    yes = Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
+    yes = Permission(answer=BoardAnswer.GO, why="the FleetLock server gave this node a slot")
     no = Permission(
-        answer=Answer.WAIT,
+        answer=BoardAnswer.WAIT,
         why="the FleetLock server gives no slot: all 1 semaphore slots currently locked",
     )
     assert request_pre_reboot_slot(server.url, "default", "a") == yes
@@ -44,7 +44,7 @@ def test_slot_blocks_other_nodes_until_released(server):
 
 def test_unknown_group_error_from_server_is_reported(server):
     permission = request_pre_reboot_slot(server.url, "others", "a")
-    assert permission.answer is Answer.WAIT
+    assert permission.answer is BoardAnswer.WAIT
     assert permission.why == 'the FleetLock server gives no slot: unknown group "others"'
     with pytest.raises(ClusterAwayError, match='not take the slot back: unknown group "others"'):
         release_slot(server.url, "others", "a")
@@ -52,7 +52,9 @@ def test_unknown_group_error_from_server_is_reported(server):
 
 def test_path_of_base_url_is_used_in_request(server):
     permission = request_pre_reboot_slot(f"{server.url}/base/", "default", "a")
-    assert permission == Permission(answer=Answer.AWAY, why="no FleetLock server: it answers 404")
+    assert permission == Permission(
+        answer=BoardAnswer.AWAY, why="no FleetLock server: it answers 404"
+    )
 
 
 @pytest.mark.parametrize(
@@ -74,7 +76,7 @@ def test_path_of_base_url_is_used_in_request(server):
 def test_unexpected_server_response_denies_permission(server, instead, why):
     server.instead = instead.replace(b"URL", server.url.encode())
     permission = request_pre_reboot_slot(server.url, "default", "a")
-    assert permission.answer is Answer.AWAY
+    assert permission.answer is BoardAnswer.AWAY
     assert permission.why.strip() == why.replace("URL", server.url)
     assert server.holders["default"] == set()
 
@@ -83,7 +85,7 @@ def test_refused_connection_denies_permission():
     with socket.create_server(("127.0.0.1", 0)) as free:
         url = f"http://127.0.0.1:{free.getsockname()[1]}"
     permission = request_pre_reboot_slot(url, "default", "a")
-    assert (permission.answer, permission.is_granted) == (Answer.AWAY, False)
+    assert (permission.answer, permission.is_granted) == (BoardAnswer.AWAY, False)
     assert permission.why == f"{url} did not answer: [Errno 111] Connection refused"
     with pytest.raises(ClusterAwayError, match="Connection refused"):
         release_slot(url, "default", "a")
@@ -95,12 +97,12 @@ def test_tls_requires_system_ca_and_matching_hostname(
     keys = pki.make(tmp_path)
     with LockServer(pair=keys.server) as server:
         permission = request_pre_reboot_slot(server.url, "default", "a")
-        assert permission.answer is Answer.AWAY
+        assert permission.answer is BoardAnswer.AWAY
         assert permission.why.startswith(
             f"{server.url} has a certificate that this host does not trust"
         )
         monkeypatch.setenv("SSL_CERT_FILE", str(keys.ca))  # OpenSSL's own name for the system's
-        assert request_pre_reboot_slot(server.url, "default", "a").answer is Answer.GO
+        assert request_pre_reboot_slot(server.url, "default", "a").answer is BoardAnswer.GO
         other = server.url.replace("127.0.0.1", "localhost")
         permission = request_pre_reboot_slot(other, "default", "a")
         assert "Hostname mismatch" in permission.why

@@ -12,19 +12,19 @@ from typing import Any
 from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.unit.features.fleet.board_requests import KERNEL, entry, read, sent
-from trialboot.cluster.api import Api, ConflictError
+from trialboot.cluster.api import ApiClient, ConflictError
 from trialboot.core.errors import ClusterError
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import update_entry_with_retries, write_entry
 from trialboot.features.fleet.rules.board_format import serialize_entry
-from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.host.host import Host
 
 
 def at_once(
-    server: ApiServer, root: Path, count: int, act: Callable[[Api, Board, str], Any]
+    server: ApiServer, root: Path, count: int, act: Callable[[ApiClient, Board, str], Any]
 ) -> dict[str, Any]:
     """Let so many nodes read the board, and then act in the same moment; return their results.
 
@@ -43,7 +43,7 @@ def at_once(
             sleep=lambda seconds: time.sleep(seconds / 5),
         )
         kubelet.write(host, cluster=cluster, user={"token": name})
-        with Api(host, timeout=300) as api:
+        with ApiClient(host, timeout=300) as api:
             board = read(api)
             all_have_read.wait()
             return act(api, board, name)
@@ -53,7 +53,7 @@ def at_once(
 
 
 def test_exactly_one_of_200_concurrent_writes_succeeds(server: ApiServer, tmp_path: Path) -> None:
-    def try_first(api: Api, board: Board, name: str) -> str:
+    def try_first(api: ApiClient, board: Board, name: str) -> str:
         try:
             write_entry(api, board, name, entry(node=name))
         except ConflictError:
@@ -73,7 +73,7 @@ def test_exactly_one_of_200_concurrent_writes_succeeds(server: ApiServer, tmp_pa
 def test_concurrent_nodes_claim_exactly_the_available_turns_using_few_requests(
     server: ApiServer, tmp_path: Path
 ) -> None:
-    def ask_for_a_place(api: Api, board: Board, name: str) -> bool:
+    def ask_for_a_place(api: ApiClient, board: Board, name: str) -> bool:
         given = []
 
         def decide(board: Board) -> Entry | None:
@@ -86,7 +86,8 @@ def test_concurrent_nodes_claim_exactly_the_available_turns_using_few_requests(
         return given[-1]
 
     proofs = {
-        f"node.old-{n}": serialize_entry(entry(ReportKind.SOUND, f"old-{n}")) for n in range(8)
+        f"node.old-{n}": serialize_entry(entry(BoardReportKind.SOUND, f"old-{n}"))
+        for n in range(8)
     }
     server.add_board(proofs)
     assert sum(at_once(server, tmp_path, 40, ask_for_a_place).values()) == 8

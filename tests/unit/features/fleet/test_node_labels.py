@@ -10,12 +10,12 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.trial.machine.node_updates import make_node_update_action
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
 from trialboot.features.fleet.rules.node_summary import RETRY, SUMMARY, parse_summary
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import node_records, trial_records
+from trialboot.records import node_object_records, trial_records
 from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.workers import node, uninstall
 
@@ -33,7 +33,7 @@ def host(host: Host, server: ApiServer) -> Host:
 def deliver(host: Host, trial: Trial, reason: str = "BootProven") -> None:
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{trial.boot}\n")
     trial_records.save_decision(host, Decision(trial=trial))
-    node_records.save_desired_state(
+    node_object_records.save_desired_state(
         host, make_node_update_action(trial, AT, reason, "words").desired
     )
     node.work(host)

@@ -25,18 +25,18 @@ from tests.unit.features.fleet.rules.own_entries import BLESSED
 from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.core import daemon_paths
 from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
-from trialboot.core.rollout.board import BoardMembership, ClaimedTurn, LastAnswer
-from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, LastTakenTurn
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.poll import PollState
-from trialboot.features.fleet.stored_state import LOOKED, read_fleet_refusal
+from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.stored_board_answers import LOOKED, read_fleet_refusal
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import boot_records, fleet_records
+from trialboot.records import fleet_records, next_and_past_boot_records
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers import reboot_flag
+from trialboot.writers import reboot_required_file
 
 pytestmark = pytest.mark.usefixtures("compared")
 
@@ -47,7 +47,7 @@ def host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
 
 
 def had_leave(host: Host) -> None:
-    claim = ClaimedTurn(
+    claim = LastTakenTurn(
         fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at="2026-01-01T00:10:00Z"
     )
     records.save(
@@ -57,9 +57,9 @@ def had_leave(host: Host) -> None:
     )
 
 
-def asked(host: Host) -> LastAnswer:
-    found = records.load(host, fleet_records.LAST_ANSWER, LastAnswer)
-    assert isinstance(found, LastAnswer)
+def asked(host: Host) -> LastBoardAnswer:
+    found = records.load(host, fleet_records.LAST_ANSWER, LastBoardAnswer)
+    assert isinstance(found, LastBoardAnswer)
     return found
 
 
@@ -70,7 +70,7 @@ def sent(server: ApiServer) -> list[str]:
     return methods
 
 
-def said(server: ApiServer) -> ReportKind | None:
+def said(server: ApiServer) -> BoardReportKind | None:
     entry = parse_board(server.board, "").entry_for_node("node-a")
     return entry.said if entry else None
 
@@ -90,7 +90,7 @@ def test_node_needs_no_permission_if_board_rbac_was_never_applied(
     server.cluster.has_role = False
     poll_worker.work(host)
     assert sent(server) == ["GET"]
-    assert asked(host).permission.answer is Answer.OFF
+    assert asked(host).permission.answer is BoardAnswer.OFF
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
     membership = fleet_records.load_fleet_membership(host)
     assert (membership.seen, membership.looked_at) == (False, asked(host).at)
@@ -107,7 +107,7 @@ def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
     had_leave(host)
     with pytest.raises(Exception, match="no kubelet credential found"):
         poll_worker.work(host)
-    assert asked(host).permission.answer is Answer.AWAY
+    assert asked(host).permission.answer is BoardAnswer.AWAY
 
 
 def test_idle_poll_sends_one_get_and_checks_server_version_only_first_time(
@@ -129,7 +129,7 @@ def test_deleted_board_ends_fleet_membership(host: Host, server: ApiServer) -> N
     server.remove_board()
     poll_worker.work(host)
     assert not fleet_records.load_fleet_membership(host).seen
-    assert asked(host).permission.answer is Answer.OFF
+    assert asked(host).permission.answer is BoardAnswer.OFF
 
 
 def test_unreachable_api_server_denies_permission_once_board_was_seen(
@@ -196,8 +196,8 @@ def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_ent
     host: Host, server: ApiServer
 ) -> None:
     first, other = (
-        says("worker-1", ReportKind.TRYING),
-        says("worker-2", ReportKind.SOUND, 0, "kernel 1"),
+        says("worker-1", BoardReportKind.TRYING),
+        says("worker-2", BoardReportKind.SOUND, 0, "kernel 1"),
     )
     server.add_board({f"node.{entry.node}": serialize_entry(entry) for entry in (first, other)})
     server.add_node("worker-1")
@@ -209,7 +209,9 @@ def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_ent
 
 def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
     records.save(
-        host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, wanted=trials.OTHER, parts=NEW.parts)
+        host,
+        next_and_past_boot_records.NEXT_BOOT,
+        replace(NEXT_BOOT, wanted=trials.OTHER, parts=NEW.parts),
     )
     poll_worker.work(host)
     assert "was not read since it was armed" in read_fleet_refusal(host, WAITING).why
@@ -217,12 +219,16 @@ def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
 
 @pytest.mark.parametrize(
     ("trial", "word"),
-    [(BLESSED, ReportKind.SOUND), (trials.BACK, ReportKind.WORSE), (trials.STEADY, None)],
+    [
+        (BLESSED, BoardReportKind.SOUND),
+        (trials.BACK, BoardReportKind.WORSE),
+        (trials.STEADY, None),
+    ],
 )
 def test_board_entry_changes_from_trying_to_the_trial_result(
-    host: Host, server: ApiServer, trial: Trial, word: ReportKind | None
+    host: Host, server: ApiServer, trial: Trial, word: BoardReportKind | None
 ) -> None:
-    server.add_board({MINE: serialize_entry(says("node-a", ReportKind.TRYING))})
+    server.add_board({MINE: serialize_entry(says("node-a", BoardReportKind.TRYING))})
     had_leave(host)
     remembers(host, trial)
     poll_worker.work(host)
@@ -235,11 +241,11 @@ def test_board_entry_changes_from_trying_to_the_trial_result(
 def test_board_entry_still_says_trying_while_trial_record_is_from_previous_boot(
     host: Host, server: ApiServer
 ) -> None:
-    server.add_board({MINE: serialize_entry(says("node-a", ReportKind.TRYING))})
+    server.add_board({MINE: serialize_entry(says("node-a", BoardReportKind.TRYING))})
     had_leave(host)
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{trials.LATER}\n")
     poll_worker.work(host)
-    assert said(server) is ReportKind.TRYING
+    assert said(server) is BoardReportKind.TRYING
 
 
 def test_membership_ends_if_board_is_deleted_during_write_retry(
@@ -265,13 +271,13 @@ def test_reboot_is_requested_if_candidate_was_armed_in_earlier_boot(
     host: Host, server: ApiServer
 ) -> None:
     poll_worker.work(host)
-    assert (said(server), looked(host).calls) == (ReportKind.NEXT, True)
+    assert (said(server), looked(host).calls) == (BoardReportKind.NEXT, True)
 
 
 def test_no_reboot_is_requested_if_reboot_required_flag_exists(
     host: Host, server: ApiServer
 ) -> None:
-    write(host.root, reboot_flag.FLAG, "*** System restart required ***\n")
+    write(host.root, reboot_required_file.FLAG, "*** System restart required ***\n")
     poll_worker.work(host)
     assert not has_called(host, server)
 
@@ -313,10 +319,10 @@ def test_first_node_writes_board_entry_three_times_per_trial(
     remembers(host, flat_replace(WAITING, armed_at=host.timestamp()))
     poll_worker.work(host)
     ask_worker.work(goes_down(host))
-    assert said(server) is ReportKind.TRYING
+    assert said(server) is BoardReportKind.TRYING
     remembers(host, BLESSED)
     poll_worker.work(host)
-    assert said(server) is ReportKind.SOUND
+    assert said(server) is BoardReportKind.SOUND
     assert sent(server) == ["GET", "PATCH"] * 3
 
 

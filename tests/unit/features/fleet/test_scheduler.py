@@ -17,19 +17,19 @@ from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.config import Config, FleetConfig, NodeConfig
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.rollout.board import BoardMembership, LastAnswer, Permission, Recall
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, Permission, Recall
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.state import Decision
-from trialboot.daemon.fleet import FleetPollScheduler
-from trialboot.features.fleet.rules.poll import PollState
+from trialboot.daemon.board_polling import FleetPollScheduler
+from trialboot.features.fleet.rules.board_poll import PollState
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
-from trialboot.features.fleet.stored_state import LOOKED
+from trialboot.features.fleet.stored_board_answers import LOOKED
 from trialboot.host import records
 from trialboot.records import fleet_records
-from trialboot.writers import reboot_flag
+from trialboot.writers import reboot_required_file
 
 HOUR, DAY = 3600, 86400
-FAILED = Permission(answer=Answer.FAILED, why="it failed on worker-1")
+FAILED = Permission(answer=BoardAnswer.FAILED, why="it failed on worker-1")
 
 
 class FleetDesk(Desk):
@@ -67,7 +67,7 @@ class FleetDesk(Desk):
         records.save(
             self.host,
             fleet_records.LAST_ANSWER,
-            LastAnswer(at=now, permission=self.permission, fingerprint=waits, **self.more),
+            LastBoardAnswer(at=now, permission=self.permission, fingerprint=waits, **self.more),
         )
         records.save(self.host, LOOKED, PollState(boot=trials.HERE, calls=self.calls))
         before = fleet_records.load_fleet_membership(self.host)
@@ -130,7 +130,7 @@ def test_operator_request_before_first_snapshot_starts_no_poll(desk: FleetDesk) 
 
 
 def test_armed_node_without_board_polls_only_daily(desk: FleetDesk) -> None:
-    desk.seen, desk.permission = False, Permission(answer=Answer.OFF, why="no board")
+    desk.seen, desk.permission = False, Permission(answer=BoardAnswer.OFF, why="no board")
     desk.arms()
     assert len(desk.later(DAY)) <= 2
     assert len(desk.later(10 * DAY)) == 10
@@ -242,7 +242,7 @@ def test_denial_reason_is_exposed_until_permission_is_given(desk: FleetDesk) -> 
 
 
 def test_node_sets_reboot_required_flag_only_while_it_has_its_turn(desk: FleetDesk) -> None:
-    flag = desk.host.path(reboot_flag.FLAG)
+    flag = desk.host.path(reboot_required_file.FLAG)
     desk.arms()
     desk.calls = True
     desk.later(20)
@@ -262,7 +262,7 @@ def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
     desk.remembers(BoardMembership(seen=True, looked_at=at(719)))
     desk.arms()
     desk.fleet.reschedule_if_changed()
-    assert not desk.host.exists(reboot_flag.FLAG)
+    assert not desk.host.exists(reboot_required_file.FLAG)
 
 
 def test_unwritable_reboot_required_flag_is_reported(desk: FleetDesk) -> None:
@@ -314,7 +314,7 @@ def test_recalled_node_sets_reboot_required_only_in_its_turn(
     desk.remembers(BoardMembership(seen=True))
     desk.decision, desk.more = Decision(trial=RECALLED), {"return_turn": turn}
     desk.later(20)
-    assert desk.host.exists(reboot_flag.FLAG) is is_raised
+    assert desk.host.exists(reboot_required_file.FLAG) is is_raised
 
 
 def test_node_needs_no_reservation_if_operator_lets_it_bypass_the_fleet(desk: FleetDesk) -> None:
@@ -338,4 +338,4 @@ def test_node_without_a_board_asks_once_for_its_second_trial(
         trial=flat_replace(trials.WAITING, forgiven=(inconclusive,), armed_at=at(armed_at))
     )
     desk.fleet.reschedule_if_changed()
-    assert desk.host.exists(reboot_flag.FLAG) is is_raised
+    assert desk.host.exists(reboot_required_file.FLAG) is is_raised

@@ -8,19 +8,19 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, at, says
 from tests.unit.report.states import NEW, state, trial
-from trialboot.core.rollout.board import BoardUpdate, LastAnswer, Permission
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Answer, Phase, ReportKind
-from trialboot.features.fleet.board_reports import format_change_part
+from trialboot.core.rollout.board import BoardUpdate, LastBoardAnswer, Permission
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
+from trialboot.features.fleet.format_board_reports import format_update_part
 from trialboot.features.fleet.screen import render_fleet_screen
-from trialboot.report.layout import Style, render_blocks
-from trialboot.report.older_states import complete_state
+from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 
 FIRST = "worker-1 tries it first"
 BOTH = BoardUpdate(parts=(KERNEL, FIRMWARE), like="ice")
-LAST_ANSWER = LastAnswer(
+LAST_ANSWER = LastBoardAnswer(
     at=at(7),
-    permission=Permission(answer=Answer.WAIT, why=FIRST),
+    permission=Permission(answer=BoardAnswer.WAIT, why=FIRST),
     fingerprint=NEW.boot_set.fingerprint,
     candidate=BOTH,
 )
@@ -29,7 +29,7 @@ NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this upda
 
 def lines(phase: Phase = Phase.ARMED, **view: Any) -> list[str]:
     made = trial(phase, candidate=None if phase is Phase.STEADY else NEW)
-    return render_blocks(render_fleet_screen(state(made, **view), "4 minutes"), Style())
+    return render_blocks(render_fleet_screen(state(made, **view), "4 minutes"), TerminalStyle())
 
 
 def reports(screen: list[str]) -> list[str]:
@@ -40,13 +40,16 @@ def reports(screen: list[str]) -> list[str]:
 
 def waiting(*entries: Entry, why: str = FIRST) -> list[str]:
     asked = replace(
-        LAST_ANSWER, entries=entries, permission=Permission(answer=Answer.WAIT, why=why)
+        LAST_ANSWER, entries=entries, permission=Permission(answer=BoardAnswer.WAIT, why=why)
     )
     return lines(asked=asked, is_member=True, no_permission=why)
 
 
 def test_node_is_labelled_as_another_kind_only_if_both_kinds_are_known() -> None:
-    entries = (says("a", ReportKind.SOUND, like=""), says("b", ReportKind.SOUND, like="mlx5"))
+    entries = (
+        says("a", BoardReportKind.SOUND, like=""),
+        says("b", BoardReportKind.SOUND, like="mlx5"),
+    )
     asked = replace(LAST_ANSWER, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
     known = lines(asked=asked, is_member=True, no_permission=FIRST)
     assert [line.endswith("another node group") for line in reports(known)] == [False, True]
@@ -57,8 +60,8 @@ def test_node_is_labelled_as_another_kind_only_if_both_kinds_are_known() -> None
 
 
 def test_screen_of_large_fleet_lists_failures_first_and_summarizes_the_rest() -> None:
-    proofs = [says(f"w-{number}", ReportKind.SOUND) for number in range(300)]
-    found = reports(waiting(*proofs, says("bad", ReportKind.WORSE)))
+    proofs = [says(f"w-{number}", BoardReportKind.SOUND) for number in range(300)]
+    found = reports(waiting(*proofs, says("bad", BoardReportKind.WORSE)))
     assert found[0].split()[:2] == ["bad", "failed"]
     assert found[10:] == ["  … and 291 passed"]
 
@@ -80,16 +83,16 @@ def test_headline_explains_a_missing_or_stale_fleet_answer(view: Any, said: str)
 def test_headline_says_there_is_no_board_if_state_file_lacks_fleet_key() -> None:
     made = state(trial(Phase.STEADY))
     del made["fleet"]
-    assert render_fleet_screen(complete_state(made), "")[0].state == "NO BOARD"
+    assert render_fleet_screen(add_missing_state_keys(made), "")[0].state == "NO BOARD"
 
 
 def test_idle_screen_shows_last_tried_candidate() -> None:
-    permission = Permission(answer=Answer.GO, why="no change waits here")
+    permission = Permission(answer=BoardAnswer.GO, why="no change waits here")
     asked = replace(
         LAST_ANSWER,
         permission=permission,
         fingerprint=None,
-        entries=(says("b", ReportKind.SOUND),),
+        entries=(says("b", BoardReportKind.SOUND),),
     )
     assert lines(Phase.STEADY, asked=asked, is_member=True) == [
         "IDLE: no update waits for its turn here",
@@ -105,14 +108,16 @@ def test_idle_screen_shows_last_tried_candidate() -> None:
 
 
 def test_screen_of_recalled_node_shows_which_node_goes_first() -> None:
-    asked = replace(LAST_ANSWER, return_turn=Permission(answer=Answer.WAIT, why="a goes first"))
+    asked = replace(
+        LAST_ANSWER, return_turn=Permission(answer=BoardAnswer.WAIT, why="a goes first")
+    )
     found = lines(Phase.RECOVERED, asked=asked, is_member=True)
     assert found[0] == "WAITING: this node needs a reboot, but a goes first"
 
 
 def test_headline_says_what_holds_back_a_change_that_has_permission() -> None:
     asked = replace(
-        LAST_ANSWER, permission=Permission(answer=Answer.GO, why="this node tries it first")
+        LAST_ANSWER, permission=Permission(answer=BoardAnswer.GO, why="this node tries it first")
     )
     found = lines(asked=asked, is_member=True, no_permission="a is to be rebooted first")
     assert found[0] == "WAITING: a is to be rebooted first"
@@ -130,7 +135,7 @@ def test_headline_says_what_holds_back_a_change_that_has_permission() -> None:
     ],
 )
 def test_each_part_of_a_change_is_shown_without_its_digest(part: str, shown: str) -> None:
-    assert format_change_part(part) == shown
+    assert format_update_part(part) == shown
 
 
 def test_headline_says_cleared_if_operator_lets_node_bypass_the_fleet() -> None:
@@ -139,7 +144,9 @@ def test_headline_says_cleared_if_operator_lets_node_bypass_the_fleet() -> None:
 
 
 def test_headline_gives_the_reason_if_board_is_unreachable() -> None:
-    away = replace(LAST_ANSWER, permission=Permission(answer=Answer.AWAY, why="no route to host"))
+    away = replace(
+        LAST_ANSWER, permission=Permission(answer=BoardAnswer.AWAY, why="no route to host")
+    )
     said = lines(asked=away, is_member=True, no_permission="no route to host")
     assert said[0] == "NO ANSWER: no route to host"
     assert "reported" not in "".join(said)
@@ -147,7 +154,7 @@ def test_headline_gives_the_reason_if_board_is_unreachable() -> None:
 
 def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
     entries = tuple(
-        altered(says(node, ReportKind.SOUND, minute), soaking=True)
+        altered(says(node, BoardReportKind.SOUND, minute), soaking=True)
         for node, minute in (("a", 0), ("b", 6))
     )
     asked = replace(
@@ -162,6 +169,6 @@ def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
 
 
 def test_screen_suggests_may_reboot_command_if_reservation_is_required() -> None:
-    go = Permission(answer=Answer.GO, why="this node tries it first")
+    go = Permission(answer=BoardAnswer.GO, why="this node tries it first")
     found = lines(asked=replace(LAST_ANSWER, permission=go, must_reserve=True), is_member=True)
     assert found[-1] == "Reserve the turn before the reboot: trialboot may-reboot"

@@ -13,14 +13,14 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.rules.nodes import BLESSED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
-from trialboot.core.facts import BootId
-from trialboot.core.rollout.board import LastAnswer
-from trialboot.core.shared_terms import IN_VAIN, Answer
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.status_enums import IN_VAIN, BoardAnswer
 from trialboot.core.trial.state import Decision
-from trialboot.features.fleet.stored_state import read_last_fleet_answer
+from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import boot_records, fleet_records, trial_records
+from trialboot.records import fleet_records, next_and_past_boot_records, trial_records
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
@@ -38,7 +38,9 @@ class Node:
         write(root, "/etc/machine-id", f"{'5' * 32}\n")
         write(root, "/proc/uptime", "5000.00 9.00\n")
         records.save(
-            self.host, boot_records.NEXT_BOOT, replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like)
+            self.host,
+            next_and_past_boot_records.NEXT_BOOT,
+            replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like),
         )
         self.boot("first")
 
@@ -56,20 +58,20 @@ class Node:
         trial = flat_replace(WAITING, boot=BootId(name), armed_at=at(0), judged=BLESSED.judged)
         trial_records.save_decision(self.host, Decision(trial=trial))
 
-    def poll(self) -> LastAnswer:
+    def poll(self) -> LastBoardAnswer:
         poll_worker.work(self.host)
         asked = read_last_fleet_answer(self.host)
         assert asked is not None
         return asked
 
-    def may_reboot(self) -> LastAnswer:
+    def may_reboot(self) -> LastBoardAnswer:
         records.save(self.host, REBOOT_INTENT, self.host.timestamp())
         return self.poll()
 
-    def shut_down(self) -> Answer:
+    def shut_down(self) -> BoardAnswer:
         ask_worker.work(self.host)
-        asked = records.load(self.host, fleet_records.PERMISSION, LastAnswer)
-        assert isinstance(asked, LastAnswer)
+        asked = records.load(self.host, fleet_records.PERMISSION, LastBoardAnswer)
+        assert isinstance(asked, LastBoardAnswer)
         return asked.permission.answer
 
 
@@ -90,15 +92,15 @@ def test_reboot_permission_is_denied_until_a_lock_slot_is_free(node: Node) -> No
     assert "gives no slot" in node.may_reboot().permission.why
     node.slots.clear()
     assert node.may_reboot().reserved_at == node.host.timestamp()
-    assert node.shut_down() is Answer.GO
+    assert node.shut_down() is BoardAnswer.GO
 
 
 def test_shutdown_uses_reserved_slot_if_lock_server_is_down(node: Node) -> None:
     node.may_reboot()
     node.lock.instead = NO_ANSWER
-    assert node.shut_down() is Answer.GO
+    assert node.shut_down() is BoardAnswer.GO
     node.minute = 60
-    assert node.shut_down() is Answer.AWAY
+    assert node.shut_down() is BoardAnswer.AWAY
 
 
 def test_unused_slot_is_released_after_an_hour(node: Node) -> None:
@@ -114,16 +116,16 @@ def test_unused_slot_is_released_after_an_hour(node: Node) -> None:
 def test_permission_is_denied_after_two_reservations_lead_to_no_trial(node: Node) -> None:
     for boot in ("second", "third"):
         assert node.may_reboot().permission.is_granted
-        assert node.shut_down() is Answer.GO
+        assert node.shut_down() is BoardAnswer.GO
         node.boot(boot)
         node.minute += 30
     assert node.may_reboot().permission.why == IN_VAIN
     assert node.slots == set()
-    assert node.shut_down() is Answer.WAIT
+    assert node.shut_down() is BoardAnswer.WAIT
 
 
 def test_refusal_of_the_server_outweighs_a_reservation(node: Node) -> None:
     node.may_reboot()
     node.slots.clear()
     node.slots.add("another node")
-    assert node.shut_down() is Answer.WAIT
+    assert node.shut_down() is BoardAnswer.WAIT

@@ -16,25 +16,25 @@ from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.rules.applications import app, seen
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, says
-from trialboot.cluster.view import parse_pods_that_should_run
+from trialboot.cluster.read_node_and_pods import parse_pods_that_should_run
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.baseline.cluster_items import Resource
+from trialboot.core.baseline.cluster_items import ExtendedResource
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.rollout.board import BoardMembership, LastAnswer
-from trialboot.core.rollout.entries import Entry, Soaking
-from trialboot.core.shared_terms import Answer, ReportKind
-from trialboot.core.trial.boot_end import BootEnd, BootEnds, Ending
+from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer
+from trialboot.core.rollout.board_entries import Entry, Soaking
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.etcd_quorum import new_quorum_turn
-from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
+from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
+from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer, read_reservation
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import boot_records, fleet_records, trial_records
+from trialboot.records import fleet_records, next_and_past_boot_records, trial_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.verification.workload_store import remember_workloads
+from trialboot.verification.remember_pods import remember_workloads
 from trialboot.workers import ask_fleet as ask_worker
 from trialboot.workers import fleet as poll_worker
 
@@ -56,7 +56,9 @@ class Node:
         write(root, "/proc/uptime", "5000.00 9.00\n")
         write(root, "/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
         records.save(
-            self.at(0), boot_records.NEXT_BOOT, replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like)
+            self.at(0),
+            next_and_past_boot_records.NEXT_BOOT,
+            replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like),
         )
 
     def at(self, minute: int) -> Host:
@@ -73,11 +75,11 @@ class Node:
         poll_worker.work(self.at(minute))
         return parse_board(self.server.board, "").entry_for_node("node-a")
 
-    def shut_down_without_api_server(self, minute: int) -> Answer:
+    def shut_down_without_api_server(self, minute: int) -> BoardAnswer:
         self.server.refuse_connections()
         ask_worker.work(self.at(minute))
-        asked = records.load(self.at(minute), fleet_records.PERMISSION, LastAnswer)
-        assert isinstance(asked, LastAnswer)
+        asked = records.load(self.at(minute), fleet_records.PERMISSION, LastBoardAnswer)
+        assert isinstance(asked, LastBoardAnswer)
         return asked.permission.answer
 
 
@@ -110,7 +112,7 @@ def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:
 
 def test_lost_gpu_blocks_soak_even_after_baseline_is_relearned(soaking: Node) -> None:
     baseline = Baseline(format=1, learned_at=CLAIM.at, boot="", kernel="", **NO_NETWORK)
-    with_gpu = replace(baseline, resources=(Resource(name=GPU, amount=1),))
+    with_gpu = replace(baseline, resources=(ExtendedResource(name=GPU, amount=1),))
     records.save(soaking.at(0), BASELINES, (with_gpu,))
     soaking.poll(0)
     records.save(soaking.at(0), BASELINES, (baseline,))
@@ -123,8 +125,10 @@ def test_reset_in_the_soak_gives_the_update_up_at_the_first_poll(soaking: Node) 
     begun, release = soaking.poll(0), BLESSED.known_good.release
     soaking.has(replace(BLESSED, boot="next"), BoardMembership(seen=True, claim=CLAIM))
     write(soaking.root, "/proc/sys/kernel/random/boot_id", "next\n")
-    reset = BootEnd(boot="b", found_in="next", at=begun.at, release=release, how=Ending.UNKNOWN)
-    boot_records.ENDS.save(soaking.at(10), BootEnds(boot="next", ends=(reset,)))
+    reset = BootEnd(
+        boot="b", found_in="next", at=begun.at, release=release, how=BootEndKind.UNKNOWN
+    )
+    next_and_past_boot_records.ENDS.save(soaking.at(10), BootEnds(boot="next", ends=(reset,)))
     soaking.poll(10)
     assert "a hang or a power cut" in read_last_fleet_answer(soaking.at(10)).recall.trouble
 
@@ -133,7 +137,7 @@ def test_waiting_node_reports_what_its_verification_has_seen(control_plane: Node
     pods, host = view(app("db")), control_plane.at(0)
     sound = Judgement(boot=WAITING.boot, at=host.timestamp(), verdict=BLESSED.judged)
     remember_workloads(host, sound, pods)
-    asking = replace(says("other", ReportKind.SOUND), failing=seen(pods).working)
+    asking = replace(says("other", BoardReportKind.SOUND), failing=seen(pods).working)
     control_plane.server.add_board({"node.other": serialize_entry(asking)})
     (answer,) = control_plane.poll(0).worked
     assert answer.startswith(asking.failing)
@@ -172,19 +176,19 @@ def test_polling_alone_reserves_no_turn_for_control_plane_node(
     asked = read_last_fleet_answer(control_plane.at(0))
     assert asked is not None
     assert asked.must_reserve
-    assert control_plane.shut_down_without_api_server(1) is Answer.AWAY
+    assert control_plane.shut_down_without_api_server(1) is BoardAnswer.AWAY
     reservation = read_reservation(control_plane.at(1), WAITING)
     assert reservation is not None
     assert reservation.unanswered == 1
 
 
-@pytest.mark.parametrize(("minute", "answer"), [(59, Answer.GO), (60, Answer.AWAY)])
+@pytest.mark.parametrize(("minute", "answer"), [(59, BoardAnswer.GO), (60, BoardAnswer.AWAY)])
 def test_shutdown_uses_reservation_if_api_server_is_down(
-    control_plane: Node, minute: int, answer: Answer
+    control_plane: Node, minute: int, answer: BoardAnswer
 ) -> None:
     entry = reserve(control_plane, 0)
     assert entry is not None
-    assert entry.said is ReportKind.TRYING
+    assert entry.said is BoardReportKind.TRYING
     assert control_plane.poll(10) == entry
     assert control_plane.shut_down_without_api_server(minute) is answer
 
@@ -193,7 +197,7 @@ def test_reservation_ends_when_operator_closes_the_gate_on_the_board(control_pla
     reserve(control_plane, 0)
     control_plane.server.change_board({"gate": "closed"})
     assert control_plane.poll(10) is None
-    assert control_plane.shut_down_without_api_server(11) is Answer.AWAY
+    assert control_plane.shut_down_without_api_server(11) is BoardAnswer.AWAY
 
 
 def test_idle_server_takes_the_turn_only_while_all_others_are_ready(control_plane: Node) -> None:
@@ -204,7 +208,9 @@ def test_idle_server_takes_the_turn_only_while_all_others_are_ready(control_plan
     peer["status"]["conditions"][0]["status"] = "Unknown"
     assert reserve(control_plane, 0) is None
     peer["status"]["conditions"][0]["status"] = "True"
-    assert reserve(control_plane, 1) == new_quorum_turn("node-a", BLESSED, "2026-01-01T12:01:00Z")
+    assert reserve(control_plane, 1) == new_control_plane_turn(
+        "node-a", BLESSED, "2026-01-01T12:01:00Z"
+    )
     assert control_plane.poll(4) is None
 
 
@@ -221,13 +227,15 @@ def test_server_without_an_answer_does_not_assume_that_the_others_are_up(
     assert asked.quorum_waits.startswith("whether the other control plane nodes are up")
 
 
-@pytest.mark.parametrize(("may_read", "answer"), [(True, Answer.GO), (False, Answer.WAIT)])
+@pytest.mark.parametrize(
+    ("may_read", "answer"), [(True, BoardAnswer.GO), (False, BoardAnswer.WAIT)]
+)
 def test_turn_of_deleted_node_passes_on_only_with_the_right_to_see_that(
-    control_plane: Node, answer: Answer, *, may_read: bool
+    control_plane: Node, answer: BoardAnswer, *, may_read: bool
 ) -> None:
     control_plane.server.cluster.may_read_nodes = may_read
     control_plane.server.change_board(
-        {"node.gone": serialize_entry(says("gone", ReportKind.TRYING))}
+        {"node.gone": serialize_entry(says("gone", BoardReportKind.TRYING))}
     )
     control_plane.poll(0)
     asked = read_last_fleet_answer(control_plane.at(0))

@@ -10,17 +10,17 @@ from tests.unit.core.trial.incident import BAD_BOOT, incident
 from tests.unit.core.trial.samples import SOUND, WORSE
 from tests.unit.features.history.rules import stories
 from trialboot.cli.history import render_history_screen
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.features.history.history_file import HISTORY
-from trialboot.features.history.rules.boots import End, History, PastBoot
+from trialboot.features.history.rules.boots import BootResult, History, PastBoot
 from trialboot.host import records
-from trialboot.report.layout import Style, render_blocks
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
 
 NOW: Final = datetime(2026, 12, 22, 8, tzinfo=timezone.utc)
 
 
 def lines(boots: History, width: int = 80) -> list[str]:
-    return render_blocks(render_history_screen(boots, NOW), Style(width))
+    return render_blocks(render_history_screen(boots, NOW), TerminalStyle(width))
 
 
 def test_history_of_failed_trial_fits_in_80_columns() -> None:
@@ -44,7 +44,7 @@ def test_drill_result_is_shown_only_for_sound_boot() -> None:
     past = incident().history[-1]
     drilled = replace(past, drill="this host survives a panic: back after 143 s")
     assert "this host survives a panic: back after 143 s" in lines((drilled,), 200)[4]
-    bad = next(boot for boot in incident().history if boot.end is End.CONDEMNED)
+    bad = next(boot for boot in incident().history if boot.end is BootResult.CONDEMNED)
     assert "survives" not in lines((replace(bad, drill=drilled.drill),), 200)[4]
 
 
@@ -73,7 +73,7 @@ def test_empty_history_prints_an_explanation() -> None:
 
 
 def test_unparsable_timestamp_is_shown_verbatim() -> None:
-    past = PastBoot(boot=BootId("b"), at="yesterday", release="6.1", end=End.ON_TRIAL)
+    past = PastBoot(boot=BootId("b"), at="yesterday", release="6.1", end=BootResult.ON_TRIAL)
     assert lines((past,))[3:] == ["  yesterday    b     6.1     -     on trial"]
 
 

@@ -10,17 +10,17 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, NEXT_BOOT, TRIAL, incident
 from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, SOUND, UNKEPT, WORSE, judged
 from trialboot.core import daemon_paths
-from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision
+from trialboot.core.trial.state_machine.transitions import step
 from trialboot.daemon.history import HistoryRecorder, add_changed_packages
 from trialboot.features.history.history_file import HISTORY, read_history
-from trialboot.features.history.rules.boots import End
+from trialboot.features.history.rules.boots import BootResult
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.records import status_records
+from trialboot.records import duration_and_counter_records
 
 LATE = "2030-01-01T00:00:00Z"
 
@@ -39,12 +39,12 @@ def test_history_survives_save_and_load(host: Host) -> None:
 
 
 def test_trial_outcome_and_boot_duration_are_recorded(host: Host) -> None:
-    records.save(host, status_records.BOOT_DURATION, 73.5)
+    records.save(host, duration_and_counter_records.BOOT_DURATION, 73.5)
     HistoryRecorder(host, BACK_BOOT).record(TRIAL, NEXT_BOOT)
     history = read_history(host)
     assert isinstance(history, tuple)
     failed, runs = history
-    assert (failed.end, runs.end) == (End.CONDEMNED, End.RECOVERED)
+    assert (failed.end, runs.end) == (BootResult.CONDEMNED, BootResult.RECOVERED)
     assert (runs.at, runs.seconds) == ("2026-01-01T11:58:29Z", 73.5)
 
 
@@ -54,7 +54,7 @@ def test_time_out_of_service_is_added_to_current_boot(host: Host) -> None:
     historian.record(TRIAL, NEXT_BOOT)
     for boot in (GOOD_BOOT, BACK_BOOT):
         absence = Downtime(boot=boot, since="2026-01-01T11:50:00Z", seconds=462.0)
-        records.save(host, status_records.ABSENCE, absence)
+        records.save(host, duration_and_counter_records.ABSENCE, absence)
         historian.record(TRIAL, NEXT_BOOT)
         history = read_history(host)
         assert isinstance(history, tuple)
@@ -75,11 +75,11 @@ def test_nothing_is_recorded_while_trial_record_is_from_another_boot(host: Host)
 
 @pytest.mark.parametrize(
     ("after", "end"),
-    [(BLESSING, End.BLESSED), (step(BLESSING.trial, UNKEPT, ARMED), End.NOT_KEPT)],
+    [(BLESSING, BootResult.BLESSED), (step(BLESSING.trial, UNKEPT, ARMED), BootResult.NOT_KEPT)],
     ids=["kept", "not kept"],
 )
 def test_trial_outcome_is_updated_when_blessing_completes_after_reboot(
-    host: Host, after: Decision, end: End
+    host: Host, after: Decision, end: BootResult
 ) -> None:
     """A pin worker that fails tries again, also after a reboot that comes in between."""
     before = HistoryRecorder(host, ON_TRIAL.trial.boot)

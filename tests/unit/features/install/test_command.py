@@ -13,10 +13,16 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.cli import install as command
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.features.install import local_files
-from trialboot.features.install.local_files import COMMAND, LIST, ORIGIN, REMOVE, PythonEnvironment
+from trialboot.features.install import install_system_files
+from trialboot.features.install.install_system_files import (
+    COMMAND,
+    LIST,
+    ORIGIN,
+    REMOVE,
+    PythonEnvironment,
+)
 from trialboot.host.host import Host
-from trialboot.writers import dropins
+from trialboot.writers import doctor_setting_files
 
 ROOT = Path(__file__).parents[4]
 PYTHON = "/opt/trialboot/bin/python3"
@@ -154,11 +160,12 @@ def test_upgrade_restarts_daemon_without_enabling_units_again(machine: Machine) 
 
 
 def test_files_installed_by_another_build_are_detected(machine: Machine) -> None:
-    assert local_files.is_installed_by_this_build(machine.host, OURS) is None
+    assert install_system_files.is_installed_by_this_build(machine.host, OURS) is None
     machine.install()
-    assert local_files.is_installed_by_this_build(machine.host, OURS) is True
+    assert install_system_files.is_installed_by_this_build(machine.host, OURS) is True
     assert (
-        local_files.is_installed_by_this_build(machine.host, replace(OURS, build="two")) is False
+        install_system_files.is_installed_by_this_build(machine.host, replace(OURS, build="two"))
+        is False
     )
 
 
@@ -261,7 +268,7 @@ def test_uninstall_restores_the_original_file_tree(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/contracts.json", "")
     before = {str(path) for path in machine.root.rglob("*")}
     machine.install()
-    dropins.write_drop_in(machine.host, dropins.DoctorSetting.WATCHDOG)
+    doctor_setting_files.write_drop_in(machine.host, doctor_setting_files.DoctorSetting.WATCHDOG)
     machine.uninstall()
     assert {str(path) for path in machine.root.rglob("*")} == before
     order = [

@@ -11,19 +11,19 @@ from tests.bpf.objects import build
 from tests.fakes.folder import write
 from tests.programs import require_program
 from tests.unit.readers.cni import nodes
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.facts import Unknown
 from trialboot.core.verdict import CheckAnswer
-from trialboot.features.load_test import load_test, object_store
-from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
+from trialboot.features.load_test import bpf_object_store, load_test
+from trialboot.features.load_test.keep_cni_programs import keep_objects_for_load_test
 from trialboot.features.load_test.load_test import KernelCalls, Result, run_load_test
 from trialboot.features.load_test.rules.bpf_elf import read_program_names
-from trialboot.features.load_test.rules.in_use import LoadedProgram
+from trialboot.features.load_test.rules.programs_in_use import LoadedProgram
 from trialboot.features.load_test.rules.result import (
     Accepted,
     AcceptedProgram,
-    LoadTest,
-    Manifest,
+    KeptObjectsManifest,
+    LoadTestResults,
     RefusedProgram,
 )
 from trialboot.host import records
@@ -70,13 +70,13 @@ def node(root: Path, release: str = "6.12", memory: str = NEEDED, seconds: float
     return Host(root=root, monotonic=lambda: next(passed) * seconds)
 
 
-def kept(host: Host) -> Manifest:
-    found = records.load(host, load_test.MANIFEST, Manifest)
-    assert isinstance(found, Manifest)
+def kept(host: Host) -> KeptObjectsManifest:
+    found = records.load(host, load_test.MANIFEST, KeptObjectsManifest)
+    assert isinstance(found, KeptObjectsManifest)
     return found
 
 
-def judged(host: Host, found: LoadTest) -> CheckAnswer:
+def judged(host: Host, found: LoadTestResults) -> CheckAnswer:
     records.save(host, load_test.RESULT, found)
     return load_test.judge_stored_load_test(host).answer
 
@@ -169,7 +169,7 @@ def test_objects_not_tried_before_timeout_get_unknown_result(tmp_path: Path) -> 
 
 def test_object_gets_unknown_result_if_its_stored_copy_is_damaged(tmp_path: Path) -> None:
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
-    for copy in (tmp_path / object_store.FOLDER.strip("/")).iterdir():
+    for copy in (tmp_path / bpf_object_store.FOLDER.strip("/")).iterdir():
         copy.write_bytes(b"x")
     found = run_load_test(node(tmp_path, "6.18"), seconds=9, ask=Kernel().ask)
     assert {one.result for one in found.objects} == {Unknown("its copy is damaged")}
@@ -185,7 +185,7 @@ def test_saving_objects_again_loads_only_new_objects(tmp_path: Path) -> None:
     (tmp_path / "var/run/cilium/state/bpf_sock.o").unlink()
     keep_objects_for_load_test(host, seconds=9, ask=again.ask)
     assert again.asked == [b"host"]
-    assert len(list((tmp_path / object_store.FOLDER.strip("/")).iterdir())) == 2
+    assert len(list((tmp_path / bpf_object_store.FOLDER.strip("/")).iterdir())) == 2
 
 
 def test_saving_objects_on_new_kernel_reloads_all_objects(tmp_path: Path) -> None:
@@ -341,7 +341,7 @@ def test_object_is_reloaded_only_when_a_new_program_comes_into_use(
 def test_damaged_copy_of_object_is_replaced_without_loading_it_again(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container")
     made.keep()
-    (copy,) = made.host.path(object_store.FOLDER).iterdir()
+    (copy,) = made.host.path(bpf_object_store.FOLDER).iterdir()
     copy.write_bytes(b"damage")
     made.keep()
     assert (copy.read_bytes(), len(made.asked)) == (LXC, 1)
@@ -368,7 +368,7 @@ def test_good_copy_is_kept_while_agent_recompiles_the_object(
         made.write("bpf_lxc.o", content)
     assert made.keep()["bpf_lxc.o"] == {"cil_from_container"}
     assert (kept(made.host).seen == seen) is (content is not None)
-    copies = {path.name for path in made.host.path(object_store.FOLDER).iterdir()}
+    copies = {path.name for path in made.host.path(bpf_object_store.FOLDER).iterdir()}
     assert copies == {one.digest for one in kept(made.host).objects}
 
 

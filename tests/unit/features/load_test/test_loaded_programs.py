@@ -6,7 +6,7 @@ import pytest
 
 from tests.fakes.bpf_kernel import FakeKernel
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
-from trialboot.features.load_test.rules.in_use import LoadedProgram
+from trialboot.features.load_test.rules.programs_in_use import LoadedProgram
 from trialboot.host import bpf
 
 

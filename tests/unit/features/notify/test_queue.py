@@ -4,12 +4,16 @@ import pytest
 
 from trialboot.core.errors import StoreError
 from trialboot.features.notify import queue
-from trialboot.features.notify.rules.notification import Delivery, Notification, NotifiedEvent
+from trialboot.features.notify.rules.notification import (
+    Notification,
+    NotifiedEvent,
+    PendingDelivery,
+)
 
 
 def delivery(text="t", program="10-a"):
     event = Notification(event=NotifiedEvent.BLESSED, text=text, at="now", boot="b")
-    return Delivery(program=program, notification=event)
+    return PendingDelivery(program=program, notification=event)
 
 
 def taken(host, *without):

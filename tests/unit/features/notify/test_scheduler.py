@@ -11,9 +11,9 @@ from tests.unit.daemon.desk import Desk
 from tests.unit.features.notify.queued import waiting
 from tests.unit.report.states import observed
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Action, PinKnownGood
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoots
+from trialboot.core.trial.execution.observe_mode import ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.daemon.notifications import (
     FIRST_PAUSE,
@@ -21,7 +21,7 @@ from trialboot.daemon.notifications import (
     NotificationScheduler,
 )
 from trialboot.features.notify.queue import BESIDE, FOLDER
-from trialboot.records import status_records
+from trialboot.records import duration_and_counter_records
 
 STEADY = flat_trial(known_good=GOOD.boot_set, pinned=True)
 TRIAL = flat_replace(STEADY, phase=Phase.TRIAL, candidate=NEW)
@@ -157,8 +157,10 @@ def test_already_reported_damage_is_not_reported_again_after_restart(desk: Notic
 
 
 def test_observed_result_is_queued_once_also_over_a_restart(desk: NoticeDesk) -> None:
-    for result, queued in ((ArmedOutcome.PENDING, []), (ArmedOutcome.KEEP, ["would-keep"])):
-        status_records.OBSERVED.save(desk.host, ObservedBoots(boots=(observed(result),)))
+    for result, queued in ((OutcomeIfArmed.PENDING, []), (OutcomeIfArmed.KEEP, ["would-keep"])):
+        duration_and_counter_records.OBSERVED.save(
+            desk.host, ObservedBoots(boots=(observed(result),))
+        )
         desk.learns(desk.trial)
         desk.begins()
         desk.learns(desk.trial)

@@ -9,9 +9,13 @@ import pytest
 from tests.unit.readers.operator_programs import NOTIFY, operator_program
 from trialboot.core.errors import HostError
 from trialboot.features.notify import queue, worker
-from trialboot.features.notify.rules.notification import Delivery, Notification, NotifiedEvent
+from trialboot.features.notify.rules.notification import (
+    Notification,
+    NotifiedEvent,
+    PendingDelivery,
+)
 from trialboot.host.host import Host
-from trialboot.host.programs import run_program_with_limits
+from trialboot.host.run_programs import run_program_with_limits
 
 pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="programs must belong to root")
 AT = "2026-01-01T00:00:00Z"
@@ -48,7 +52,7 @@ def happens(host, *texts, programs=("10-a",)):
     for text in texts:
         event = Notification(event=NotifiedEvent.BLESSED, text=text, at=AT, boot="b")
         queue.enqueue_deliveries(
-            host, [Delivery(program=each, notification=event) for each in programs]
+            host, [PendingDelivery(program=each, notification=event) for each in programs]
         )
 
 

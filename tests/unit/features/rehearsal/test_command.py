@@ -13,8 +13,8 @@ from tests.unit.report.shown import lines_of
 from trialboot.cli.rehearse import rehearsal_exit_code, render_rehearsal_screen
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError
-from trialboot.core.shared_terms import NOT_LOOKED_AT
-from trialboot.features.rehearsal.rules.result import Rehearsal
+from trialboot.core.status_enums import NOT_LOOKED_AT
+from trialboot.features.rehearsal.rules.result import RehearsalResult
 
 
 @pytest.mark.parametrize(("why", "waits"), [(NOT_LOOKED_AT, 60), (PACKAGE_RUN, 0)])
@@ -37,7 +37,7 @@ def test_json_output_is_valid_when_there_is_nothing_to_rehearse(shell: Shell) ->
 
 
 def test_refusal_is_shown_even_if_rehearsal_was_inconclusive() -> None:
-    found = Rehearsal(
+    found = RehearsalResult(
         fingerprint=Fingerprint("f"),
         release="6.2",
         programs="",

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from tests.fakes.folder import folder_host, write
 from trialboot.features.rehearsal.network_needs import read_network_needs
-from trialboot.features.rehearsal.rules.guest import NetworkNeeds
+from trialboot.features.rehearsal.rules.virtual_machine import NetworkNeeds
 
 LOADED = "vxlan 155648 0 - Live 0x0\ncard 90000 0 - Live 0x0\ngraphics 9000000 0 - Live 0x0\n"
 

@@ -12,34 +12,40 @@ import pytest
 from tests.unit.boot_hosts import BootHost
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.features.fleet.rules.samples import make_entry
-from trialboot.core.board_update import BoardUpdate
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError
-from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.rollout.board import LastAnswer, Permission
-from trialboot.core.shared_terms import Answer, ReportKind, Risk
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.update.change import Change, Kind
-from trialboot.features.load_test import object_store
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, ChangeRisk
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.next_boot_change import Change, ChangeKind
+from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.load_test import bpf_object_store
 from trialboot.features.load_test.rules.result import (
     Accepted,
-    KeptObject,
-    LoadTest,
-    Manifest,
+    KeptBpfObject,
+    KeptObjectsManifest,
+    LoadTestResults,
     ObjectLoadResult,
 )
 from trialboot.features.load_test.rules.result import RefusedProgram as RefusedByVerifier
-from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
+from trialboot.features.rehearsal.guest.initramfs_image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.last_result import (
     RECORD,
     add_rehearsal_result_to_changes,
     can_rehearse,
 )
-from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, NetworkNeeds, Plan, Report
-from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
+from trialboot.features.rehearsal.rules.result import NewlyRefusedProgram, RehearsalResult
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    FOLDER,
+    GuestResults,
+    GuestTestPlan,
+    NetworkNeeds,
+    VirtualMachineBoot,
+)
 from trialboot.features.rehearsal.run import plan_guest_root_disk, rehearse
 from trialboot.host import records
 from trialboot.records import fleet_records
@@ -51,11 +57,13 @@ MENU = "".join(
     for release in (NEW, OLD)
 )
 BOOT = BootId("b" * 32)
-Say = Callable[[Guest], str]
+Say = Callable[[VirtualMachineBoot], str]
 
 
-def _choice(release: str) -> BootTarget:
-    return BootTarget(entry=EntryId(release), boot_set=replace(boot_set(release), release=release))
+def _choice(release: str) -> BootSetWithEntry:
+    return BootSetWithEntry(
+        entry=EntryId(release), boot_set=replace(boot_set(release), release=release)
+    )
 
 
 NEXT_BOOT = NextBoot(
@@ -75,9 +83,9 @@ class Guests:
         """Kernels that complain of their own initrd."""
         self.mute = ""
         """A kernel that says nothing of its own initrd."""
-        self.started: list[Guest] = []
+        self.started: list[VirtualMachineBoot] = []
 
-    def run(self, guest: Guest) -> None:
+    def run(self, guest: VirtualMachineBoot) -> None:
         self.started.append(guest)
         if self.silent:
             self.silent -= 1
@@ -92,7 +100,7 @@ class Guests:
         nonce = re.search(rb'"nonce": "(\w+)"', image.read_bytes())
         if nonce:  # the kernel's own initrd has no plan
             refuses = self.refusing and self.refusing in guest.kernel
-            report = Report(nonce=nonce[1].decode(), test=_test(refuses=bool(refuses)))
+            report = GuestResults(nonce=nonce[1].decode(), test=_test(refuses=bool(refuses)))
             self.host.write(f"{FOLDER}/result", json.dumps(to_json_value(report)) + "\n")
 
     @property
@@ -100,10 +108,10 @@ class Guests:
         return [guest.kernel.rpartition("-")[2] for guest in self.started]
 
 
-def _test(*, refuses: bool) -> LoadTest:
+def _test(*, refuses: bool) -> LoadTestResults:
     refused = RefusedByVerifier(program="cil_sock", error="EINVAL", log=("no",))
     tried = ObjectLoadResult(name="sock.o", digest="d", result=refused if refuses else Accepted())
-    return LoadTest(boot=BOOT, release=NEW, objects=(tried,))
+    return LoadTestResults(boot=BOOT, release=NEW, objects=(tried,))
 
 
 @pytest.fixture
@@ -112,9 +120,11 @@ def host(tmp_path: Path) -> BootHost:
     made.kernels(OLD, NEW)
     made.write("/boot/grub/grub.cfg", MENU)
     made.write("/proc/meminfo", "MemAvailable: 9000000 kB\n")
-    kept = KeptObject(name="sock.o", digest="d", size=1, shipped=False, control=Accepted())
-    manifest = Manifest(boot=BOOT, release=OLD, version="", seen="cni-1", objects=(kept,))
-    records.save(made.host, object_store.MANIFEST, manifest)
+    kept = KeptBpfObject(name="sock.o", digest="d", size=1, shipped=False, control=Accepted())
+    manifest = KeptObjectsManifest(
+        boot=BOOT, release=OLD, version="", seen="cni-1", objects=(kept,)
+    )
+    records.save(made.host, bpf_object_store.MANIFEST, manifest)
     object.__setattr__(made, "host", replace(made.host, run=_run))
     return made
 
@@ -129,7 +139,7 @@ def guests(host: BootHost) -> Guests:
     return Guests(host)
 
 
-def _rehearse(guests: Guests, next_boot: NextBoot = NEXT_BOOT) -> Rehearsal:
+def _rehearse(guests: Guests, next_boot: NextBoot = NEXT_BOOT) -> RehearsalResult:
     found = rehearse(guests.host.host, next_boot, guests.run, lambda _release: NetworkNeeds())
     assert found
     return found
@@ -187,7 +197,9 @@ def test_guest_initramfs_includes_libbpf_from_host(host: BootHost, library: str)
     with_cache = replace(
         host.host, run=lambda argv: cache if argv[0] == "ldconfig" else _run(argv)
     )
-    write_initramfs(with_cache, "/image", GuestContents(plan=Plan(nonce="", seconds=0), files={}))
+    write_initramfs(
+        with_cache, "/image", GuestContents(plan=GuestTestPlan(nonce="", seconds=0), files={})
+    )
     assert b"the library" in with_cache.path("/image").read_bytes()
 
 
@@ -198,7 +210,7 @@ def test_multiple_initrds_are_concatenated_the_same_way_as_by_grub(guests: Guest
     )
     joined = []
 
-    def run(guest: Guest) -> None:
+    def run(guest: VirtualMachineBoot) -> None:
         joined.append(guests.host.host.path(guest.initrd).read_bytes())
         guests.run(guest)
 
@@ -270,10 +282,10 @@ def test_low_memory_or_missing_menu_entry_gives_unknown_result(guests: Guests) -
 
 WANTED = Fingerprint("f" * 64)
 ROW = Change(
-    kind=Kind.KERNEL_SWITCHED, area=Kind.KERNEL_SWITCHED.area, subject="release", before=OLD,
-    after=NEW,
+    kind=ChangeKind.KERNEL_SWITCHED, area=ChangeKind.KERNEL_SWITCHED.area, subject="release",
+    before=OLD, after=NEW,
 )  # fmt: skip
-SHOWN = Rehearsal(
+SHOWN = RehearsalResult(
     fingerprint=WANTED, release=NEW, programs="cni-1", at="2026-01-01T12:00:00Z", taken=1
 )
 CANDIDATE = BoardUpdate(parts=("kernel",), like="c")
@@ -310,16 +322,18 @@ def test_stored_result_is_valid_until_cni_programs_change(host: BootHost) -> Non
 def test_refusal_of_locally_compiled_program_is_downgraded_if_other_node_passed(
     host: BootHost,
 ) -> None:
-    refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False)
+    refused = NewlyRefusedProgram(
+        name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False
+    )
     records.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
     (row, _) = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
-    assert row.risk is Risk.DANGER
-    entry = make_entry(node="node-b", said=ReportKind.SOUND, at="", candidate=CANDIDATE)
-    permission = Permission(answer=Answer.GO, why="")
+    assert row.risk is ChangeRisk.DANGER
+    entry = make_entry(node="node-b", said=BoardReportKind.SOUND, at="", candidate=CANDIDATE)
+    permission = Permission(answer=BoardAnswer.GO, why="")
     records.save(
         host.host,
         fleet_records.LAST_ANSWER,
-        LastAnswer(at="", permission=permission, entries=(entry,)),
+        LastBoardAnswer(at="", permission=permission, entries=(entry,)),
     )
     rows = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
-    assert {each.risk for each in rows} == {Risk.CAUTION}
+    assert {each.risk for each in rows} == {ChangeRisk.CAUTION}

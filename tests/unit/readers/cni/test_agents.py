@@ -17,9 +17,9 @@ from tests.unit.readers.cni.nodes import (
     identity,
     slice_of,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import Agent
-from trialboot.core.sample.refusals import find_refusal_streaks
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.kernel_refusals import find_repeated_kernel_refusals
+from trialboot.core.sample.network_facts import CniAgent
 from trialboot.readers.cni.agents import read_agents
 from trialboot.readers.cni.inventory import read_cni_inventory
 
@@ -33,13 +33,13 @@ def node(tmp_path: Path) -> Node:
     return Node(tmp_path)
 
 
-def agents(node: Node) -> tuple[Agent, ...]:
+def agents(node: Node) -> tuple[CniAgent, ...]:
     found = read_agents(node.host)
     assert not isinstance(found, Unknown)
     return found
 
 
-def only(node: Node) -> Agent:
+def only(node: Node) -> CniAgent:
     (agent,) = agents(node)
     return agent
 
@@ -60,7 +60,9 @@ def cilium(node: Node, *, age: float = 500.0) -> None:
 def test_age_and_image_of_agent_under_containerd_are_read(node: Node) -> None:
     cilium(node)
     node.log(POD, "cilium-agent", 0)
-    assert only(node) == Agent(name="cilium-agent", age=500.0, restarts=0, image=IMAGE, pod=CILIUM)
+    assert only(node) == CniAgent(
+        name="cilium-agent", age=500.0, restarts=0, image=IMAGE, pod=CILIUM
+    )
 
 
 def test_agent_with_generic_process_name_is_identified_by_container_name(node: Node) -> None:
@@ -75,7 +77,9 @@ def test_agent_with_generic_process_name_is_identified_by_container_name(node: N
         node.bundle(CONTAINERD, identity(letter), said | {"io.kubernetes.cri.image-name": IMAGE})
         node.log(f"kube-system_{container}-x_{uid}", container, 0)
     node.process(52, "runsv", slice_of(CILIUM, identity("a")), age=12.0)
-    assert only(node) == Agent(name="calico-node", age=450.0, restarts=0, image=IMAGE, pod=CILIUM)
+    assert only(node) == CniAgent(
+        name="calico-node", age=450.0, restarts=0, image=IMAGE, pod=CILIUM
+    )
 
 
 def test_no_agents_are_found_on_empty_node(node: Node) -> None:
@@ -92,7 +96,7 @@ def test_an_agent_in_a_pod_of_k3s_is_found(node: Node) -> None:
     node.process(90, "kube-proxy", f"0::/kubepods/besteffort/pod{uid}/{identity('b')}\n")
     node.bundle(K3S, identity("b"), {"io.kubernetes.cri.image-name": "rancher/proxy:v1"})
     node.log(f"kube-system_kube-proxy-node1_{uid}", "kube-proxy", 3)
-    assert only(node) == Agent(
+    assert only(node) == CniAgent(
         name="kube-proxy", age=500.0, restarts=0, image="rancher/proxy:v1", pod=uid
     )
 
@@ -180,13 +184,13 @@ def test_docker_logs_are_read_through_kubelet_symlinks(node: Node) -> None:
         (folder / f"{number}.log").symlink_to(target)
         os.utime(folder / f"{number}.log", (at, at), follow_symlinks=False)
     quote = "Extension MARK revision 0 not supported, missing kernel module?"
-    assert only(node) == Agent(
+    assert only(node) == CniAgent(
         name="kube-proxy",
         age=500.0,
         restarts=1,
         image="k8s.gcr.io/kube-proxy@sha256:02",
         refusals=(quote,),
-        streaks=find_refusal_streaks([(60.0, quote)]),
+        streaks=find_repeated_kernel_refusals([(60.0, quote)]),
         pod=CILIUM,
     )
 
@@ -201,7 +205,7 @@ def test_younger_process_in_same_container_does_not_lower_age_of_agent(node: Nod
 def test_restart_count_comes_from_systemd_if_agent_runs_as_a_service(node: Node) -> None:
     node.process(33, "ovs-vswitchd", "0::/system.slice/ovs-vswitchd.service\n")
     node.units = {"ovs-vswitchd.service": 4}
-    assert only(node) == Agent(name="ovs-vswitchd", age=500.0, restarts=4, image="")
+    assert only(node) == CniAgent(name="ovs-vswitchd", age=500.0, restarts=4, image="")
 
 
 def test_restart_count_is_unknown_if_systemd_does_not_know_unit(node: Node) -> None:
@@ -343,7 +347,7 @@ def test_invalid_container_spec_yields_empty_image_name(node: Node, specificatio
     cilium(node)
     node.write(CONTAINERD.format(identity("a")), specification)
     node.log(POD, "cilium-agent", 0)
-    assert only(node) == Agent(name="cilium-agent", age=500.0, restarts=0, image="", pod=CILIUM)
+    assert only(node) == CniAgent(name="cilium-agent", age=500.0, restarts=0, image="", pod=CILIUM)
 
 
 def test_path_traversal_in_container_name_is_ignored(node: Node) -> None:
@@ -379,7 +383,7 @@ def felix_exit(
     return f"2024-05-01T09:{at}Z stdout F 2024-05-01 09:{at} [{level}][{pid}] {words}\n"
 
 
-def calico(node: Node, log: str) -> Agent:
+def calico(node: Node, log: str) -> CniAgent:
     node.process(50, "runsvdir", slice_of(CILIUM, identity("a")))
     node.bundle(CONTAINERD, identity("a"), {"io.kubernetes.cri.container-name": "calico-node"})
     node.log(f"calico-system_calico-node-x_{CILIUM}", "calico-node", 0, log)

@@ -9,8 +9,8 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.readers.cni.samples import CALICO
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.facts import CniConfiguration
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.sample.network_facts import CniConfiguration
 from trialboot.host.host import Host
 from trialboot.readers.cni.configuration import parse_cni_configuration, read_cni_configuration
 

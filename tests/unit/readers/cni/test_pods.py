@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.readers.cni.nodes import BEGAN, CILIUM, NOW, Node
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.readers.cni import pods
 
 BOOT = pods.BootTimeSpan(began=BEGAN, now=NOW.timestamp())
@@ -68,7 +68,7 @@ def test_pods_are_keyed_by_uid_suffix_of_log_folder(tmp_path: Path) -> None:
     node.log(f"kube-system_kube-proxy-node.example_{static}", "kube-proxy", 0)
     (tmp_path / "var/log/pods/kube-system_file_abc").write_bytes(b"")
     assert pods.read_pods_with_logs(node.host) == {
-        static: pods.LoggedPod(
+        static: pods.PodWithLogs(
             namespace="kube-system",
             uid=static,
             folder=f"{tmp_path}/var/log/pods/kube-system_kube-proxy-node.example_{static}",
@@ -90,7 +90,7 @@ def test_container_start_count_is_read_from_any_known_kubelet_directory(
     node = Node(tmp_path)
     for number, at in enumerate((BEGAN - 50, BEGAN + 50, BEGAN + 90)):
         node.start(CILIUM, "agent", number, at, root)
-    pod = pods.LoggedPod(namespace="kube-system", uid=CILIUM, folder="")
+    pod = pods.PodWithLogs(namespace="kube-system", uid=CILIUM, folder="")
     assert pods.count_container_starts(node.host, pod, "agent", BOOT) == 2
     assert pods.count_container_starts(node.host, pod, "other", BOOT) is None
 
@@ -100,7 +100,7 @@ def test_start_count_is_unknown_for_folder_with_too_many_files(tmp_path: Path) -
     folder.mkdir(parents=True)
     for number in range(10_000):
         os.mknod(folder / str(number))
-    pod = pods.LoggedPod(namespace="kube-system", uid=CILIUM, folder="")
+    pod = pods.PodWithLogs(namespace="kube-system", uid=CILIUM, folder="")
     assert pods.count_container_starts(Node(tmp_path).host, pod, "agent", BOOT) is None
 
 

@@ -13,7 +13,7 @@ from tests.unit.readers.hardware.devlink_answers import (
     kernel,
     message,
 )
-from trialboot.core.update.facts import Device
+from trialboot.core.update.modules_and_devices import DeviceFirmware
 from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
 
 DONE = ended(3)
@@ -23,8 +23,10 @@ NAME = "pci/0000:3b:00.0"
 def test_both_flashed_and_running_firmware_versions_are_reported() -> None:
     assert read_devlink_firmware_versions(kernel(FOUND + ended(2), WAITING + DONE)) == (
         (
-            Device(kind="devlink", name=f"{NAME} fw.mgmt", running="7.2.1", stored="7.4.0"),
-            Device(kind="devlink", name=f"{NAME} fw.undi", running="1.3"),
+            DeviceFirmware(
+                kind="devlink", name=f"{NAME} fw.mgmt", running="7.2.1", stored="7.4.0"
+            ),
+            DeviceFirmware(kind="devlink", name=f"{NAME} fw.undi", running="1.3"),
         ),
         (),
     )

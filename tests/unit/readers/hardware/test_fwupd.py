@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.core.update.facts import Device
+from trialboot.core.update.modules_and_devices import DeviceFirmware
 from trialboot.host.host import Host
 from trialboot.readers.hardware.fwupd import (
     parse_pending_firmware_updates,
@@ -20,8 +20,8 @@ ROWS = [
     {"Name": "Camera", "Version": "9"},
 ]
 WAITING = (
-    Device(kind="fwupd", name="Dock", running="7", stored="an update"),
-    Device(kind="fwupd", name="System Firmware", running="1.2", stored="1.3"),
+    DeviceFirmware(kind="fwupd", name="Dock", running="7", stored="an update"),
+    DeviceFirmware(kind="fwupd", name="System Firmware", running="1.2", stored="1.3"),
 )
 
 
@@ -82,16 +82,16 @@ def test_missing_reply_is_returned_as_error_message(tmp_path: Path) -> None:
     [
         (
             {"DeviceId": "abc", "UpdateState": 1},
-            Device(kind="fwupd", name="abc", running="", stored="an update"),
+            DeviceFirmware(kind="fwupd", name="abc", running="", stored="an update"),
         ),
         (
             {"Name": ["x"], "Version": 7, "UpdateState": 1, "UpdateVersion": "\x1b1"},
-            Device(kind="fwupd", name="", running="", stored="1"),
+            DeviceFirmware(kind="fwupd", name="", running="", stored="1"),
         ),
     ],
 )
 def test_missing_or_mistyped_device_fields_get_defaults(
-    row: dict[str, Any], device: Device
+    row: dict[str, Any], device: DeviceFirmware
 ) -> None:
     assert parse_pending_firmware_updates([row]) == (device,)
 

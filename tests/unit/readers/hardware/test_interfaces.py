@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from trialboot.core.facts import Unknown
-from trialboot.core.update.facts import Interface
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.update.modules_and_devices import Interface
 from trialboot.host.host import Host
 from trialboot.readers.hardware import interfaces
 

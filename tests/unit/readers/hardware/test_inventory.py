@@ -4,8 +4,8 @@ import errno
 import os
 from pathlib import Path
 
-from trialboot.core.facts import Unknown
-from trialboot.core.update.facts import Device, Interface
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.update.modules_and_devices import DeviceFirmware, Interface
 from trialboot.host.host import Host
 from trialboot.readers.hardware.inventory import read_hardware_inventory
 
@@ -19,7 +19,7 @@ def test_failing_source_does_not_affect_other_sources(tmp_path: Path) -> None:
     (tmp_path / "proc/cpuinfo").write_text("microcode : 0x1\n")
     found = read_hardware_inventory(Host(root=tmp_path), ask=refuse, exchange=refuse)
     assert isinstance(found.interfaces, Unknown)
-    assert found.devices == (Device(kind="microcode", name="CPU", running="0x1"),)
+    assert found.devices == (DeviceFirmware(kind="microcode", name="CPU", running="0x1"),)
     assert found.unread == ("devlink: Operation not permitted",)
 
 

@@ -9,16 +9,16 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address
 from typing import ClassVar, Final
 
-from trialboot.core.check_name import CheckName
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.pings import (
     Ping,
+    baseline_name_of_ping_group,
     index_pings_by_group_and_family,
     is_ping_baseline_line,
     judge_pings,
-    subject_for_ping_group,
     update_ping_baseline,
 )
-from trialboot.core.facts import Unknown
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, make_check
 
@@ -67,7 +67,7 @@ class ProbeAddress:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Target:
+class ProbeTarget:
     """One target from the configuration. It is reached if any of its ways works."""
 
     text: str
@@ -87,9 +87,10 @@ class TargetResult:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Proof:
+class ProofResult:
     """The result of trying all targets."""
 
+    STORED_AS: ClassVar[str] = "Proof"
     pods: tuple[str, ...]
     """The kinds of the pods that were tried: `lxc*`, or the link of the health endpoint.
 
@@ -113,7 +114,7 @@ class DefaultGateway:
     gateway: str
 
 
-def parse_target(text: str) -> Target:
+def parse_target(text: str) -> ProbeTarget:
     """Parse a target: one way, or several separated by spaces. Raises `ValueError`.
 
     `gateway`, `service`, `tcp://ADDRESS:PORT`, `ping://ADDRESS`.
@@ -121,7 +122,7 @@ def parse_target(text: str) -> Target:
     ways = tuple(_parse_probe(word) for word in text.split())
     if not ways:
         raise ValueError("it is empty")
-    return Target(text=" ".join(text.split()), ways=ways)
+    return ProbeTarget(text=" ".join(text.split()), ways=ways)
 
 
 def _parse_probe(word: str) -> ProbeAddress:
@@ -140,7 +141,7 @@ def _parse_probe(word: str) -> ProbeAddress:
     return ProbeAddress(means=ProbeMethod(means), address=address, port=port)
 
 
-def fill_in_service_address(target: Target, service: ProbeAddress | None) -> Target:
+def fill_in_service_address(target: ProbeTarget, service: ProbeAddress | None) -> ProbeTarget:
     """Replace `service` with the address that a pod has for it, in the stored text too."""
     if service is None or all(way.means is not ProbeMethod.SERVICE for way in target.ways):
         return target
@@ -149,7 +150,7 @@ def fill_in_service_address(target: Target, service: ProbeAddress | None) -> Tar
 
 
 def check_active_proof(
-    proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None
+    proof: ProofResult | Unknown | None, before: tuple[str, ...] | Unknown | None
 ) -> Check:
     """Compare what is reached now with what was reached on the last sound boot (`before`).
 
@@ -186,7 +187,7 @@ def check_active_proof(
 
 
 def judge_each_traffic_kind(
-    proof: Proof, before: tuple[str, ...] | Unknown | None
+    proof: ProofResult, before: tuple[str, ...] | Unknown | None
 ) -> dict[str, CheckAnswer]:
     """Return an answer for each kind of traffic sent, compared with the last sound boot.
 
@@ -202,11 +203,11 @@ def judge_each_traffic_kind(
         answered = (
             CheckAnswer.PASS if any(ping.answered for ping in pings) else CheckAnswer.NO_VERDICT
         )
-        found[subject_for_ping_group(*group)] = CheckAnswer.FAIL if failed else answered
+        found[baseline_name_of_ping_group(*group)] = CheckAnswer.FAIL if failed else answered
     return found
 
 
-def update_reachability_baseline(proof: Proof, before: tuple[str, ...]) -> tuple[str, ...]:
+def update_reachability_baseline(proof: ProofResult, before: tuple[str, ...]) -> tuple[str, ...]:
     """Return what a sound boot has reached. Without a pod, the earlier targets are kept."""
     pinged = update_ping_baseline(proof.pings, before)
     if proof.pods:

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS, RESTARTS_THAT_PROVE
-from trialboot.core.checks.settling import STANDING
-from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.checks.verdict_from_samples import STANDING
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.cni import AGENT_OF, SERVICE_PROXIES
-from trialboot.core.sample.facts import Agent, Cni, Observation, empty_if_unknown
+from trialboot.core.sample.cni_profiles import AGENT_OF, SERVICE_PROXIES
+from trialboot.core.sample.network_facts import Cni, CniAgent, NodeSample, empty_if_unknown
 from trialboot.core.secret_masking import mask_log_line
 from trialboot.core.verdict import Check, CheckAnswer
 
@@ -34,8 +34,8 @@ class StartingAgent:
 
 def track_starting_agents(
     known: Sequence[StartingAgent],
-    seen: Observation,
-    server: ApiServer | Unknown | None,
+    seen: NodeSample,
+    server: ApiServerContact | Unknown | None,
     at: float,
     expected: Sequence[str] = (),
 ) -> tuple[StartingAgent, ...]:
@@ -47,7 +47,7 @@ def track_starting_agents(
     agents = _index_container_agents(seen.cni)
     is_outage = (
         isinstance(seen.cluster, Unknown)
-        or (isinstance(server, ApiServer) and not server.answered)
+        or (isinstance(server, ApiServerContact) and not server.answered)
         or any(name in expected and name not in agents for name in SERVICE_PROXIES)
     )
     before, starting = {one.name: one for one in known}, []
@@ -60,14 +60,14 @@ def track_starting_agents(
     return tuple(starting)
 
 
-def _index_container_agents(cni: Cni) -> dict[str, Agent]:
+def _index_container_agents(cni: Cni) -> dict[str, CniAgent]:
     """Return the process of each agent that has been up for longest; kubelets are left out."""
     agents = sorted(empty_if_unknown(cni.agents), key=lambda one: (one.age, one.restarts or 0))
     return {one.name: one for one in agents if one.name in AGENT_OF.values()}
 
 
 def mark_crash_loops(
-    checks: Sequence[Check], starting: Sequence[StartingAgent], seen: Observation, at: float
+    checks: Sequence[Check], starting: Sequence[StartingAgent], seen: NodeSample, at: float
 ) -> tuple[Check, ...]:
     """Return the checks, with the failure of an agent that keeps exiting as final for this boot.
 

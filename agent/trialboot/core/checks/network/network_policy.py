@@ -6,9 +6,12 @@ not ready without their rules or programs.
 
 from typing import Final
 
-from trialboot.core.check_name import CheckName
-from trialboot.core.checks.network.comparison import ComparisonContext, split_failures_and_notes
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.checks.network.baseline_comparison import (
+    ComparisonContext,
+    split_failures_and_notes,
+)
 from trialboot.core.verdict import Check, make_check
 
 _AT_REST: Final = "they were there earlier in this boot"

@@ -5,12 +5,13 @@ Each address comes from the cluster, or from the node's own files and routes.
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.baseline.baseline import line_matches_any_pattern
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
-from trialboot.core.checks.network.peers import (
-    Peer,
+from trialboot.core.checks.network.addresses_to_ping import (
+    PeerNode,
     default_gateways,
     is_pingable_address,
     own_addresses_in_pod_network,
@@ -23,15 +24,14 @@ from trialboot.core.checks.network.peers import (
 from trialboot.core.checks.network.pings import (
     DNS_PODS,
     FAMILIES,
-    Group,
     Ping,
+    PingGroup,
+    baseline_name_of_ping_group,
     index_pings_by_group_and_family,
-    subject_for_ping_group,
     targets_in_ping_baseline,
 )
-from trialboot.core.facts import Unknown
 from trialboot.core.sample.cluster_view import ClusterView, Service
-from trialboot.core.sample.facts import Network
+from trialboot.core.sample.network_facts import Network
 
 MAX_MEMBERS: Final = 32
 """The maximum number of pods that are pinged, and likewise of other nodes."""
@@ -49,9 +49,10 @@ _AT: Final = " at "
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PingOrder:
+class PingRequest:
     """What a verification asks of the pings."""
 
+    STORED_AS: ClassVar[str] = "PingOrder"
     api: Service | None = None
     """The API server's Service, if the server answers and the Service has a ready backend."""
     dns: Service | None = None
@@ -77,7 +78,7 @@ class LocalTopology:
 
     network: Network
     pods: tuple[LocalPod, ...] = ()
-    nodes: tuple[Peer, ...] = ()
+    nodes: tuple[PeerNode, ...] = ()
     """The nodes that the CNI lists in its own files. This node may be among them."""
     before: tuple[str, ...] = ()
     """What answered on the last sound boot."""
@@ -87,7 +88,7 @@ class LocalTopology:
 class PlannedPing:
     """One member of a group. It has answered if any of its ways works."""
 
-    group: Group
+    group: PingGroup
     names: tuple[str, ...]
     ways: tuple[ProbeAddress, ...]
     control: tuple[ProbeAddress, ...] = ()
@@ -106,21 +107,23 @@ Errors = Mapping[tuple[str, ProbeAddress], str]
 
 def build_ping_request(
     cluster: ClusterView | Unknown | None, ignore: tuple[str, ...]
-) -> PingOrder:
+) -> PingRequest:
     """Return the order for the pings, with the Services that can be expected to answer."""
     if not isinstance(cluster, ClusterView):
-        return PingOrder(ignore=ignore)
+        return PingRequest(ignore=ignore)
     api, dns = (
         service if service and service.backends and is_pingable_address(service.address) else None
         for service in (cluster.api_service, cluster.dns_service)
     )
-    return PingOrder(api=api, dns=dns, ignore=ignore)
+    return PingRequest(api=api, dns=dns, ignore=ignore)
 
 
-def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ...]:
+def plan_pings(order: PingRequest, around: LocalTopology) -> tuple[PlannedPing, ...]:
     """Return all pings that the node sends."""
     planned = [
-        PlannedPing(group=Group.PODS, names=pod.programs, ways=(_make_icmp_echo_probe(address),))
+        PlannedPing(
+            group=PingGroup.PODS, names=pod.programs, ways=(_make_icmp_echo_probe(address),)
+        )
         for pod in around.pods[:MAX_MEMBERS]
         for address in pod.addresses
     ]
@@ -134,10 +137,12 @@ def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ..
         )
     if order.api:
         ways = _make_service_probes(ProbeMethod.CONNECT, order.api)
-        planned.append(PlannedPing(group=Group.API, names=("connects",), ways=ways))
+        planned.append(PlannedPing(group=PingGroup.API, names=("connects",), ways=ways))
         # Cilium may translate Services for the host at the socket, and for pods on their links.
         planned += (
-            PlannedPing(group=Group.POD_API, names=(link,), ways=ways, control=ways, sender=link)
+            PlannedPing(
+                group=PingGroup.POD_API, names=(link,), ways=ways, control=ways, sender=link
+            )
             for pod in around.pods
             if (link := pod.endpoint)
         )
@@ -147,7 +152,7 @@ def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ..
 
 
 def plan_queries_from_pods(
-    order: PingOrder, around: LocalTopology, sent: Iterable[Ping]
+    order: PingRequest, around: LocalTopology, sent: Iterable[Ping]
 ) -> tuple[PlannedPing, ...]:
     """Return DNS queries from a few pods, for the groups in which the node got no answer.
 
@@ -157,13 +162,15 @@ def plan_queries_from_pods(
     if not order.dns:
         return ()
     family = _ip_family(order.dns.address)
-    known = set(targets_in_ping_baseline(around.before, Group.DNS, family))
+    known = set(targets_in_ping_baseline(around.before, PingGroup.DNS, family))
     names = {pod.link: tuple(f"asked by {one}" for one in pod.programs) for pod in around.pods}
     senders = sorted(filter(names.get, names), key=lambda link: known.isdisjoint(names[link]))
     remote = _remote_dns_pods(order.dns, around)[:_MAX_DNS_PODS]
     queries = {
-        Group.DNS: _make_service_probes(ProbeMethod.DNS, order.dns),
-        Group.NODES: tuple(_make_dns_query_probe(pod.addresses[0], order.dns) for pod in remote),
+        PingGroup.DNS: _make_service_probes(ProbeMethod.DNS, order.dns),
+        PingGroup.NODES: tuple(
+            _make_dns_query_probe(pod.addresses[0], order.dns) for pod in remote
+        ),
     }
     groups = index_pings_by_group_and_family(sent)
     silent = {key for key, pings in groups.items() if not any(one.answered for one in pings)}
@@ -173,7 +180,7 @@ def plan_queries_from_pods(
             names=names[link],
             ways=ways,
             sender=link,
-            is_guess=group is Group.NODES or known.isdisjoint(names[link]),
+            is_guess=group is PingGroup.NODES or known.isdisjoint(names[link]),
         )
         for group, ways in queries.items()
         if ways and (group, family) in silent
@@ -181,12 +188,14 @@ def plan_queries_from_pods(
     )
 
 
-def _without_ignored(planned: Iterable[PlannedPing], order: PingOrder) -> tuple[PlannedPing, ...]:
+def _without_ignored(
+    planned: Iterable[PlannedPing], order: PingRequest
+) -> tuple[PlannedPing, ...]:
     return tuple(
         ping
         for ping in planned
         if not line_matches_any_pattern(
-            subject_for_ping_group(ping.group, _ip_family_for_ping(ping)), order.ignore
+            baseline_name_of_ping_group(ping.group, _ip_family_for_ping(ping)), order.ignore
         )
     )
 
@@ -239,7 +248,7 @@ def _keep_first_egress_target_only(plan: Sequence[PlannedPing]) -> Iterator[Plan
     """
     first: dict[str, tuple[ProbeAddress, ...]] = {}
     for ping in plan:
-        is_egress = ping.group is Group.EGRESS
+        is_egress = ping.group is PingGroup.EGRESS
         if (
             not is_egress
             or first.setdefault(_ip_family_for_ping(ping), ping.control) == ping.control
@@ -250,7 +259,7 @@ def _keep_first_egress_target_only(plan: Sequence[PlannedPing]) -> Iterator[Plan
 def _format_ping_error(ping: PlannedPing, errors: Errors) -> str:
     way = ping.ways[0]
     error = errors[ping.sender, way]
-    if ping.group is Group.EGRESS:
+    if ping.group is PingGroup.EGRESS:
         return f"{ping.names[0]} {way.address}: {error}"
     return f"{way.address} port {way.port}: {error}" if way.port else ""
 
@@ -259,20 +268,20 @@ def _format_ping_error(ping: PlannedPing, errors: Errors) -> str:
 
 
 def _plan_pings_to_other_nodes(
-    order: PingOrder, around: LocalTopology, dns_pods: Sequence[Peer], family: str
+    order: PingRequest, around: LocalTopology, dns_pods: Sequence[PeerNode], family: str
 ) -> list[PlannedPing]:
     """Return a ping for each node that routes or the CNI name, and for each remote DNS pod."""
     network, own = around.network, _local_addresses(around)
-    known = targets_in_ping_baseline(around.before, Group.NODES, family)
+    known = targets_in_ping_baseline(around.before, PingGroup.NODES, family)
     guessed = possible_wireguard_addresses(network, known)
     ends = (*remote_tunnel_addresses(network), *remote_bridge_addresses(network, known), *guessed)
     peers = [
-        *(Peer(name=address, addresses=(address,)) for address in ends),
+        *(PeerNode(name=address, addresses=(address,)) for address in ends),
         *(node for node in around.nodes if own and own.isdisjoint(node.addresses)),
     ]
     planned = [
         PlannedPing(
-            group=Group.NODES,
+            group=PingGroup.NODES,
             names=(peer.name,),
             ways=tuple(map(_make_icmp_echo_probe, addresses)),
             is_guess=peer.name in guessed and peer.name not in known,
@@ -283,7 +292,7 @@ def _plan_pings_to_other_nodes(
     if order.dns:
         planned += (
             PlannedPing(
-                group=Group.NODES,
+                group=PingGroup.NODES,
                 names=(pod.name, DNS_PODS),
                 ways=(
                     _make_icmp_echo_probe(address),
@@ -306,7 +315,7 @@ def _plan_full_mtu_pings(
     """
     earlier = (
         name.rpartition(_AT)
-        for name in targets_in_ping_baseline(around.before, Group.FULL_SIZE, family)
+        for name in targets_in_ping_baseline(around.before, PingGroup.FULL_SIZE, family)
     )
     sizes = {node: int(size) for node, _, size in earlier if size.isdecimal()}
     for node in sorted(nodes, key=lambda x: (x.names[0] not in sizes, x.is_guess))[
@@ -319,7 +328,7 @@ def _plan_full_mtu_pings(
         mtu = route_mtu_for_address(around.network, small[0].address)
         if size := min(max(mtu, sizes.get(name, 0)), _MAX_PACKET_BYTES):
             yield PlannedPing(
-                group=Group.FULL_SIZE,
+                group=PingGroup.FULL_SIZE,
                 names=(f"{name}{_AT}{size}",),
                 ways=tuple(_make_icmp_echo_probe(way.address, size=size) for way in small),
                 control=small,
@@ -329,17 +338,17 @@ def _plan_full_mtu_pings(
 # --- Services -----------------------------------------------------------------------------------
 
 
-def _remote_dns_pods(dns: Service | None, around: LocalTopology) -> list[Peer]:
+def _remote_dns_pods(dns: Service | None, around: LocalTopology) -> list[PeerNode]:
     """Return the ready DNS pods on other nodes, each under the name of its node."""
     local = _local_addresses(around)
     return [
-        Peer(name=backend.node or backend.address, addresses=(backend.address,))
+        PeerNode(name=backend.node or backend.address, addresses=(backend.address,))
         for backend in (dns.backends if dns else ())
         if is_pingable_address(backend.address) and backend.address not in local
     ]
 
 
-def _plan_dns_ping(dns: Service, remote: Sequence[Peer]) -> PlannedPing:
+def _plan_dns_ping(dns: Service, remote: Sequence[PeerNode]) -> PlannedPing:
     """Return the query to the DNS Service, named by the pods that can answer it.
 
     An answer from a pod of this node says nothing about the day when all DNS pods are elsewhere.
@@ -347,10 +356,10 @@ def _plan_dns_ping(dns: Service, remote: Sequence[Peer]) -> PlannedPing:
     ways = _make_service_probes(ProbeMethod.DNS, dns)
     if len(remote) == len(dns.backends):
         proves = ((_ANY_POD, ways),)
-        return PlannedPing(group=Group.DNS, names=(_REMOTE_POD,), ways=ways, proves=proves)
+        return PlannedPing(group=PingGroup.DNS, names=(_REMOTE_POD,), ways=ways, proves=proves)
     direct = tuple(_make_dns_query_probe(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
     proves = ((_REMOTE_POD, direct),)
-    return PlannedPing(group=Group.DNS, names=(_ANY_POD,), ways=ways, proves=proves)
+    return PlannedPing(group=PingGroup.DNS, names=(_ANY_POD,), ways=ways, proves=proves)
 
 
 def _make_service_probes(means: ProbeMethod, service: Service) -> tuple[ProbeAddress, ...]:
@@ -369,11 +378,11 @@ def _make_dns_query_probe(address: str, dns: Service) -> ProbeAddress:
 
 
 def _plan_egress_pings(
-    order: PingOrder, around: LocalTopology, family: str
+    order: PingRequest, around: LocalTopology, family: str
 ) -> Iterator[PlannedPing]:
     """Yield pings from addresses of the pod network to hosts outside it.
 
-    Without masquerading, their answers find no way back.
+    Without masquerading, their answers have no return route.
     """
     sources = {
         one.link: one.address
@@ -388,7 +397,7 @@ def _plan_egress_pings(
     for target, way in _egress_targets(order, around, family):
         for link in (*sources, *senders):
             yield PlannedPing(
-                group=Group.EGRESS,
+                group=PingGroup.EGRESS,
                 names=(f"from {link} to {target}",),
                 ways=(replace(way, source=sources.get(link, "")),),
                 control=(way,),
@@ -397,7 +406,7 @@ def _plan_egress_pings(
 
 
 def _egress_targets(
-    order: PingOrder, around: LocalTopology, family: str
+    order: PingRequest, around: LocalTopology, family: str
 ) -> Iterator[tuple[str, ProbeAddress]]:
     """Yield the default gateway, then an API server for a gateway that ignores pings."""
     for address in _pingable_addresses_in_family(default_gateways(around.network), family)[:1]:

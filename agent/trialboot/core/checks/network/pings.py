@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.python_compat import TextEnum
 
 _PREFIX: Final = "ping "
@@ -21,7 +21,7 @@ _MAX_NAMES: Final = 4
 """How many members a sentence names."""
 
 
-class Group(TextEnum):
+class PingGroup(TextEnum):
     """What is pinged. The values are stored in `proof.json`."""
 
     PODS = "pod of this node"
@@ -47,22 +47,24 @@ class _PingGroupSpec(NamedTuple):
 
 
 _RULES: Final = {
-    Group.PODS: _PingGroupSpec("pods", "own pods", "no pod of this node answers a ping"),
+    PingGroup.PODS: _PingGroupSpec("pods", "own pods", "no pod of this node answers a ping"),
     # A single node may be down itself.
-    Group.NODES: _PingGroupSpec(
+    PingGroup.NODES: _PingGroupSpec(
         "nodes", "other nodes", "no pod network of another node answers", enough=2
     ),
-    Group.FULL_SIZE: _PingGroupSpec(
+    PingGroup.FULL_SIZE: _PingGroupSpec(
         "full-size", "full MTU", "other nodes answer small packets, but none of the full MTU"
     ),
-    Group.API: _PingGroupSpec("api", "API Service", "the API server's Service does not connect"),
-    Group.DNS: _PingGroupSpec("dns", "cluster DNS", "the cluster's DNS does not answer"),
-    Group.EGRESS: _PingGroupSpec(
+    PingGroup.API: _PingGroupSpec(
+        "api", "API Service", "the API server's Service does not connect"
+    ),
+    PingGroup.DNS: _PingGroupSpec("dns", "cluster DNS", "the cluster's DNS does not answer"),
+    PingGroup.EGRESS: _PingGroupSpec(
         "egress",
         "pod egress",
         "packets from the pod network get no answer from outside, though the node's own do",
     ),
-    Group.POD_API: _PingGroupSpec(
+    PingGroup.POD_API: _PingGroupSpec(
         "pod-api",
         "API Service from pods",
         "the API server's Service does not connect from the pod network",
@@ -74,7 +76,7 @@ _RULES: Final = {
 class Ping:
     """One member of a group that was pinged, and whether it has answered."""
 
-    group: Group
+    group: PingGroup
     family: str
     """`IPv4` or `IPv6`."""
     names: tuple[str, ...]
@@ -87,23 +89,25 @@ class Ping:
     """The address that was tried and its error, if the names do not tell the address."""
 
 
-def subject_for_ping_group(group: Group, family: str) -> str:
+def baseline_name_of_ping_group(group: PingGroup, family: str) -> str:
     """Return how the baseline, `ignore` and `Check.broken` name a group."""
     return f"reach: {_RULES[group].title} over {family}"
 
 
-def subjects_for_ping_groups(*groups: Group) -> tuple[str, ...]:
+def baseline_names_of_ping_groups(*groups: PingGroup) -> tuple[str, ...]:
     """Return the subjects of groups, for both address families."""
-    return tuple(subject_for_ping_group(group, family) for group in groups for family in FAMILIES)
+    return tuple(
+        baseline_name_of_ping_group(group, family) for group in groups for family in FAMILIES
+    )
 
 
-OTHER_NODES: Final = subjects_for_ping_groups(Group.NODES)
+OTHER_NODES: Final = baseline_names_of_ping_groups(PingGroup.NODES)
 """The subjects that may fail because the other nodes are down."""
 DNS_PODS: Final = "DNS pods"
 """A name that all DNS pods on other nodes share, because they move between nodes."""
 
 
-def groups_of_absent_peers(pings: Iterable[Ping]) -> tuple[str, ...]:
+def ping_groups_of_nodes_maybe_down(pings: Iterable[Ping]) -> tuple[str, ...]:
     """Return the subjects of the other nodes, unless a ready DNS pod shows that one is up."""
     return () if any(DNS_PODS in ping.names for ping in pings) else OTHER_NODES
 
@@ -114,7 +118,7 @@ def is_ping_failure_possibly_external(subject: str) -> bool:
     A node that reaches no other node that is up, or whose pods have no way out, cannot do its
     work. The API server's Service is tried only while the server itself answers.
     """
-    return subject in subjects_for_ping_groups(Group.DNS, Group.FULL_SIZE)
+    return subject in baseline_names_of_ping_groups(PingGroup.DNS, PingGroup.FULL_SIZE)
 
 
 def judge_pings(
@@ -171,7 +175,7 @@ def update_ping_baseline(pings: Iterable[Ping], before: tuple[str, ...]) -> tupl
 
 
 def targets_in_ping_baseline(
-    before: tuple[str, ...], group: Group, family: str
+    before: tuple[str, ...], group: PingGroup, family: str
 ) -> tuple[str, ...]:
     """Return the names in a group that answered on the last sound boot."""
     prefix = _baseline_line_prefix(group, family)
@@ -180,10 +184,10 @@ def targets_in_ping_baseline(
 
 def baseline_lines_for_pings(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """Yield the subject and the baseline's line of each group that answered before."""
-    for group in Group:
+    for group in PingGroup:
         for family in FAMILIES:
             if names := targets_in_ping_baseline(before, group, family):
-                subject = subject_for_ping_group(group, family)
+                subject = baseline_name_of_ping_group(group, family)
                 yield subject, f"{subject}: {', '.join(names)}"
 
 
@@ -191,9 +195,9 @@ def without_ping_groups(before: tuple[str, ...], subjects: Collection[str]) -> t
     """Return the stored lines without those of the groups that have these subjects."""
     prefixes = tuple(
         _baseline_line_prefix(group, family)
-        for group in Group
+        for group in PingGroup
         for family in FAMILIES
-        if subject_for_ping_group(group, family) in subjects
+        if baseline_name_of_ping_group(group, family) in subjects
     )
     return tuple(line for line in before if not line.startswith(prefixes))
 
@@ -203,15 +207,17 @@ def is_ping_baseline_line(line: str) -> bool:
     return line.startswith(_PREFIX)
 
 
-def index_pings_by_group_and_family(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
+def index_pings_by_group_and_family(
+    pings: Iterable[Ping],
+) -> dict[tuple[PingGroup, str], list[Ping]]:
     """Return the pings by group and address family."""
-    groups: dict[tuple[Group, str], list[Ping]] = {}
+    groups: dict[tuple[PingGroup, str], list[Ping]] = {}
     for ping in pings:
         groups.setdefault((ping.group, ping.family), []).append(ping)
     return groups
 
 
-def _baseline_line_prefix(group: Group, family: str) -> str:
+def _baseline_line_prefix(group: PingGroup, family: str) -> str:
     return f"{_PREFIX}{_RULES[group].stored} {family} "
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.network_items import NodeLink, NodeRoute
 from trialboot.core.baseline.network_summary import NetworkSummary
-from trialboot.core.sample.facts import MAIN, Network, empty_if_unknown
+from trialboot.core.sample.network_facts import MAIN, Network, empty_if_unknown
 
 
 def find_replaced_cards(

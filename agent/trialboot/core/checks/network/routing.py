@@ -29,22 +29,22 @@ from trialboot.core.baseline.route_summary import (
     kernel_routes_for_virtual_ips,
     links_in_rule,
 )
-from trialboot.core.check_name import CheckName
-from trialboot.core.checks.network.comparison import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.checks.network.baseline_comparison import (
     CHANGED,
     ITS_LINK,
     SPARE,
     ComparisonContext,
     drop_ignored_items,
     is_missing_link_excused,
-    is_spare_link,
+    is_unused_network_device,
     split_failures_and_notes,
 )
-from trialboot.core.checks.network.datapath import judge_pod_routing
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import is_inter_node_link
-from trialboot.core.sample.facts import INET6, Route, empty_if_unknown
-from trialboot.core.verdict import Check, Finding, make_check
+from trialboot.core.checks.network.ebpf_programs import judge_pod_routing
+from trialboot.core.sample.cni_profiles import is_inter_node_link
+from trialboot.core.sample.network_facts import INET6, Route, empty_if_unknown
+from trialboot.core.verdict import BrokenItemFinding, Check, make_check
 
 _NEW_SUBNET: Final = "this node's pods have another subnet now"
 _NEW_PREFIX: Final = "its router may advertise another prefix at any time"
@@ -167,7 +167,7 @@ def _why_missing_route_excused(
 
     `siblings` are the current routes with the same link, family and table.
     """
-    if is_spare_link(case, route.link):
+    if is_unused_network_device(case, route.link):
         return SPARE
     if is_missing_link_excused(case, route.link):
         return ITS_LINK
@@ -259,7 +259,7 @@ def _find_links_without_peer_routes(
 
 def _judge_lost_routes_or_neighbours(
     case: ComparisonContext, lost: Iterable[tuple[RemoteRoutes | Neighbours | Tunnels, str, bool]]
-) -> tuple[list[Finding], list[str], list[str]]:
+) -> tuple[list[BrokenItemFinding], list[str], list[str]]:
     """Return failures, notes and undecided sentences for routes or neighbours of other nodes.
 
     `lost` lists the items with no entry left, each with its sentence and whether it was
@@ -274,11 +274,11 @@ def _judge_lost_routes_or_neighbours(
     for expected, sentence, replaced in lost:
         words = f"{sentence}, {expected.count} before"
         if item_matches_any_pattern(expected, case.pinned):
-            failed.append(Finding(expected.subject, words))
+            failed.append(BrokenItemFinding(expected.subject, words))
         elif case.changed and replaced:
             notes.append(f"{words} ({CHANGED})")
         elif expected.count > 1:
-            failed.append(Finding(expected.subject, words))
+            failed.append(BrokenItemFinding(expected.subject, words))
         elif case.on_trial:
             undecided.append(f"{words}: the only other node may be gone")
         else:

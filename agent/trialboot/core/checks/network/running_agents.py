@@ -6,9 +6,9 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.baseline.baseline import BaselineCni, line_matches_any_pattern
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import Unknown
-from trialboot.core.sample.cni import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.sample.cni_profiles import (
     DECISIVE,
     HOLDERS,
     KERNEL_KEEPS,
@@ -19,23 +19,23 @@ from trialboot.core.sample.cni import (
     detect_cni_profiles,
     is_same_image,
 )
-from trialboot.core.sample.facts import (
-    Agent,
+from trialboot.core.sample.kernel_refusals import (
+    LASTING_SECONDS,
+    QUIET_SECONDS,
+    RepeatedKernelRefusal,
+    select_refusal_quotes,
+    strip_refusal_details,
+)
+from trialboot.core.sample.network_facts import (
     Cni,
+    CniAgent,
     CniConfiguration,
-    Process,
+    ProcessCount,
     Unit,
     UnitState,
     empty_if_unknown,
 )
-from trialboot.core.sample.refusals import (
-    LASTING_SECONDS,
-    QUIET_SECONDS,
-    RefusalStreak,
-    refusal_kind,
-    select_refusal_quotes,
-)
-from trialboot.core.verdict import Check, CheckAnswer, Finding, make_check
+from trialboot.core.verdict import BrokenItemFinding, Check, CheckAnswer, make_check
 
 _REFUSED: Final = re.compile(r"\bprog(?:ram)? '?(\w+)'?: ")
 """The program that a refusal names, as Cilium's loader and libbpf write it."""
@@ -79,13 +79,15 @@ def check_units_running(units: tuple[Unit, ...] | Unknown, refusals: Sequence[st
     )
 
 
-def check_processes_running(processes: tuple[Process, ...] | Unknown) -> Check:
+def check_processes_running(processes: tuple[ProcessCount, ...] | Unknown) -> Check:
     """Check that the processes named by the operator run, such as a CNI's agent in its pod."""
     if isinstance(processes, Unknown):
         return make_check(CheckName.PROCESSES, undecided=[f"processes: {processes.why}"])
     missing = [f"no process {process.name} runs" for process in processes if not process.count]
     idle = "" if processes else "«verify.processes» names none"
-    return make_check(CheckName.PROCESSES, [Finding(line, line) for line in missing], idle=idle)
+    return make_check(
+        CheckName.PROCESSES, [BrokenItemFinding(line, line) for line in missing], idle=idle
+    )
 
 
 def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> Check:
@@ -115,8 +117,8 @@ def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> 
         reasons, is_proven = _judge_refusals(item, name, processes, trouble, ongoing)
         if reasons:
             proven = proven or is_proven
-            refused += [Finding(subject, reason) for reason in reasons]
-            failed += [Finding(subject, trouble)] if trouble else []
+            refused += [BrokenItemFinding(subject, reason) for reason in reasons]
+            failed += [BrokenItemFinding(subject, trouble)] if trouble else []
             continue
         trouble = trouble and (_quote_exit_error(processes) or trouble)
         recent = select_refusal_quotes(one.quote for one in ongoing)
@@ -124,7 +126,7 @@ def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> 
         if trouble and replaced and not line_matches_any_pattern(subject, pin):
             notes.append(f"{trouble} (another CNI is configured now)")
         elif trouble:
-            failed.append(Finding(subject, trouble))
+            failed.append(BrokenItemFinding(subject, trouble))
         elif max((agent.age for agent in processes), default=STEADY_SECONDS) < STEADY_SECONDS:
             unsettled.append(f"{name} has just started")
         notes += [
@@ -138,7 +140,7 @@ def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> 
     return _mark_whether_waiting_helps(check, cni.agents)
 
 
-def _mark_whether_waiting_helps(check: Check, agents: Sequence[Agent]) -> Check:
+def _mark_whether_waiting_helps(check: Check, agents: Sequence[CniAgent]) -> Check:
     up = {f"agent: {one.name}" for one in agents if one.age > 0}
     exiting = {f"agent: {one.name}" for one in agents if one.unit and one.age < STEADY_SECONDS}
     return replace(
@@ -148,32 +150,32 @@ def _mark_whether_waiting_helps(check: Check, agents: Sequence[Agent]) -> Check:
     )
 
 
-def _quote_exit_error(processes: Sequence[Agent]) -> str:
+def _quote_exit_error(processes: Sequence[CniAgent]) -> str:
     """Return a container's own error as a reason, short enough for the board; or empty."""
     restarted = (one for one in processes if one.error and one.restarts and not one.unit)
     return next((f"{one.name} keeps exiting: {one.error}" for one in restarted), "")
 
 
-def _highest_restart_count(processes: Sequence[Agent]) -> int:
+def _highest_restart_count(processes: Sequence[CniAgent]) -> int:
     return max((agent.restarts or 0 for agent in processes), default=0)
 
 
-def _refusal_quotes(processes: Sequence[Agent]) -> list[str]:
+def _refusal_quotes(processes: Sequence[CniAgent]) -> list[str]:
     return [line for agent in processes for line in agent.refusals]
 
 
 def _judge_refusals(
     item: BaselineCni,
     name: str,
-    processes: Sequence[Agent],
+    processes: Sequence[CniAgent],
     trouble: str,
-    ongoing: Sequence[RefusalStreak],
+    ongoing: Sequence[RepeatedKernelRefusal],
 ) -> tuple[list[str], bool]:
     """Return the reasons why refusals make an agent fail, and whether they are conclusive."""
     quotes = _refusal_quotes(processes)
     if trouble and quotes and _highest_restart_count(processes) >= RESTARTS_THAT_PROVE:
         harmless = {"", *_baseline_refusal_kinds(item, name)}
-        is_new = any(refusal_kind(line) not in harmless for line in quotes)
+        is_new = any(strip_refusal_details(line) not in harmless for line in quotes)
         if is_new or not _quote_exit_error(processes):
             return [f"the kernel refused {name}: {line}" for line in quotes], is_new
     lasting = select_refusal_quotes(one.quote for one in ongoing if one.lasted >= LASTING_SECONDS)
@@ -185,7 +187,9 @@ def _baseline_refusal_kinds(item: BaselineCni, name: str) -> set[str]:
     return {kind for agent, kind in item.refusals or () if agent == name}
 
 
-def _new_ongoing_refusals(item: BaselineCni, processes: Sequence[Agent]) -> list[RefusalStreak]:
+def _new_ongoing_refusals(
+    item: BaselineCni, processes: Sequence[CniAgent]
+) -> list[RepeatedKernelRefusal]:
     """Return the refusals that an agent still logs, and did not log on the last sound boot.
 
     Nothing is known of that boot's log if its baseline is too old, or the agent has a new image.
@@ -202,7 +206,7 @@ def _new_ongoing_refusals(item: BaselineCni, processes: Sequence[Agent]) -> list
     ]
 
 
-def _has_new_image(item: BaselineCni, agent: Agent) -> bool:
+def _has_new_image(item: BaselineCni, agent: CniAgent) -> bool:
     """Return whether an agent's image is known to differ from those in the baseline."""
     before = [image for name, image in item.images if name == agent.name]
     return bool(before and agent.image) and not any(is_same_image(x, agent.image) for x in before)
@@ -290,7 +294,7 @@ def _format_restart_count_suffix(restarts: int, what: str = "") -> str:
     return f", {what}restarted {times} in this boot" if restarts else ""
 
 
-def _why_agent_unhealthy(name: str, processes: Sequence[Agent], restarts: int) -> str:
+def _why_agent_unhealthy(name: str, processes: Sequence[CniAgent], restarts: int) -> str:
     """Return what is wrong with an agent that does not run or stay up; empty for a healthy one."""
     for one in processes:
         if one.unit:

@@ -4,22 +4,22 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from trialboot.core.baseline.baseline import line_matches_any_pattern
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.pings import (
     FAMILIES,
-    Group,
     Ping,
+    PingGroup,
+    baseline_name_of_ping_group,
     index_pings_by_group_and_family,
-    subject_for_ping_group,
     targets_in_ping_baseline,
 )
-from trialboot.core.facts import Unknown
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.verdict import NOT_TRIED
 
 _NOT_TRIED_WITHOUT: Final = {
-    Group.NODES: "no address in another node's pod network is known",
-    Group.FULL_SIZE: "no other node answers a small ping",
-    Group.EGRESS: "this node has no address in the pod network, or nothing outside answers it",
+    PingGroup.NODES: "no address in another node's pod network is known",
+    PingGroup.FULL_SIZE: "no other node answers a small ping",
+    PingGroup.EGRESS: "this node has no address in the pod network, or nothing outside answers it",
 }
 """Why a group has no result. The check `pods` reports a node without pods."""
 
@@ -38,38 +38,38 @@ def describe_untried_ping_groups(
                 _is_group_expected_to_answer(group, family, before, ignore)
                 and (group, family) not in tried
             ):
-                yield f"{NOT_TRIED}{subject_for_ping_group(group, family)}, because {why}"
+                yield f"{NOT_TRIED}{baseline_name_of_ping_group(group, family)}, because {why}"
 
 
 def is_waiting_for_dns_pods(
     cluster: ClusterView | Unknown | None, before: tuple[str, ...], ignore: tuple[str, ...]
 ) -> bool:
     """Return whether the DNS is owed and has no ready pod, while one may start on this node."""
-    if not isinstance(cluster, ClusterView) or Group.DNS not in _explain_unavailable_services(
+    if not isinstance(cluster, ClusterView) or PingGroup.DNS not in _explain_unavailable_services(
         cluster
     ):
         return False
     # Other pods may wait for the DNS or, like kured's, for this verdict.
     is_starting = any(pod.is_dns and not pod.is_ready for pod in cluster.pods)
     return is_starting and any(
-        _is_group_expected_to_answer(Group.DNS, one, before, ignore) for one in FAMILIES
+        _is_group_expected_to_answer(PingGroup.DNS, one, before, ignore) for one in FAMILIES
     )
 
 
 def _is_group_expected_to_answer(
-    group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]
+    group: PingGroup, family: str, before: tuple[str, ...], ignore: tuple[str, ...]
 ) -> bool:
-    is_ignored = line_matches_any_pattern(subject_for_ping_group(group, family), ignore)
+    is_ignored = line_matches_any_pattern(baseline_name_of_ping_group(group, family), ignore)
     return bool(targets_in_ping_baseline(before, group, family)) and not is_ignored
 
 
-def _explain_unavailable_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
+def _explain_unavailable_services(cluster: ClusterView | Unknown | None) -> dict[PingGroup, str]:
     """Return why a Service cannot be tried. One that was deleted is not owed any more."""
     if cluster is None:
         return {}
     if isinstance(cluster, Unknown):
-        return dict.fromkeys((Group.API, Group.DNS), "the API server does not answer")
-    services = {Group.API: cluster.api_service, Group.DNS: cluster.dns_service}
+        return dict.fromkeys((PingGroup.API, PingGroup.DNS), "the API server does not answer")
+    services = {PingGroup.API: cluster.api_service, PingGroup.DNS: cluster.dns_service}
     return {
         group: "it has no ready backend"
         for group, service in services.items()

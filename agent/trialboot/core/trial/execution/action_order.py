@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import BootStoreError, NotGivenBackError, StoreError, TrialbootError
-from trialboot.core.facts import BootId
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -22,13 +22,13 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.events import Booted, DrillCalledOff, Event
 from trialboot.core.trial.execution.loader_handback import on_unpin_failed
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Decision
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.trial_settings import TrialSettings
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Batch:
+class ActionBatch:
     """The actions that are performed before the rest of a decision is stored again."""
 
     size: int
@@ -39,7 +39,7 @@ class Batch:
     """The action that the daemon performs after them."""
 
 
-def next_action_batch(todo: Sequence[Action], boot: BootId) -> Batch:
+def next_action_batch(todo: Sequence[Action], boot: BootId) -> ActionBatch:
     """Return the next action, or all consecutive pin actions. `boot` is the running boot.
 
     `SecureRollback` and the reboot after it are one batch: if the reboot fails, both are performed
@@ -52,10 +52,14 @@ def next_action_batch(todo: Sequence[Action], boot: BootId) -> Batch:
         elif pins and not isinstance(pins[-1], SecureRollback):
             break
         elif isinstance(action, UpdateNode) or action.leaving == boot:
-            return Batch(size=len(pins) + 1, pins=pins, then=action)
+            return ActionBatch(size=len(pins) + 1, pins=pins, then=action)
         else:
-            return Batch(size=1) if len(pins) <= 1 else Batch(size=len(pins) + 1, pins=pins)
-    return Batch(size=len(pins), pins=pins)
+            return (
+                ActionBatch(size=1)
+                if len(pins) <= 1
+                else ActionBatch(size=len(pins) + 1, pins=pins)
+            )
+    return ActionBatch(size=len(pins), pins=pins)
 
 
 def may_execute_unsaved_decision(decision: Decision) -> bool:
@@ -82,8 +86,8 @@ def must_store_decision_again(decision: Decision) -> bool:
     return _has_action(decision.todo, BootOnce)
 
 
-def event_if_it_preempts_decision(
-    decision: Decision, event: Event, policy: Policy
+def event_if_decidable_at_once(
+    decision: Decision, event: Event, policy: TrialSettings
 ) -> Event | None:
     """Return the event if it can be decided before the stored decision is finished, or None.
 

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.state import Decision, Trial, with_timeline_entry, without_candidate
-from trialboot.core.trial.values import NO_BOOT
+from trialboot.core.trial.state_types import NO_BOOT
 
 
 def is_placeholder_record(trial: Trial) -> bool:

@@ -2,10 +2,9 @@
 
 from dataclasses import dataclass
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.command_line import normalize_command_line
-from trialboot.core.facts import Unknown
-from trialboot.core.kernel import Kernel
+from trialboot.core.kernel_command_line import normalize_command_line
 from trialboot.core.menus.booted_entry import was_booted_from_known_good_entry
 from trialboot.core.menus.menu import Menu
 from trialboot.core.protection_assessment import (
@@ -13,14 +12,15 @@ from trialboot.core.protection_assessment import (
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
+from trialboot.core.running_kernel import Kernel
 from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
-from trialboot.core.trial.machine.drill import DrillOrder
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import Drill, DrillFault
+from trialboot.core.trial.state_machine.drill import DrillOrder
+from trialboot.core.trial.state_types import Drill, DrillFault
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ResetFacts:
+class AutomaticResetFacts:
     """The facts that decide whether a failure of this boot ends in a reset."""
 
     command_line: str | Unknown
@@ -40,13 +40,13 @@ class DrillBootFacts:
     trial: Trial | Unknown | None
     order: DrillOrder | Unknown | None
     kernel: Kernel | Unknown
-    reset: ResetFacts
+    reset: AutomaticResetFacts
     menu: Menu | Unknown
     boot_next: str | Unknown
     """What the firmware starts once, instead of the boot loader's default; or empty."""
 
 
-def drill_recovery_obstacles(failure: DrillFault, reset: ResetFacts) -> tuple[str, ...]:
+def drill_recovery_obstacles(failure: DrillFault, reset: AutomaticResetFacts) -> tuple[str, ...]:
     """Return why this failure would leave the host waiting for a person; empty if it resets."""
     if failure is DrillFault.PANIC:
         return obstacles_to_reboot_after_panic("running", reset.command_line)

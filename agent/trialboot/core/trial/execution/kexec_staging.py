@@ -1,12 +1,12 @@
 """Decides whether kexec starts the candidate at a shutdown, or the reboot is an ordinary one.
 
-When in doubt, the reboot is ordinary: it boots the known-good, which is the boot loader's default,
+If unsure, the reboot is ordinary: it boots the known-good, which is the boot loader's default,
 and the one-shot stays pending.
 """
 
 from dataclasses import dataclass
 
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.menus.menu import (
     KEXEC,
     Menu,
@@ -14,9 +14,9 @@ from trialboot.core.menus.menu import (
     resolve_next_boot_entry,
     without_one_shot,
 )
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
-from trialboot.core.trial.state import Trial, desired_loader, one_shot_for_probation
+from trialboot.core.trial.state import Trial, desired_loader_state, one_shot_for_probation
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,7 +55,7 @@ def select_kexec_entry(now: KexecFacts) -> MenuEntry | Unknown:
     if ours is None or not trial.pinned:
         return Unknown("no candidate is armed")
     why = why_reset_may_not_boot_known_good(
-        without_one_shot(now.menu), now.boot_next, desired_loader(trial).default
+        without_one_shot(now.menu), now.boot_next, desired_loader_state(trial).default
     )
     return Unknown(why) if why else _next_entry_if_it_is_ours(now.menu, ours.entry)
 

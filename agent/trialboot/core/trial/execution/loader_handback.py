@@ -3,14 +3,14 @@
 from dataclasses import replace
 
 from trialboot.core.trial.actions import Action, Unpin, UpdateNode
-from trialboot.core.trial.node_state import DesiredState
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state import (
     Decision,
-    unpinned,
+    with_boot_loader_given_back,
     with_recurring_timeline_entry,
     with_timeline_entry,
 )
-from trialboot.core.trial.values import Pinned
+from trialboot.core.trial.state_types import Pinned
 
 
 def without_completed_actions(decision: Decision, done: int) -> Decision:
@@ -18,7 +18,7 @@ def without_completed_actions(decision: Decision, done: int) -> Decision:
     performed, rest = decision.todo[:done], decision.todo[done:]
     trial = decision.trial
     if trial.pinned and any(isinstance(action, Unpin) for action in performed):
-        trial = unpinned(trial)
+        trial = with_boot_loader_given_back(trial)
         for desired in _extract_desired_states(decision.todo):
             trial = with_timeline_entry(trial, desired.at, desired.message)
     return Decision(trial=trial, todo=rest)
@@ -45,7 +45,7 @@ def on_unpin_failed(decision: Decision, why: str) -> Decision:
     )
 
 
-def _extract_desired_states(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
+def _extract_desired_states(todo: tuple[Action, ...]) -> tuple[DesiredNodeState, ...]:
     return tuple(action.desired for action in todo if isinstance(action, UpdateNode))
 
 

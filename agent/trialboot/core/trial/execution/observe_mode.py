@@ -6,23 +6,23 @@ The state machine decides that, on a trial that is never stored and whose action
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import BootId, Unknown
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import Outcome, Phase
-from trialboot.core.suspects import Differences, compare_boot_sets
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.suspects import BootSetDifferences, compare_boot_sets
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Booted, Judgement
-from trialboot.core.trial.machine.second_trial import find_crash
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.policy import Policy
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, BootTarget, Pinned, Started
+from trialboot.core.trial.state_machine.second_trial import find_crash
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import NO_BOOT, BootSetWithEntry, Pinned, StartedStage
+from trialboot.core.trial.trial_settings import TrialSettings
 
 MAX_BOOTS: Final = 32
 
 
-class ArmedOutcome(TextEnum):
+class OutcomeIfArmed(TextEnum):
     """What an armed node would have done. Records and metrics use these names: keep them."""
 
     PENDING = "pending"
@@ -42,10 +42,10 @@ class ObservedBoot:
     boot: BootId
     """Empty if it crashed before trialboot ran in it."""
     at: Timestamp
-    target: BootTarget
+    target: BootSetWithEntry
     good: BootSet
     """The last boot set that had worked before it."""
-    result: ArmedOutcome = ArmedOutcome.PENDING
+    result: OutcomeIfArmed = OutcomeIfArmed.PENDING
     why: str = ""
     reasons: tuple[str, ...] = ()
     in_doubt: bool = False
@@ -54,9 +54,9 @@ class ObservedBoot:
     """When `good` booted; empty if that was no observed change."""
 
     @property
-    def differences(self) -> Differences:
+    def differences(self) -> BootSetDifferences:
         """How it differs from `good`."""
-        return Differences(
+        return BootSetDifferences(
             release=self.target.boot_set.release,
             changes=compare_boot_sets(self.good, self.target.boot_set),
             since=self.good_since,
@@ -86,8 +86,8 @@ def observe_boot(
     observed: ObservedBoots,
     trial: Trial,
     event: Booted,
-    wanted: BootTarget | Unknown,
-    policy: Policy,
+    wanted: BootSetWithEntry | Unknown,
+    policy: TrialSettings,
 ) -> ObservedBoots:
     """Return the record after a boot. The same event may come again, and then changes nothing."""
     running, good = event.running, observed.good
@@ -98,7 +98,7 @@ def observe_boot(
     observed = _decide_pending_boot(observed, event, policy)
     if running.boot_set == good:
         observed = replace(observed, unproven=NO_BOOT)
-        if isinstance(wanted, BootTarget) and _has_new_kernel_crashed(event, wanted, good):
+        if isinstance(wanted, BootSetWithEntry) and _has_new_kernel_crashed(event, wanted, good):
             crashed = ObservedBoot(boot=NO_BOOT, at=event.at, target=wanted, good=good)
             return _decide_pending_boot(_with_boot(observed, crashed), event, policy)
         return observed
@@ -109,7 +109,7 @@ def observe_boot(
 
 
 def observe_verdict(
-    observed: ObservedBoots, trial: Trial, event: Judgement, policy: Policy
+    observed: ObservedBoots, trial: Trial, event: Judgement, policy: TrialSettings
 ) -> ObservedBoots:
     """Return the record after a verdict."""
     if trial.pinned:
@@ -122,21 +122,21 @@ def observe_verdict(
     return replace(observed, good=trial.running.boot_set, entry="", unproven=NO_BOOT)
 
 
-def as_trial_if_observed_boot_undecided(observed: ObservedBoots, trial: Trial) -> Trial:
+def treat_observed_boot_as_trial(observed: ObservedBoots, trial: Trial) -> Trial:
     """Return the trial for `verdict_timing`: on trial while an observed boot is undecided."""
     is_open = any(
-        b.boot == trial.boot and b.result is ArmedOutcome.PENDING for b in observed.boots
+        b.boot == trial.boot and b.result is OutcomeIfArmed.PENDING for b in observed.boots
     )
-    return replace(trial, stage=Started(Phase.TRIAL, trial.running)) if is_open else trial
+    return replace(trial, stage=StartedStage(Phase.TRIAL, trial.running)) if is_open else trial
 
 
 def _follow_known_good(observed: ObservedBoots, trial: Trial) -> ObservedBoots:
     """Return the record of an armed host, ready for the day on which it is disarmed."""
-    decided = tuple(boot for boot in observed.boots if boot.result is not ArmedOutcome.PENDING)
+    decided = tuple(boot for boot in observed.boots if boot.result is not OutcomeIfArmed.PENDING)
     return ObservedBoots(good=trial.known_good, boots=decided)
 
 
-def _has_new_kernel_crashed(event: Booted, wanted: BootTarget, good: BootSet) -> bool:
+def _has_new_kernel_crashed(event: Booted, wanted: BootSetWithEntry, good: BootSet) -> bool:
     crash = find_crash(event, wanted.boot_set.release)
     return crash is not None and crash.release not in {good.release, ""}
 
@@ -147,7 +147,7 @@ def _boots_of(observed: ObservedBoots, boot_set: BootSet, good: BootSet) -> list
         boot
         for boot in observed.boots
         if (boot.target.boot_set, boot.good) == (boot_set, good)
-        and boot.result is not ArmedOutcome.KEEP
+        and boot.result is not OutcomeIfArmed.KEEP
     ]
 
 
@@ -167,18 +167,18 @@ def _apply_pre_checks(boot: ObservedBoot, trial: Trial) -> ObservedBoot:
     if refused is None or refused.fingerprint != boot.target.boot_set.fingerprint:
         return boot
     reasons = (*refused.objections, *refused.obstacles)
-    return replace(boot, result=ArmedOutcome.NOT_TRY, why=reasons[0], reasons=reasons)
+    return replace(boot, result=OutcomeIfArmed.NOT_TRY, why=reasons[0], reasons=reasons)
 
 
 def _decide_pending_boot(
-    observed: ObservedBoots, event: Booted | Judgement, policy: Policy
+    observed: ObservedBoots, event: Booted | Judgement, policy: TrialSettings
 ) -> ObservedBoots:
     """Pass an event to the trial that the last changed boot would have been."""
-    if not observed.boots or observed.boots[-1].result is not ArmedOutcome.PENDING:
+    if not observed.boots or observed.boots[-1].result is not OutcomeIfArmed.PENDING:
         return observed
     boot = observed.boots[-1]
     trial = Trial(
-        stage=Started(Phase.TRIAL, boot.target),
+        stage=StartedStage(Phase.TRIAL, boot.target),
         pin=Pinned(boot.good),
         running=boot.target,
         boot=boot.boot,
@@ -188,11 +188,11 @@ def _decide_pending_boot(
     is_first = _boots_of(observed, boot.target.boot_set, boot.good) == [boot]
     after = step(trial, event, replace(policy, armed=True)).trial
     if after.known_good != boot.good:
-        boot = replace(boot, result=ArmedOutcome.KEEP)
+        boot = replace(boot, result=OutcomeIfArmed.KEEP)
     for failed in after.condemned:
         boot = replace(
             boot,
-            result=ArmedOutcome.ROLL_BACK,
+            result=OutcomeIfArmed.ROLL_BACK,
             why=failed.why,
             reasons=failed.reasons,
             in_doubt=failed.in_doubt and is_first,

@@ -2,13 +2,16 @@
 
 from dataclasses import replace
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD, Menu, resolve_one_shot_entry_id
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair
-from trialboot.core.trial.execution.pinning import decision_if_pinned, has_unpin_action
+from trialboot.core.trial.execution.known_good_pinning import (
+    decision_if_known_good_is_default,
+    has_unpin_action,
+)
 from trialboot.core.trial.state import (
     Decision,
-    desired_loader,
+    desired_loader_state,
     is_previous_known_good_running,
     one_shot_for_probation,
     with_probation,
@@ -34,16 +37,16 @@ def decision_for_reinstall(record: Decision | Unknown | None) -> Decision | None
 
     The record stays, with its failed boot sets: the host's own default may be one of them.
     """
-    decision = decision_if_pinned(record)
+    decision = decision_if_known_good_is_default(record)
     if decision is None:
         return None
-    good = desired_loader(decision.trial).default
+    good = desired_loader_state(decision.trial).default
     if good is None or Repair(good) in decision.todo:
         return None
     return replace(decision, todo=(Repair(good), *decision.todo))
 
 
-def decision_without_guard(decision: Decision) -> Decision | None:
+def decision_without_probation_one_shot(decision: Decision) -> Decision | None:
     """Return a decision whose last action makes a known-good on probation the default.
 
     None if the default stays: there is no guard, or the host gets its own default back, or the

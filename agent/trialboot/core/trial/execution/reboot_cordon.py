@@ -7,12 +7,12 @@ may no longer be true.
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.shared_terms import Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.machine.node_updates import make_node_update_action
-from trialboot.core.trial.node_state import TRIAL_BEGINS, DesiredState
+from trialboot.core.trial.desired_node_state import TRIAL_BEGINS, DesiredNodeState
 from trialboot.core.trial.state import Trial, last_failure_reason
-from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
+from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 
 AHEAD: Final = "TrialAhead"
 """The reason of the desired state before a trial."""
@@ -25,7 +25,9 @@ OBSERVING: Final = "Observing"
 """The reason of the desired state of a node that was disarmed."""
 
 
-def desired_state_before_trial(trial: Trial, candidate: BootTarget, at: Timestamp) -> DesiredState:
+def desired_state_before_trial(
+    trial: Trial, candidate: BootSetWithEntry, at: Timestamp
+) -> DesiredNodeState:
     """Return the desired state for a reboot into the candidate, to keep pods off until proven."""
     return make_node_update_action(
         trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}"
@@ -33,8 +35,8 @@ def desired_state_before_trial(trial: Trial, candidate: BootTarget, at: Timestam
 
 
 def desired_state_after_boot(
-    trial: Trial, before: DesiredState | None, at: Timestamp
-) -> DesiredState | None:
+    trial: Trial, before: DesiredNodeState | None, at: Timestamp
+) -> DesiredNodeState | None:
     """Return the desired state until this boot has a verdict; None if `before` still applies.
 
     It is called once the running boot set is known. `before` may belong to another boot, or to a

@@ -8,8 +8,8 @@ to an edited entry, or are not understood, there is no reboot, and the daemon tr
 
 from collections.abc import Iterable
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD, Menu, resolve_next_boot_entry
 
 

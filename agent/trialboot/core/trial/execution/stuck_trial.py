@@ -5,7 +5,7 @@ Without a verdict the host would wait for a person forever. A plain reboot is en
 has to be written, because the boot loader's default is the known-good. There, `booting` counts the
 candidate as failed, because the record still shows a trial under way.
 
-When in doubt, the host is not rebooted. Each trial causes at most one such reboot, because it
+If unsure, the host is not rebooted. Each trial causes at most one such reboot, because it
 leads to the known-good. The host is never rebooted out of the known-good, nor out of another
 entry, which a person must have picked.
 """
@@ -13,14 +13,13 @@ entry, which a person must have picked.
 from dataclasses import dataclass
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.command_line import (
+from trialboot.core.kernel_command_line import (
     get_argument_value,
     normalize_command_line,
     without_argument,
 )
-from trialboot.core.facts import Unknown
-from trialboot.core.kernel import Kernel
 from trialboot.core.menus.booted_entry import (
     possible_booted_entries,
     was_booted_from_known_good_entry,
@@ -32,7 +31,8 @@ from trialboot.core.menus.menu import (
     Menu,
     resolve_next_boot_entry,
 )
-from trialboot.core.shared_terms import Phase
+from trialboot.core.running_kernel import Kernel
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Trial
 
 _SHELL_WORDS: Final = frozenset(

@@ -3,14 +3,14 @@
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial, is_network_drill_active
-from trialboot.core.trial.values import AT_REST
+from trialboot.core.trial.state_types import AT_REST
 from trialboot.core.verdict import Verdict
 
 SHORTEST_PAUSE: Final = 60.0
@@ -24,7 +24,7 @@ def is_running_boot_set_known(trial: Trial, boot: BootId) -> bool:
     return trial.boot == boot and trial.running is not None
 
 
-def verdict_can_wait(trial: Trial, boot: BootId) -> bool:
+def can_next_verification_wait(trial: Trial, boot: BootId) -> bool:
     """Return whether this boot has a verdict, and the next one cannot end a trial."""
     return trial.boot == boot and trial.judged is not None and trial.phase in AT_REST
 

@@ -7,10 +7,10 @@ server was unreachable, the duration is unknown.
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.execution.reboot_cordon import AHEAD
-from trialboot.core.trial.node_state import DesiredState
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,7 +30,7 @@ class Downtime:
 
 def update_downtime(
     before: Downtime | None,
-    desired: DesiredState,
+    desired: DesiredNodeState,
     *,
     cordoned: bool,
     now: Timestamp,

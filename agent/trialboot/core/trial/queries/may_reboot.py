@@ -9,23 +9,31 @@ that a boot has broken may always reboot, because its fix may need that.
 from collections.abc import Iterator
 from dataclasses import replace
 
-from trialboot.core.facts import Unknown
-from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed_packages
-from trialboot.core.shared_terms import Area, FleetRefusal, Outcome, Phase, Risk
-from trialboot.core.trial.blame import find_failure
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.half_installed import (
+    InterruptedInstallation,
+    list_half_installed_packages,
+)
+from trialboot.core.status_enums import ChangeArea, ChangeRisk, FleetRefusal, Outcome, Phase
+from trialboot.core.trial.blame import find_stopping_failure
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason
-from trialboot.core.trial.queries.wait_sentences import describe_wait
-from trialboot.core.trial.queries.waits import WaitKind, WaitReason, find_phase_wait, sort_waits
+from trialboot.core.trial.queries.wait_reasons import (
+    WaitKind,
+    WaitReason,
+    find_wait_reason_of_phase,
+    sort_wait_reasons,
+)
+from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state import (
     Trial,
     is_exempt_from_permission,
     is_known_good,
     is_network_drill_active,
-    obstacles_and_objections,
+    list_reasons_not_to_try,
     summarize_verdict_reasons,
 )
-from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 
 
 def reboot_obstacles(
@@ -63,17 +71,19 @@ def reboot_obstacles(
         ),
         *_turn_obstacles(trial, no_permission, reboot_waits),
     )
-    return sort_waits(reasons)
+    return sort_wait_reasons(reasons)
 
 
 def why_next_boot_outdated(package_run: str, *, stale: bool) -> str:
     """Return why a next-boot summary may lack the latest change; empty if it is up to date."""
-    return next(map(describe_wait, _pending_work_obstacles(package_run, stale=stale)), "")
+    return next(
+        map(describe_reason_against_reboot, _pending_work_obstacles(package_run, stale=stale)), ""
+    )
 
 
 def current_half_installed_packages(
     next_boot: NextBoot | None, outdated: str
-) -> tuple[HalfInstalled, ...]:
+) -> tuple[InterruptedInstallation, ...]:
     """Return the half-installed packages; none if `next_boot` is missing or `outdated`."""
     return (
         () if next_boot is None or outdated else list_half_installed_packages(next_boot.condition)
@@ -101,7 +111,7 @@ def _phase_obstacles(trial: Trial) -> Iterator[WaitReason]:
         kind = WaitKind.DRILL_RUNS if is_network_drill_active(trial) else WaitKind.DRILL_WAITS
         yield WaitReason(kind, trial.drill.failure.display_name)
     is_waived = trial.phase is Phase.STRANDED and _may_reboot_for_fix(trial)
-    if (reason := find_phase_wait(trial)) and not is_waived:
+    if (reason := find_wait_reason_of_phase(trial)) and not is_waived:
         yield reason
 
 
@@ -163,18 +173,18 @@ def _next_boot_obstacles(
         yield WaitReason(WaitKind.NEXT_BOOT_UNKNOWN, next_boot.wanted.why)
     else:
         obstacles = next_boot.wanted.obstacles if trial.pinned else ()
-        unfit = obstacles_and_objections(trial, replace(next_boot.wanted, obstacles=obstacles))
+        unfit = list_reasons_not_to_try(trial, replace(next_boot.wanted, obstacles=obstacles))
         yield from (WaitReason(WaitKind.NEXT_BOOT_UNFIT, why) for why in unfit)
         if not trial.pinned:
             yield from _failed_boot_set_obstacles(trial, next_boot.wanted)
     yield from (WaitReason(WaitKind.KNOWN_GOOD_DAMAGED, why) for why in next_boot.damage)
     if not isinstance(next_boot.changes, Unknown):
         # Something other than the wanted boot set may boot.
-        dangers = (row for row in next_boot.changes if row.risk is Risk.DANGER)
+        dangers = (row for row in next_boot.changes if row.risk is ChangeRisk.DANGER)
         yield from (
             WaitReason(WaitKind.LOADER_DANGER, f"{row.subject}: {row.after}: {row.why}")
             for row in dangers
-            if row.area is Area.LOADER
+            if row.area is ChangeArea.LOADER
         )
 
 
@@ -183,10 +193,10 @@ def _is_change_on_hold_or_failed(trial: Trial, next_boot: NextBoot) -> bool:
     wanted = next_boot.wanted
     if trial.phase is Phase.ARMED or isinstance(wanted, Unknown):
         return False
-    return not obstacles_and_objections(trial, wanted)
+    return not list_reasons_not_to_try(trial, wanted)
 
 
-def _failed_boot_set_obstacles(trial: Trial, wanted: BootTarget) -> Iterator[WaitReason]:
+def _failed_boot_set_obstacles(trial: Trial, wanted: BootSetWithEntry) -> Iterator[WaitReason]:
     """Yield a reason if the wanted boot set failed here. Without a pin it would boot again."""
-    if failed := find_failure(trial.condemned, wanted):
+    if failed := find_stopping_failure(trial.condemned, wanted):
         yield WaitReason(WaitKind.NEXT_BOOT_FAILED, failed.why, failed.release)

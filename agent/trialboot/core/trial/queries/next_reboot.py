@@ -6,15 +6,19 @@ lost the record of its known-good still boots it.
 
 from typing import Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import KNOWN_GOOD, FleetRefusal, Phase
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.queries.wait_sentences import describe_as_held_back
-from trialboot.core.trial.queries.waits import WaitKind, WaitReason, list_update_waits
+from trialboot.core.status_enums import KNOWN_GOOD, FleetRefusal, Phase
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.queries.wait_reasons import (
+    WaitKind,
+    WaitReason,
+    list_reasons_why_update_waits,
+)
+from trialboot.core.trial.queries.wait_sentences import describe_why_update_is_held_back
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
-from trialboot.core.update.change import Kind
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.next_boot_change import ChangeKind
 
 _NOT_ARMED: Final = WaitReason(WaitKind.NOT_ARMED)
 
@@ -41,9 +45,9 @@ def find_held_back_reason(
             return None
         if _is_other_boot_set_armed(trial, wanted):
             return _NOT_ARMED
-        return list_update_waits(trial, wanted, no_permission)[0]
+        return list_reasons_why_update_waits(trial, wanted, no_permission)[0]
     if _has_something_to_hold_back(trial, next_boot, good) and (
-        reasons := list_update_waits(trial, wanted)
+        reasons := list_reasons_why_update_waits(trial, wanted)
     ):
         return reasons[0]
     return _NOT_ARMED if is_current and _is_arming_overdue(trial, next_boot, good) else None
@@ -60,7 +64,7 @@ def why_change_held_back(
     reason = find_held_back_reason(
         trial, next_boot, no_permission=no_permission, is_current=is_current
     )
-    return describe_as_held_back(reason) if reason else ""
+    return describe_why_update_is_held_back(reason) if reason else ""
 
 
 def is_arming_due(trial: Trial, next_boot: NextBoot) -> bool:
@@ -73,7 +77,7 @@ def _wants_reboot_without_trial(trial: Trial) -> bool:
     return bool(trial.wants_reboot) and trial.phase is not Phase.ARMED
 
 
-def _is_other_boot_set_armed(trial: Trial, wanted: BootTarget | Unknown) -> bool:
+def _is_other_boot_set_armed(trial: Trial, wanted: BootSetWithEntry | Unknown) -> bool:
     """Return whether the wanted boot set has yet to replace the armed candidate."""
     if isinstance(wanted, Unknown) or trial.candidate is None:
         return False
@@ -100,7 +104,7 @@ def _is_arming_overdue(trial: Trial, next_boot: NextBoot, good: BootSet) -> bool
     is_pinned = next_boot.next_entry == KNOWN_GOOD or trial.probation is not None
     if trial.running is None or isinstance(changes, Unknown) or not is_pinned:
         return False
-    return bool(changes) and isinstance(wanted, BootTarget) and wanted.boot_set != good
+    return bool(changes) and isinstance(wanted, BootSetWithEntry) and wanted.boot_set != good
 
 
 def will_next_boot_set_differ(
@@ -118,7 +122,11 @@ def will_next_boot_set_differ(
     if trial.report_only and next_boot.next_entry == KNOWN_GOOD:
         # Only the lost record named the known-good, so the answer is known only if it runs now.
         running = next_boot.running
-        return False if isinstance(running, BootTarget) and running.entry == KNOWN_GOOD else None
+        return (
+            False
+            if isinstance(running, BootSetWithEntry) and running.entry == KNOWN_GOOD
+            else None
+        )
     good, is_back = trial.known_good, trial.pinned and next_boot.changes == ()
     if good is None or not (
         is_back
@@ -134,5 +142,9 @@ def will_next_boot_set_differ(
 def _boot_set_of_foreign_one_shot(next_boot: NextBoot) -> BootSet | None:
     """Return what a one-shot boots that is not for the wanted boot set; None without one."""
     rows = () if isinstance(next_boot.changes, Unknown) else next_boot.changes
-    has_one = any(row.kind is Kind.ONE_SHOT for row in rows)
-    return next_boot.once.boot_set if has_one and isinstance(next_boot.once, BootTarget) else None
+    has_one = any(row.kind is ChangeKind.ONE_SHOT for row in rows)
+    return (
+        next_boot.once.boot_set
+        if has_one and isinstance(next_boot.once, BootSetWithEntry)
+        else None
+    )

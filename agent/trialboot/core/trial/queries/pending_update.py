@@ -4,18 +4,18 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import FleetRefusal
+from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.next_boot import NextBoot
-from trialboot.core.trial.queries.wait_sentences import describe_as_behind
-from trialboot.core.trial.queries.waits import WaitKind, list_update_waits
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.queries.wait_reasons import WaitKind, list_reasons_why_update_waits
+from trialboot.core.trial.queries.wait_sentences import describe_why_update_is_pending
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 
-class Wait(TextEnum):
+class PendingUpdateReason(TextEnum):
     """Why a node does not run its update. Records and metrics use these names: keep them."""
 
     REBOOT = "reboot"
@@ -37,19 +37,19 @@ class Wait(TextEnum):
     """What runs, or what would boot, is not known."""
 
 
-_LABELS: Final[Mapping[WaitKind, Wait]] = {
-    WaitKind.REPORT_ONLY: Wait.OBSTACLE,
-    WaitKind.STRANDED: Wait.STRANDED,
-    WaitKind.STRANDED_OFF_KNOWN_GOOD: Wait.STRANDED,
-    WaitKind.TRIAL: Wait.TRIAL,
-    WaitKind.ROLLBACK: Wait.TRIAL,
-    WaitKind.HOLD: Wait.HOLD,
-    WaitKind.SECOND_TRIAL: Wait.DOUBT,
-    WaitKind.RECALLED: Wait.RECALLED,
-    WaitKind.FAILED: Wait.FAILED,
-    WaitKind.OBSTACLE: Wait.OBSTACLE,
-    WaitKind.REFUSED: Wait.REFUSED,
-    WaitKind.FLEET: Wait.FLEET,
+_LABELS: Final[Mapping[WaitKind, PendingUpdateReason]] = {
+    WaitKind.REPORT_ONLY: PendingUpdateReason.OBSTACLE,
+    WaitKind.STRANDED: PendingUpdateReason.STRANDED,
+    WaitKind.STRANDED_OFF_KNOWN_GOOD: PendingUpdateReason.STRANDED,
+    WaitKind.TRIAL: PendingUpdateReason.TRIAL,
+    WaitKind.ROLLBACK: PendingUpdateReason.TRIAL,
+    WaitKind.HOLD: PendingUpdateReason.HOLD,
+    WaitKind.SECOND_TRIAL: PendingUpdateReason.DOUBT,
+    WaitKind.RECALLED: PendingUpdateReason.RECALLED,
+    WaitKind.FAILED: PendingUpdateReason.FAILED,
+    WaitKind.OBSTACLE: PendingUpdateReason.OBSTACLE,
+    WaitKind.REFUSED: PendingUpdateReason.REFUSED,
+    WaitKind.FLEET: PendingUpdateReason.FLEET,
 }
 """The released name of each reason that can keep a node from a known update."""
 
@@ -65,7 +65,7 @@ class PendingUpdate:
     """When the node fell behind. Neither a newer update nor a failed trial changes it."""
     release: str
     """The kernel release of the newest update; empty if it is not known."""
-    reason: Wait
+    reason: PendingUpdateReason
     why: str
 
 
@@ -82,18 +82,23 @@ def track_pending_update(
     since = before.since if before else next_boot.taken_at
     if clock_is_right:  # it may have been ahead when the node fell behind
         since = min(since, next_boot.taken_at)
-    release = wanted.boot_set.release if isinstance(wanted, BootTarget) else ""
+    release = wanted.boot_set.release if isinstance(wanted, BootSetWithEntry) else ""
     if isinstance(wanted, Unknown) or isinstance(running, Unknown):
         why = next(each.why for each in (wanted, running) if isinstance(each, Unknown))
-        unknown = PendingUpdate(since=since, release=release, reason=Wait.UNKNOWN, why=why)
+        unknown = PendingUpdate(
+            since=since, release=release, reason=PendingUpdateReason.UNKNOWN, why=why
+        )
         return unknown if before or trial.pinned or next_boot.evidence else None
     # Under a pin, the next reboot leaves whatever is not the known-good.
     stays = not trial.pinned or trial.known_good == running.boot_set
     if wanted.boot_set == running.boot_set and stays:
         return None
-    for wait in list_update_waits(trial, wanted, no_permission):
-        why = describe_as_behind(wait)
+    for wait in list_reasons_why_update_waits(trial, wanted, no_permission):
+        why = describe_why_update_is_pending(wait)
         return PendingUpdate(since=since, release=release, reason=_LABELS[wait.kind], why=why)
     return PendingUpdate(
-        since=since, release=release, reason=Wait.REBOOT, why="it waits for a reboot"
+        since=since,
+        release=release,
+        reason=PendingUpdateReason.REBOOT,
+        why="it waits for a reboot",
     )

@@ -3,11 +3,11 @@
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.shared_terms import NOT_LOOKED_AT, ComparisonResult
+from trialboot.core.status_enums import NOT_LOOKED_AT, KnownGoodComparison
 from trialboot.core.trial.blame import list_suspects
-from trialboot.core.trial.machine.drill import CUT_OFF
-from trialboot.core.trial.queries.waits import WaitKind, WaitReason
-from trialboot.core.trial.values import Failure
+from trialboot.core.trial.queries.wait_reasons import WaitKind, WaitReason
+from trialboot.core.trial.state_machine.drill import CUT_OFF
+from trialboot.core.trial.state_types import Failure
 from trialboot.core.update.change_summary import format_truncated_name_list
 
 _SENTENCES: Final[Mapping[WaitKind, str]] = {
@@ -60,7 +60,7 @@ _AS_BEHIND: Final[Mapping[WaitKind, str]] = {
 }
 
 
-def describe_wait(reason: WaitReason) -> str:
+def describe_reason_against_reboot(reason: WaitReason) -> str:
     """Return a reason as one against a reboot."""
     if reason.failure and reason.kind is not WaitKind.ROLLBACK:
         return _describe_failure(reason.failure, reason.release)
@@ -70,14 +70,14 @@ def describe_wait(reason: WaitReason) -> str:
     )
 
 
-def describe_as_held_back(reason: WaitReason) -> str:
+def describe_why_update_is_held_back(reason: WaitReason) -> str:
     """Return a reason as why the next boot is the known-good."""
     if reason.failure:
         return _describe_failure(reason.failure, reason.release)
-    return _AS_HELD_BACK.get(reason.kind) or describe_wait(reason)
+    return _AS_HELD_BACK.get(reason.kind) or describe_reason_against_reboot(reason)
 
 
-def describe_as_behind(reason: WaitReason) -> str:
+def describe_why_update_is_pending(reason: WaitReason) -> str:
     """Return a reason as the explanation of its label in `PendingUpdate`."""
     return _AS_BEHIND.get(reason.kind, "{detail}").format(detail=reason.detail)
 
@@ -91,6 +91,6 @@ def _describe_failure(failed: Failure, release: str) -> str:
         return f"{release} is recalled and is not booted again"
     if failed.in_doubt:
         return f"{release} gets a second trial after a pause"
-    if failed.is_shared or failed.control is ComparisonResult.DOUBTED:
+    if failed.is_shared or failed.control is KnownGoodComparison.DOUBTED:
         return f"{release} did not pass here, and is not booted again by itself"
     return f"{release} has failed here and is not booted again"

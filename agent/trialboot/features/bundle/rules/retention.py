@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.verdict import Verdict, broken_subjects
+from trialboot.core.status_enums import Outcome
+from trialboot.core.verdict import Verdict, names_of_broken_items
 
 TRIAL: Final = "trial"
 """The verdict that failed a trial, or a changed boot in observe mode."""
@@ -35,7 +35,7 @@ def parse_file_names(names: Iterable[str]) -> list[KeptVerdict]:
     return sorted(KeptVerdict(int(name[1]), name[2], name[3]) for name in found)
 
 
-def choose_file(
+def choose_file_for_verdict(
     kept: Sequence[KeptVerdict],
     boot: str,
     verdict: Verdict,
@@ -52,7 +52,7 @@ def choose_file(
 
 
 def _gist(verdict: Verdict) -> tuple[Outcome, set[str]]:
-    return verdict.outcome, broken_subjects(verdict.checks)
+    return verdict.outcome, names_of_broken_items(verdict.checks)
 
 
 def list_replaced_bundles(kept: Sequence[KeptVerdict], new: KeptVerdict) -> list[KeptVerdict]:

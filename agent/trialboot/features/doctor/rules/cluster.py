@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from trialboot.core.facts import Unknown
-from trialboot.features.doctor.rules.facts import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.features.doctor.rules.facts_and_rows import (
     BoardStatus,
     DoctorFacts,
     DoctorRow,
@@ -19,7 +19,7 @@ _LOCAL: Final = ("127.", "[::1]:", "/", "@")
 """The beginnings of socket addresses that no other host can reach."""
 
 
-def check_fleet(host: DoctorFacts) -> DoctorRow | None:
+def check_rollout_board_access(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether this node can use the rollout board. Without a board, nothing is wrong."""
     return (
         None

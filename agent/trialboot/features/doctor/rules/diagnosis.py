@@ -9,52 +9,59 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from trialboot.core.facts import Unknown
-from trialboot.core.protection import Protection
-from trialboot.core.shared_terms import Level, Outcome
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
-from trialboot.features.doctor.rules import boot, cluster, crashes, dry_run, host, updates
-from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, Severity
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.protection_level import Protection
+from trialboot.core.status_enums import Outcome, ProtectionLevel
+from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
+from trialboot.features.doctor.rules import (
+    boot_loader,
+    cluster,
+    crash_logs,
+    kernel_updates,
+    ready_to_arm,
+    watchdogs_and_units,
+)
+from trialboot.features.doctor.rules.facts_and_rows import DoctorFacts, DoctorRow, Severity
 
 ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
-    "this boot": dry_run.check_this_boot,
-    "observed boots": dry_run.check_observed_boots,
-    "boot loader": boot.check_boot_loader,
-    "one-shot": boot.check_one_shot_carrier,
-    "known-good": boot.check_known_good,
-    "known-good entry": boot.check_known_good_entry_is_first,
-    "default": boot.check_default_entry,
-    "entries": boot.check_ambiguous_entries,
-    "menu": boot.check_menu_needs_no_input,
-    "room in /boot": boot.check_free_space_in_boot,
-    "panic= of this boot": partial(host.check_panic_argument, "running"),
-    "panic= of the next boot": partial(host.check_panic_argument, "next"),
-    "hardware watchdog": host.check_hardware_watchdog,
-    "RuntimeWatchdogSec": host.check_runtime_watchdog,
-    "watchdog in the initrd": host.check_initrd_watchdog,
-    "RebootWatchdogSec": host.check_reboot_watchdog,
-    "lockups": host.check_lockup_sysctls,
-    "emergency and rescue": host.check_rollback_from_rescue_mode,
-    "crash evidence": crashes.check_panic_logs_are_saved,
-    "drill": host.check_last_drill,
-    "contract": host.check_baseline_is_ready_for_trials,
-    "accepted losses": dry_run.check_accepted_losses,
-    "rehearsal": host.check_rehearsal_support,
-    "room in /usr": host.check_free_space_for_firmware,
-    "room in /": host.check_free_space_in_state_dir,
-    "boot-complete.target": host.check_boot_complete_awaits_verdict,
-    "autoremove": host.check_apt_autoremove,
-    "kernel updates": updates.check_host_receives_kernel_updates,
-    "daemon": host.check_daemon,
-    "units": host.check_units_enabled,
-    "state file": host.check_state_file_age,
-    "installed files": host.check_installed_files_match_build,
-    "fleet": cluster.check_fleet,
+    "this boot": ready_to_arm.check_this_boot,
+    "observed boots": ready_to_arm.check_observed_boots,
+    "boot loader": boot_loader.check_boot_loader,
+    "one-shot": boot_loader.check_one_shot_carrier,
+    "known-good": boot_loader.check_known_good,
+    "known-good entry": boot_loader.check_known_good_entry_is_first,
+    "default": boot_loader.check_default_entry,
+    "entries": boot_loader.check_ambiguous_entries,
+    "menu": boot_loader.check_menu_needs_no_input,
+    "room in /boot": boot_loader.check_free_space_in_boot,
+    "panic= of this boot": partial(watchdogs_and_units.check_panic_argument, "running"),
+    "panic= of the next boot": partial(watchdogs_and_units.check_panic_argument, "next"),
+    "hardware watchdog": watchdogs_and_units.check_hardware_watchdog,
+    "RuntimeWatchdogSec": watchdogs_and_units.check_runtime_watchdog,
+    "watchdog in the initrd": watchdogs_and_units.check_initrd_watchdog,
+    "RebootWatchdogSec": watchdogs_and_units.check_reboot_watchdog,
+    "lockups": watchdogs_and_units.check_lockup_sysctls,
+    "emergency and rescue": watchdogs_and_units.check_rollback_from_rescue_mode,
+    "crash evidence": crash_logs.check_panic_logs_are_saved,
+    "drill": watchdogs_and_units.check_last_drill,
+    "contract": watchdogs_and_units.check_baseline_is_ready_for_trials,
+    "accepted losses": ready_to_arm.check_accepted_losses,
+    "rehearsal": watchdogs_and_units.check_rehearsal_support,
+    "room in /usr": watchdogs_and_units.check_free_space_for_firmware,
+    "room in /": watchdogs_and_units.check_free_space_in_state_dir,
+    "boot-complete.target": watchdogs_and_units.check_boot_complete_awaits_verdict,
+    "autoremove": watchdogs_and_units.check_apt_autoremove,
+    "kernel updates": kernel_updates.check_host_receives_kernel_updates,
+    "daemon": watchdogs_and_units.check_daemon,
+    "units": watchdogs_and_units.check_units_enabled,
+    "state file": watchdogs_and_units.check_state_file_age,
+    "installed files": watchdogs_and_units.check_installed_files_match_build,
+    "fleet": cluster.check_rollout_board_access,
     "metrics": cluster.check_metrics_socket,
     "networkd": cluster.check_networkd,
-    "kexec": boot.check_kexec_does_not_bypass_loader,
-    "Secure Boot": boot.check_secure_boot,
-    "rpm host": boot.warn_if_rpm_or_bls_host,
+    "kexec": boot_loader.check_kexec_does_not_bypass_loader,
+    "Secure Boot": boot_loader.check_secure_boot,
+    "rpm host": boot_loader.warn_if_rpm_or_bls_host,
 }
 """The function that judges each subject. docs/operations/doctor.md lists the same subjects."""
 _WITHOUT_TRIALS: Final = frozenset({
@@ -76,7 +83,7 @@ _WITHOUT_TRIALS: Final = frozenset({
 class Diagnosis:
     """The result of `doctor`."""
 
-    level: Level | Unknown
+    level: ProtectionLevel | Unknown
     reasons: tuple[str, ...]
     """Why the level is not higher."""
     notes: tuple[str, ...]
@@ -85,7 +92,7 @@ class Diagnosis:
     """The worst first."""
     as_root: bool = True
     is_armed: bool = False
-    least: Level = Level.USERSPACE_ONLY
+    least: ProtectionLevel = ProtectionLevel.USERSPACE_ONLY
     """The configured `boot.least_protection`."""
     is_invalid: bool = False
     """The configuration has a mistake."""
@@ -122,7 +129,7 @@ def diagnose(examined: DoctorFacts) -> Diagnosis:
         stopped=tuple(
             each
             for each in reversed(examined.observed)
-            if each.result in {ArmedOutcome.ROLL_BACK, ArmedOutcome.NOT_TRY}
+            if each.result in {OutcomeIfArmed.ROLL_BACK, OutcomeIfArmed.NOT_TRY}
             and not examined.is_armed
         ),
     )

@@ -12,7 +12,12 @@ from trialboot.core.errors import TrialbootError
 from trialboot.features.fleet.kubectl import commands
 from trialboot.host.kubectl import Kubectl
 from trialboot.host.output import write_and_flush
-from trialboot.report.layout import Block, Command, detect_terminal_style, render_blocks
+from trialboot.report.screen_layout import (
+    Block,
+    SuggestedCommand,
+    detect_terminal_style,
+    render_blocks,
+)
 
 PASSED_ON: Final = ("context", "kubeconfig", "cluster", "user", "as", "request-timeout")
 """The options that each call of kubectl gets."""
@@ -110,7 +115,7 @@ def _print_screen(stream: TextIO, screen: Sequence[Block], options: Sequence[str
     """Print a screen. An advised kubectl command gets the options, to reach the same cluster."""
     blocks = (
         block._replace(command=f"{block.command} {shlex.join(options)}".rstrip())
-        if isinstance(block, Command) and block.command.startswith("kubectl ")
+        if isinstance(block, SuggestedCommand) and block.command.startswith("kubectl ")
         else block
         for block in screen
     )

@@ -6,16 +6,23 @@ from typing import Final
 from trialboot.core.rollout.board import Board
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.board_format import format_patch_command
+from trialboot.features.fleet.rules.board_settings import find_missing_settings
 from trialboot.features.fleet.rules.budget import budget_size, describe_nodes_at_risk
-from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
-from trialboot.features.fleet.rules.rollout_pace import (
+from trialboot.features.fleet.rules.budget_usage import (
     KEEP_UP_DAYS,
-    count_nodes_left_behind,
+    count_nodes_long_without_turn,
     find_next_nodes,
     find_users_of_budget,
 )
-from trialboot.features.fleet.rules.settings import find_missing_settings
-from trialboot.report.layout import Block, Cell, Command, Headline, Tone, warning_text
+from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
+from trialboot.report.screen_layout import (
+    Block,
+    Cell,
+    Headline,
+    SuggestedCommand,
+    TextColor,
+    warning_text,
+)
 
 _MAX_NAMES: Final = 6
 
@@ -38,7 +45,7 @@ def render_budget_rows(
             "next",
             f"whichever is rebooted first in a free turn: {', '.join(names[:_MAX_NAMES])}{more}",
         )
-    if late := count_nodes_left_behind(found, board, now):
+    if late := count_nodes_long_without_turn(found, board, now):
         remedy = "reboot more often, or in a longer window with kured, or raise «budget»"
         yield (
             warning_text("too slow"),
@@ -49,14 +56,14 @@ def render_budget_rows(
 def warn_of_missing_budget(board: Board | None) -> Iterator[Block]:
     """Yield a second headline for a board without a budget."""
     if board and board.rules.budget is None:
-        yield Headline(Tone.WARNING, "NO BUDGET", "nothing limits how many nodes are at risk")
+        yield Headline(TextColor.WARNING, "NO BUDGET", "nothing limits how many nodes are at risk")
 
 
 def recommend_settings(board: Board) -> Block:
     """Return the command that gives an older board the settings of a new one; or nothing."""
     missing = find_missing_settings(board.rules)
     return (
-        Command(format_patch_command(missing), "Once all nodes run 0.6.0 or newer:")
+        SuggestedCommand(format_patch_command(missing), "Once all nodes run 0.6.0 or newer:")
         if missing
         else ""
     )

@@ -6,10 +6,10 @@ from typing import TypeAlias
 
 from trialboot.core.errors import TrialbootError
 from trialboot.core.rollout.board import Board, Gate
-from trialboot.core.shared_terms import ReportKind
-from trialboot.core.update.part import PartKind, name_kernel_part, parse_part
-from trialboot.features.fleet.board_reports import render_board_error_rows
-from trialboot.features.fleet.kubectl.cluster import (
+from trialboot.core.status_enums import BoardReportKind
+from trialboot.core.update.part import PartKind, kernel_part_without_build, parse_part
+from trialboot.features.fleet.format_board_reports import render_board_error_rows
+from trialboot.features.fleet.kubectl.access_nodes_and_board import (
     StoredBoard,
     annotate_node,
     patch_board,
@@ -24,9 +24,14 @@ from trialboot.features.fleet.kubectl.status_screen import (
 )
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
 from trialboot.features.fleet.rules.board_format import entry_key
-from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.etcd_quorum import is_quorum_turn
+from trialboot.features.fleet.rules.board_settings import (
+    find_recalled_change_part,
+    parse_rollout_rules,
+    split_recall_setting,
+)
+from trialboot.features.fleet.rules.etcd_quorum import is_control_plane_turn
 from trialboot.features.fleet.rules.node_summary import RETRY
+from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject
 from trialboot.features.fleet.rules.rollout_overview import (
     NodeRolloutStatus,
     RolloutStage,
@@ -34,13 +39,8 @@ from trialboot.features.fleet.rules.rollout_overview import (
     find_unmatched_settings,
     with_node_facts,
 )
-from trialboot.features.fleet.rules.settings import (
-    find_recalled_change_part,
-    parse_rollout_rules,
-    split_recall_setting,
-)
 from trialboot.host.kubectl import Kubectl
-from trialboot.report.layout import Block, Command, Headline, Table, Tone
+from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
 
 Confirm: TypeAlias = Callable[[Sequence[Block]], None]
 """Shows what will be done, and raises `TrialbootError` unless the user agrees."""
@@ -66,10 +66,12 @@ def pause_rollout(kubectl: Kubectl) -> list[Block]:
     board = patch_board(kubectl, {"gate": Gate.CLOSED})
     was = "; the gate was open" if before is Gate.OPEN else ""
     return [
-        Headline(Tone.WARNING, "PAUSED", f"no node begins a trial, and running ones go on{was}"),
+        Headline(
+            TextColor.WARNING, "PAUSED", f"no node begins a trial, and running ones go on{was}"
+        ),
         Table(render_board_error_rows(board.unread)),
         "",
-        Command("kubectl trialboot resume", "To go on:"),
+        SuggestedCommand("kubectl trialboot resume", "To go on:"),
     ]
 
 
@@ -80,7 +82,7 @@ def resume_rollout(kubectl: Kubectl) -> list[Block]:
     if board.rules.gate is not Gate.ASKS:
         raise TrialbootError(f"a mistake on the board stops all nodes: {'; '.join(board.unread)}")
     return [
-        Headline(Tone.GOOD, "RESUMED", "nodes take turns"),
+        Headline(TextColor.GOOD, "RESUMED", "nodes take turns"),
         Table(render_board_error_rows(board.unread)),
     ]
 
@@ -94,7 +96,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
     if stored and entry_key(name) in stored.data and not (node and node.summary):
         confirm([_explain_removal_of_entry(name, node)])
         patch_board(kubectl, {entry_key(name): None}, stored.board.version)
-        return [Headline(Tone.GOOD, "REMOVED", f"no node waits for {name} any more")]
+        return [Headline(TextColor.GOOD, "REMOVED", f"no node waits for {name} any more")]
     standing = _find_node_status(derive_node_statuses(nodes, board, kubectl.timestamp()), name)
     summary = standing.node.summary
     if summary is None:
@@ -104,7 +106,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         )
     reports = (each for each in entry.all_reports if each.why) if entry else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
-    has_turn = entry is not None and any(map(is_quorum_turn, entry.all_reports))
+    has_turn = entry is not None and any(map(is_control_plane_turn, entry.all_reports))
     if not (reasons or has_turn) and standing.stage not in {
         RolloutStage.FAILED,
         RolloutStage.STRANDED,
@@ -114,10 +116,10 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
     confirm([what, Table([("reason", reason) for reason in reasons], most=3)])
     annotate_node(kubectl, name, RETRY, summary.token)
     text = f"{name} reads this after its next verification, normally within 10 minutes"
-    return [Headline(Tone.GOOD, "REQUESTED", text)]
+    return [Headline(TextColor.GOOD, "REQUESTED", text)]
 
 
-def _explain_removal_of_entry(name: str, node: ClusterNode | None) -> str:
+def _explain_removal_of_entry(name: str, node: ParsedNodeObject | None) -> str:
     """Return the question before an entry is removed whose author cannot be asked to do it."""
     what = "Its entry, with any failure, will be removed."
     if node is None:
@@ -134,7 +136,11 @@ def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block
         confirm(_preview_recall(part, found, stored.board))
         _edit_recalls_on_board(kubectl, lambda texts: [*texts, part])
     text = f"no node tries {part}; those that accepted it roll back, and ask for a reboot in turn"
-    return [Headline(Tone.WARNING, "RECALLED", text), "", Command("kubectl trialboot status")]
+    return [
+        Headline(TextColor.WARNING, "RECALLED", text),
+        "",
+        SuggestedCommand("kubectl trialboot status"),
+    ]
 
 
 def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
@@ -146,7 +152,7 @@ def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
         kubectl, lambda texts: [text for text in texts if _parse_recall_setting(text) != (part,)]
     )
     text = f"nodes may try {part}; those that rolled back need «kubectl trialboot retry NODE»"
-    return [Headline(Tone.GOOD, "CANCELLED", text)]
+    return [Headline(TextColor.GOOD, "CANCELLED", text)]
 
 
 def _read_statuses_and_board(kubectl: Kubectl) -> tuple[list[NodeRolloutStatus], Board | None]:
@@ -202,9 +208,9 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
     older: list[str] = []
     for each in found:
         node, summary = each.node, each.node.summary
-        proven = (e for e in board.reports_by(node.name) if e.said is ReportKind.SOUND)
+        proven = (e for e in board.reports_by(node.name) if e.said is BoardReportKind.SOUND)
         last = max(proven, key=lambda e: e.at, default=None)
-        kernel = name_kernel_part(summary.known_good if summary else node.kernel)
+        kernel = kernel_part_without_build(summary.known_good if summary else node.kernel)
         others = (
             p
             for p in (last.candidate.parts if last else ())

@@ -8,38 +8,38 @@ from math import ceil
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.drain import Blocker
-from trialboot.core.facts import Unknown
-from trialboot.core.rollout.board import ENOUGH, Board, Budget, Gate, Rules
-from trialboot.core.rollout.entries import Rejected
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.drain_blockers import DrainBlocker
+from trialboot.core.rollout.board import ENOUGH, Board, BoardSettings, Budget, Gate
+from trialboot.core.rollout.board_entries import Rejected
 from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
-from trialboot.features.fleet.board_reports import format_change, render_board_error_rows
+from trialboot.features.fleet.format_board_reports import format_change, render_board_error_rows
 from trialboot.features.fleet.kubectl.budget_rows import (
     recommend_settings,
     render_budget_rows,
     warn_of_missing_budget,
 )
 from trialboot.features.fleet.rules.board_format import NAME, NAMESPACE
-from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
 from trialboot.features.fleet.rules.rollout_overview import (
-    ChangeProgress,
     NodeRolloutStatus,
     RolloutStage,
+    UpdateProgress,
     summarize_changes,
 )
-from trialboot.features.fleet.rules.settings import find_recalled_change_part
-from trialboot.report.blame import describe_retry_after_cni_upgrade
-from trialboot.report.drain import choose_remedy, describe_blocker
-from trialboot.report.layout import (
+from trialboot.report.blocked_drain_text import choose_drain_remedy, describe_blocker
+from trialboot.report.screen_layout import (
     Block,
     Cell,
     ColoredText,
-    Command,
     Headline,
+    SuggestedCommand,
     Table,
-    Tone,
+    TextColor,
     dimmed_text,
 )
+from trialboot.report.why_boot_failed import describe_retry_after_cni_upgrade
 
 MAX_NODES: Final = 30
 """In a larger cluster only `MAX_OF_A_STAGE` nodes of each stage are listed."""
@@ -51,14 +51,14 @@ NEEDS_PERSON: Final = (
     RolloutStage.UNSURE,
     RolloutStage.STALLED,
 )
-TONES: Final[Mapping[RolloutStage, Tone]] = MappingProxyType(
+TONES: Final[Mapping[RolloutStage, TextColor]] = MappingProxyType(
     {
-        **dict.fromkeys(RolloutStage, Tone.WARNING),
-        **dict.fromkeys((*NEEDS_PERSON, RolloutStage.FAILED, RolloutStage.WORSE), Tone.BAD),
-        RolloutStage.UNHEALTHY: Tone.BAD,
-        RolloutStage.ROLLING_BACK: Tone.BAD,
-        RolloutStage.STEADY: Tone.GOOD,
-        RolloutStage.UNARMED: Tone.FAINT,
+        **dict.fromkeys(RolloutStage, TextColor.WARNING),
+        **dict.fromkeys((*NEEDS_PERSON, RolloutStage.FAILED, RolloutStage.WORSE), TextColor.BAD),
+        RolloutStage.UNHEALTHY: TextColor.BAD,
+        RolloutStage.ROLLING_BACK: TextColor.BAD,
+        RolloutStage.STEADY: TextColor.GOOD,
+        RolloutStage.UNARMED: TextColor.FAINT,
     }
 )
 _WAITS: Final = (
@@ -104,7 +104,7 @@ def render_status_screen(
         *advise_on_cni_upgrade(found, board),
         dimmed_text(_OLDER) if has_older else "",
         "",
-        Command(command) if command else recommend_settings(board) if board else "",
+        SuggestedCommand(command) if command else recommend_settings(board) if board else "",
     ]
 
 
@@ -112,14 +112,14 @@ def advise_on_blocked_drain(found: Iterable[NodeRolloutStatus]) -> Iterator[Bloc
     """Yield what blocks the drains of a few nodes, each with the command that helps."""
     blocked = [(each.node.name, pods) for each in found if (pods := list_blockers(each))]
     for name, blockers in blocked[:MAX_OF_A_STAGE]:
-        todo, command, is_for_node = choose_remedy(blockers)
+        todo, command, is_for_node = choose_drain_remedy(blockers)
         rows = [("drain", f"{name}: {describe_blocker(each)}") for each in blockers]
         yield ""
         yield Table([*rows, ("to do", todo)], most=5)
-        yield Command(command, f"On {name}, run:" if is_for_node else "Run:")
+        yield SuggestedCommand(command, f"On {name}, run:" if is_for_node else "Run:")
 
 
-def list_blockers(standing: NodeRolloutStatus) -> tuple[Blocker, ...]:
+def list_blockers(standing: NodeRolloutStatus) -> tuple[DrainBlocker, ...]:
     """Return what blocks a node's drain. A node that is down cannot have withdrawn its report."""
     node = standing.node
     return node.summary.blockers if node.summary and node.is_ready else ()
@@ -240,7 +240,7 @@ def _headlines_by_urgency(
     fleet: _NodesByStage, board: Board | None, now: Timestamp
 ) -> Iterator[_Answer]:
     """Yield each true headline, the most urgent first. There is always one."""
-    rules = board.rules if board else Rules()
+    rules = board.rules if board else BoardSettings()
     yield from _headlines_for_urgent_nodes(fleet, rules)
     yield from _blocked_drain_headlines(fleet)
     yield from _bad_soak_headlines(fleet)
@@ -253,15 +253,21 @@ def _headlines_by_urgency(
             *_WAITS,
         )
         text = f"no node begins a trial{busy and f'; {busy}'}"
-        yield Headline(Tone.WARNING, "PAUSED", text), "kubectl trialboot resume"
+        yield Headline(TextColor.WARNING, "PAUSED", text), "kubectl trialboot resume"
     yield from _recall_and_failure_headlines(fleet, rules)
     if rules.budget == Budget(0) and rules.gate is Gate.ASKS:
-        yield Headline(Tone.WARNING, "PAUSED", "the budget is 0, so no trial begins"), _EDIT_BOARD
+        yield (
+            Headline(TextColor.WARNING, "PAUSED", "the budget is 0, so no trial begins"),
+            _EDIT_BOARD,
+        )
     yield from _rollout_progress_headlines(fleet, board, now)
     if steady := fleet.nodes_in_stages(RolloutStage.STEADY):
         text = f"no update is under way on {format_count(len(steady), 'armed node')}"
-        yield Headline(Tone.GOOD, "STEADY", text), ""
-    yield Headline(Tone.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"), ""
+        yield Headline(TextColor.GOOD, "STEADY", text), ""
+    yield (
+        Headline(TextColor.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"),
+        "",
+    )
 
 
 def _format_kubectl_why_command(standing: NodeRolloutStatus) -> str:
@@ -272,17 +278,17 @@ def _format_node_names_from_statuses(found: Iterable[NodeRolloutStatus]) -> str:
     return format_node_names(each.node.name for each in found)
 
 
-def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
+def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_Answer]:
     if urgent := fleet.nodes_in_stages(*NEEDS_PERSON):
         first, *others = urgent
         more = f"; see also {_format_node_names_from_statuses(others)}" if others else ""
         yield (
-            Headline(Tone.BAD, "NEEDS YOU", f"{first.node.name} is {first.stage}{more}"),
+            Headline(TextColor.BAD, "NEEDS YOU", f"{first.node.name} is {first.stage}{more}"),
             _format_kubectl_why_command(first),
         )
     if isinstance(rules.gate, Unknown):
         text = "no node begins a trial, because of a mistake on the board"
-        yield Headline(Tone.BAD, "NEEDS YOU", text), _EDIT_BOARD
+        yield Headline(TextColor.BAD, "NEEDS YOU", text), _EDIT_BOARD
 
 
 def _blocked_drain_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
@@ -291,7 +297,9 @@ def _blocked_drain_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
     if nodes := [*filter(list_blockers, fleet.nodes_in_stages(*stages))]:
         names = _format_node_names_from_statuses(nodes)
         yield (
-            Headline(Tone.BAD, "NEEDS YOU", f"a blocked drain keeps {names} from rolling back"),
+            Headline(
+                TextColor.BAD, "NEEDS YOU", f"a blocked drain keeps {names} from rolling back"
+            ),
             "",
         )
 
@@ -304,24 +312,24 @@ def _bad_soak_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
         if nodes := fleet.nodes_in_stages(stage):
             names = _format_node_names_from_statuses(nodes)
             text = f"{format_change(nodes[0].parts)} {what} on {names}"
-            yield Headline(Tone.BAD, word, text), _format_kubectl_why_command(nodes[0])
+            yield Headline(TextColor.BAD, word, text), _format_kubectl_why_command(nodes[0])
 
 
-def _recall_and_failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
+def _recall_and_failure_headlines(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_Answer]:
     """Yield the headlines for recalls, failures, and nodes that got worse."""
     if recalled := fleet.nodes_in_stages(RolloutStage.RECALLED):
         text = (
             f"{format_count(len(recalled), 'node')} still to roll back: "
             f"{_format_node_names_from_statuses(recalled)}"
         )
-        yield Headline(Tone.WARNING, "RECALLING", text), ""
+        yield Headline(TextColor.WARNING, "RECALLING", text), ""
     yield from _failure_headlines(fleet, rules)
     if worse := fleet.nodes_in_stages(RolloutStage.WORSE):
         text = f"{_format_node_names_from_statuses(worse)} got worse, with no update to blame"
-        yield Headline(Tone.BAD, "WORSE", text), _format_kubectl_why_command(worse[0])
+        yield Headline(TextColor.BAD, "WORSE", text), _format_kubectl_why_command(worse[0])
 
 
-def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
+def _failure_headlines(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_Answer]:
     """Yield the headline for a failed change, unless nodes have moved on to another one."""
     blocked = [
         each
@@ -339,10 +347,10 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
         command = _format_kubectl_why_command((*failed, first)[0])
         if exposed:
             more = f"{format_count(len(exposed), 'node')} may still run it"
-            yield Headline(Tone.BAD, "FAILED", f"{text}; {more}"), command
+            yield Headline(TextColor.BAD, "FAILED", f"{text}; {more}"), command
         elif blocked or not going:
             more = f"; {format_count(len(blocked), 'node')} will not try it" if blocked else ""
-            yield Headline(Tone.BAD, "STOPPED", f"{text}{more}"), command
+            yield Headline(TextColor.BAD, "STOPPED", f"{text}{more}"), command
 
 
 def _nodes_sharing_part_of_change(
@@ -364,13 +372,13 @@ def _rollout_progress_headlines(
     proven = len({name for each in changes for name in each.proven})
     tally = f"{f'{proven} passed, ' if proven else ''}{fleet.format_stage_counts(*stages)}"
     if fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):
-        yield Headline(Tone.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
+        yield Headline(TextColor.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
     elif cleared := fleet.nodes_in_stages(RolloutStage.CLEARED):
         text = f"{what} needs a reboot of {_format_node_names_from_statuses(cleared)}"
-        yield Headline(Tone.WARNING, "WAITING", text), ""
+        yield Headline(TextColor.WARNING, "WAITING", text), ""
     else:
         yield (
-            Headline(Tone.WARNING, "WAITING", f"{what}: {tally}"),
+            Headline(TextColor.WARNING, "WAITING", f"{what}: {tally}"),
             _format_kubectl_why_command(busy[0]),
         )
 
@@ -409,7 +417,7 @@ def _runs_older_trialboot(standing: NodeRolloutStatus) -> bool:
     }
 
 
-def _render_change_row(change: ChangeProgress) -> tuple[Cell, ...]:
+def _render_change_row(change: UpdateProgress) -> tuple[Cell, ...]:
     proven = len(change.proven)
     where = f"on {format_node_names(change.failed)}" if change.failed else ""
     return (
@@ -417,12 +425,12 @@ def _render_change_row(change: ChangeProgress) -> tuple[Cell, ...]:
         f"{proven}+" if proven >= ENOUGH else str(proven),  # later nodes leave the board
         str(len(change.trying)),
         str(len(change.waiting)),
-        ColoredText(Tone.BAD if change.failed else Tone.PLAIN, str(len(change.failed))),
+        ColoredText(TextColor.BAD if change.failed else TextColor.PLAIN, str(len(change.failed))),
         "; ".join(filter(None, (where, "recalled" if change.is_recalled else ""))),
     )
 
 
-def _describe_rollout_rules(rules: Rules) -> str:
+def _describe_rollout_rules(rules: BoardSettings) -> str:
     settings = (
         f"gate {'not known' if isinstance(rules.gate, Unknown) else rules.gate}",
         f"soak {_format_duration(rules.soak)}",

@@ -3,11 +3,11 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from trialboot.core.board_update import BoardUpdate
-from trialboot.core.rollout.board import Board, Gate, LastAnswer, Permission
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import Board, Gate, LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import Timestamp, format_short_time
-from trialboot.features.fleet.board_reports import (
+from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.fleet.format_board_reports import (
     format_change,
     render_board_error_rows,
     render_reports_table,
@@ -18,11 +18,11 @@ from trialboot.features.fleet.kubectl.status_screen import (
     advise_on_cni_upgrade,
     format_stage_details,
 )
-from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.report_evidence import reports_for_change_parts
+from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject
 from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus, RolloutStage
-from trialboot.report.fleet_state import fleet_answer_to_json
-from trialboot.report.layout import Block, Command, Headline, Table
+from trialboot.report.board_answer_json import fleet_answer_to_json
+from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table
 
 MAX_EVENTS: Final = 5
 _ON_THE_NODE: Final = (
@@ -68,7 +68,7 @@ def render_why_screen(
     ]
 
 
-def _describe_node(node: ClusterNode) -> str:
+def _describe_node(node: ParsedNodeObject) -> str:
     facts = (
         "Ready" if node.is_ready else "not Ready",
         "cordoned" if node.is_cordoned else "",
@@ -82,9 +82,9 @@ def _render_change_reports(
 ) -> list[Block]:
     """Return the reports of all nodes on this node's change, as the node itself shows them."""
     summary = standing.node.summary
-    asked = LastAnswer(
+    asked = LastBoardAnswer(
         at=now,
-        permission=Permission(answer=Answer.WAIT, why=standing.why),
+        permission=Permission(answer=BoardAnswer.WAIT, why=standing.why),
         candidate=BoardUpdate(parts=standing.parts, like=summary.like if summary else ""),
         entries=reports_for_change_parts(board, standing.parts),
         soak=board.rules.soak,
@@ -108,15 +108,15 @@ def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Bloc
     reports = board.reports_by(node.name) if board else ()
     has_left_failure = stage is RolloutStage.UNARMED and any(each.why for each in reports)
     if stage is RolloutStage.GONE or has_left_failure:
-        return Command(retry, "If the update was not to blame:")
+        return SuggestedCommand(retry, "If the update was not to blame:")
     if stage is RolloutStage.FAILED and not node.is_retry_requested:
         label = "If the update was not to blame"
         if node.summary:
-            return Command(retry, f"{label}:")
-        return Command("sudo trialboot retry", f"{label}, on {node.name}:")
+            return SuggestedCommand(retry, f"{label}:")
+        return SuggestedCommand("sudo trialboot retry", f"{label}, on {node.name}:")
     if stage in _ON_THE_NODE:
-        return Command("trialboot why", f"On {node.name}, run:")
+        return SuggestedCommand("trialboot why", f"On {node.name}, run:")
     if stage is RolloutStage.WAITING and board and board.rules.gate is Gate.CLOSED:
-        return Command("kubectl trialboot resume")
+        return SuggestedCommand("kubectl trialboot resume")
     is_hidden = stage in {RolloutStage.SILENT, RolloutStage.STALLED}
-    return Command(f"kubectl describe node {node.name}") if is_hidden else ""
+    return SuggestedCommand(f"kubectl describe node {node.name}") if is_hidden else ""

@@ -2,7 +2,8 @@
 
 A node with the update lists the digests of its failing applications on the board. The nodes that
 have run the same revisions without the update, the control group, answer with a
-`ComparisonReport`. So no node reads another's pods, and a healthy cluster writes nothing.
+`ApplicationComparisonReport`. So no node reads another's pods, and a healthy cluster writes
+nothing.
 """
 
 from collections.abc import Iterator
@@ -10,31 +11,31 @@ from dataclasses import replace
 from hashlib import sha256
 from typing import Final
 
-from trialboot.core.board_update import BoardUpdate
-from trialboot.core.known_workloads import list_application_results
+from trialboot.core.remembered_pods import list_application_results
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.entries import (
+from trialboot.core.rollout.board_entries import (
     CONTROL,
-    ComparisonReport,
+    ApplicationComparisonReport,
     Entry,
     Failed,
     Passed,
     Soaking,
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.features.fleet.rules.board_entry import ThisNode
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     RECENT_DAYS,
     find_kernel_release,
+    is_entry_about_any_part,
     list_blamed_applications,
-    shares_part,
 )
 from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
 
 MAX_FAILING: Final = 16
 MAX_ANSWERS: Final = 32
-"""The most digests in a list of a soak's report or a `ComparisonReport`: entries are small."""
+"""The most digests in a list of a soak's or a comparison's report: entries are small."""
 PAST_LASTS: Final = RECENT_DAYS * DAY
 """Seconds on an update after which a node's time before it is no control: too much has changed."""
 _MAX_NAMES: Final = 3
@@ -56,7 +57,7 @@ def compare_with_nodes_without_update(
     known = {
         d
         for e in board.reports
-        if shares_part(e, candidate.parts)
+        if is_entry_about_any_part(e, candidate.parts)
         for d in list_blamed_applications(e)
     }
     update = _digest_update(candidate)
@@ -79,7 +80,7 @@ def compare_with_nodes_without_update(
     )
 
 
-def is_last_soak_long_ago(board: Board, this: ThisNode, now: Timestamp) -> bool:
+def is_last_update_long_settled(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a node is past the first soak of its last update, and got that long ago."""
     claim, good = this.claim, this.trial.known_good
     if not (claim and good) or good.fingerprint != claim.fingerprint:
@@ -89,8 +90,8 @@ def is_last_soak_long_ago(board: Board, this: ThisNode, now: Timestamp) -> bool:
 
 
 def build_comparison_report(
-    board: Board, this: ThisNode, now: Timestamp
-) -> ComparisonReport | None:
+    board: Board, this: OwnNodeFacts, now: Timestamp
+) -> ApplicationComparisonReport | None:
     """Return this node's answers, except those that others have given; None without any."""
     results = dict(_list_answers(board, this, now))
     if not results:
@@ -98,7 +99,7 @@ def build_comparison_report(
     given_worked, given_broken = _collect_answers(board.with_entry(this.node, None))
     worked = sorted({key for key, works in results.items() if works} - given_worked)
     broken = sorted({key for key, works in results.items() if not works} - given_broken)
-    report = ComparisonReport(
+    report = ApplicationComparisonReport(
         node=this.node,
         at=next((e.at for e in board.reports_by(this.node) if is_comparison_report(e)), now),
         candidate=CONTROL,
@@ -110,10 +111,10 @@ def build_comparison_report(
 
 def is_comparison_report(report: Entry) -> bool:
     """Return whether a report holds a node's answers, and is about no update of its own."""
-    return isinstance(report, ComparisonReport)
+    return isinstance(report, ApplicationComparisonReport)
 
 
-def _list_answers(board: Board, this: ThisNode, now: Timestamp) -> Iterator[tuple[str, bool]]:
+def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[tuple[str, bool]]:
     """Yield the key of each question that this node can answer, and whether it has worked."""
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
@@ -123,14 +124,14 @@ def _list_answers(board: Board, this: ThisNode, now: Timestamp) -> Iterator[tupl
 
 
 def _list_results_without(
-    board: Board, this: ThisNode, report: Entry, now: Timestamp
+    board: Board, this: OwnNodeFacts, report: Entry, now: Timestamp
 ) -> dict[str, bool]:
     """Return how applications fared here at a time when the node surely lacked an update."""
     work, trial = this.work, this.trial
-    if this.claim and shares_part(report, this.claim.candidate.parts):
+    if this.claim and is_entry_about_any_part(report, this.claim.candidate.parts):
         past, is_stale = (
             work.before(this.claim.fingerprint),
-            is_last_soak_long_ago(board, this, now),
+            is_last_update_long_settled(board, this, now),
         )
         return {
             one: works
@@ -147,13 +148,15 @@ def _list_results_without(
         return {
             one: True for one, works in list_application_results(work.earlier).items() if works
         } | results
-    awaits_it = isinstance(this.wanted, BoardUpdate) and shares_part(report, this.wanted.parts)
+    awaits_it = isinstance(this.wanted, BoardUpdate) and is_entry_about_any_part(
+        report, this.wanted.parts
+    )
     return results if awaits_it else {}
 
 
 def _collect_answers(board: Board) -> tuple[set[str], set[str]]:
     """Return the keys that any node reports as `worked`, and as `broken`."""
-    reports = [each for each in board.reports if isinstance(each, ComparisonReport)]
+    reports = [each for each in board.reports if isinstance(each, ApplicationComparisonReport)]
     return {key for e in reports for key in e.worked}, {key for e in reports for key in e.broken}
 
 

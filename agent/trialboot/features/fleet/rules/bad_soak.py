@@ -7,14 +7,25 @@ the update after it. So a node without load rolls back too, and does so first.
 from typing import Final
 
 from trialboot.core.rollout.board import Board, Recall
-from trialboot.core.rollout.entries import Entry, Failed, Passed, Proven, Soaking, Stalled, Trying
-from trialboot.core.shared_terms import Outcome, short_fingerprint
+from trialboot.core.rollout.board_entries import (
+    Entry,
+    Failed,
+    Passed,
+    Proven,
+    Soaking,
+    Stalled,
+    Trying,
+)
+from trialboot.core.status_enums import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.boot_end import BootEnd
+from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial, usable_previous_known_good
 from trialboot.features.fleet.rules.budget import budget_size
-from trialboot.features.fleet.rules.report_evidence import gather_evidence, shares_part
-from trialboot.features.fleet.rules.soak import SoakObservation, boot_digest
+from trialboot.features.fleet.rules.evidence_on_update import (
+    gather_evidence,
+    is_entry_about_any_part,
+)
+from trialboot.features.fleet.rules.soak import SoakObservation, boot_id_on_board
 
 BAD_SOAK_LASTS: Final = 1800.0
 """Seconds of trouble after which a soaking node goes back; one more soak if that is less."""
@@ -22,7 +33,7 @@ FOLLOWER_WAIT: Final = 1200.0
 """Seconds in which a node without load is expected to ask for its rollback: two of its polls."""
 
 
-def find_bad_soak(
+def why_bad_soak_rolls_back(
     board: Board, node: str, trial: Trial, now: Timestamp, *, second_trial: bool
 ) -> Recall | None:
     """Return why a node whose soak stays bad goes back; None if it stays.
@@ -49,7 +60,7 @@ def find_bad_soak(
     return Recall(fingerprint=good.fingerprint, part="", trouble=own.why, in_doubt=in_doubt)
 
 
-def find_interrupted_soak(
+def why_reset_in_soak_rolls_back(
     board: Board, node: str, trial: Trial, reset: BootEnd | None, *, second_trial: bool
 ) -> Recall | None:
     """Return why a node that was reset in its soak goes back; None if it was not.
@@ -64,7 +75,7 @@ def find_interrupted_soak(
     if not isinstance(own, Trying | Soaking) or (isinstance(own, Stalled) and own.relapsed):
         return None
     boot = own.boot if isinstance(own, Soaking) else ""
-    is_earlier = boot != boot_digest(trial) if boot else own.at < reset.at
+    is_earlier = boot != boot_id_on_board(trial) if boot else own.at < reset.at
     if not is_earlier or reset.release != good.release:
         return None
     return Recall(
@@ -75,7 +86,7 @@ def find_interrupted_soak(
     )
 
 
-def find_bad_soak_to_follow(
+def why_idle_node_rolls_back_too(
     board: Board, node: str, trial: Trial, seen: SoakObservation | None, now: Timestamp
 ) -> Recall | None:
     """Return why a node without load goes back with a broken one; None if it stays."""
@@ -89,7 +100,7 @@ def find_bad_soak_to_follow(
     return None
 
 
-def find_expected_follower(board: Board, own: Failed, now: Timestamp) -> str:
+def find_idle_node_about_to_roll_back(board: Board, own: Failed, now: Timestamp) -> str:
     """Return a node that may be about to ask for its rollback before a broken one; or empty."""
     if seconds_between(own.at, now) >= min(FOLLOWER_WAIT, 2 * board.rules.soak):
         return ""
@@ -107,7 +118,9 @@ def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> 
     """
     if not (broken.unwell and broken.blamed and isinstance(report, Passed)) or report.blamed:
         return False
-    if not shares_part(broken, report.candidate.parts) or (report.doubted and broken.doubts == 1):
+    if not is_entry_about_any_part(broken, report.candidate.parts) or (
+        report.doubted and broken.doubts == 1
+    ):
         return False
     # A soak that began after the failure had permission in spite of it.
     if seconds_between(broken.at, report.since or report.at) >= FOLLOWER_WAIT:
@@ -120,7 +133,7 @@ def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> 
 
 def _list_last_idle_nodes(board: Board, broken: Failed) -> list[str]:
     """Return the nodes without load that may go back: with the broken one, the budget at most."""
-    same = (e for e in board.reports if shares_part(e, broken.candidate.parts))
+    same = (e for e in board.reports if is_entry_about_any_part(e, broken.candidate.parts))
     reports = sorted(same, key=lambda each: each.at, reverse=True)
     gone_back = sum(isinstance(each, Failed) and each.at >= broken.at for each in reports)
     idle = [each.node for each in reports if isinstance(each, Proven) and each.lacks_usual_work]

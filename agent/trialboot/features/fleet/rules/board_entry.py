@@ -10,63 +10,69 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Final
 
-from trialboot.core.facts import Unknown
-from trialboot.core.known_workloads import KnownWorkloads
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
-    wanted_boot_set_as_fleet_candidate,
+    wanted_update_as_named_on_board,
 )
-from trialboot.core.rollout.board import ENOUGH, Board, BoardUpdate, ClaimedTurn, Gate
-from trialboot.core.rollout.entries import (
-    ComparisonReport,
+from trialboot.core.rollout.board import ENOUGH, Board, BoardUpdate, Gate, LastTakenTurn
+from trialboot.core.rollout.board_entries import (
+    ApplicationComparisonReport,
     Entry,
     Failed,
     Passed,
     Proven,
+    RebootRequested,
     RehearsalFailed,
     Rejected,
-    Requested,
     Soaking,
     Stalled,
     Trying,
     Undecided,
 )
-from trialboot.core.shared_terms import Outcome, Phase, ReportKind, short_fingerprint
+from trialboot.core.status_enums import BoardReportKind, Outcome, Phase, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.boot_end import BootEnd
-from trialboot.core.trial.machine.probation import why_crashes_block_fleet
-from trialboot.core.trial.machine.second_trial import open_inconclusive_failures
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.how_boots_ended import BootEnd
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.update.pre_checks import objection_for_change
+from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
+from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
+from trialboot.core.update.pre_checks import pre_check_failure_for_change
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, serialize_entry
-from trialboot.features.fleet.rules.broken_nodes import build_boot_report, is_boot_report
-from trialboot.features.fleet.rules.decision import is_unexpired_reboot_request
-from trialboot.features.fleet.rules.etcd_quorum import is_quorum_turn, new_quorum_turn
-from trialboot.features.fleet.rules.recall import (
-    is_report_on_non_trial_reboot,
-    own_report_on_non_trial_reboot,
+from trialboot.features.fleet.rules.board_without_budget import is_budget_unlimited
+from trialboot.features.fleet.rules.broken_nodes import (
+    build_boot_report,
+    is_report_on_boot_without_trial,
 )
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.etcd_quorum import (
+    is_control_plane_turn,
+    new_control_plane_turn,
+)
+from trialboot.features.fleet.rules.evidence_on_update import (
     RECENT_DAYS,
     count_days_with_update,
     count_distinct_nodes,
     find_kernel_part,
     gather_evidence,
     is_confirmed_success,
-    is_firmware_due_alone,
+    is_firmware_due_for_own_trial,
     is_soak_waiting_for_load,
     list_blamed_applications,
 )
-from trialboot.features.fleet.rules.soak import (
-    SoakObservation,
-    is_success_still_checked,
-    restart_age_after_reset,
-    stop_rechecking_success,
+from trialboot.features.fleet.rules.recall import (
+    is_report_on_non_trial_reboot,
+    own_report_on_non_trial_reboot,
 )
-from trialboot.features.fleet.rules.suspects import (
+from trialboot.features.fleet.rules.reported_suspects import (
     is_report_withdrawn,
     is_retried_without_firmware,
+)
+from trialboot.features.fleet.rules.soak import (
+    SoakObservation,
+    finalize_success_report,
+    is_success_still_checked,
+    reset_success_age_after_crash,
 )
 from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
 from trialboot.features.fleet.rules.trial_report import (
@@ -74,7 +80,7 @@ from trialboot.features.fleet.rules.trial_report import (
     build_trial_result_report,
     build_trial_started_report,
 )
-from trialboot.features.fleet.rules.without_budget import is_budget_unlimited
+from trialboot.features.fleet.rules.turn_decision import is_unexpired_reboot_request
 
 MAX_SUCCESSES: Final = 4
 """The successes that an entry keeps, for nodes that are a few updates behind."""
@@ -82,11 +88,11 @@ CROWDED: Final = 450_000
 """The size of a board, in bytes, above which nodes drop all successes that they can spare."""
 
 _ORDER: Final = (
-    ReportKind.TRYING,
-    ReportKind.WORSE,
-    ReportKind.REFUSED,
-    ReportKind.NEXT,
-    ReportKind.SOUND,
+    BoardReportKind.TRYING,
+    BoardReportKind.WORSE,
+    BoardReportKind.REFUSED,
+    BoardReportKind.NEXT,
+    BoardReportKind.SOUND,
 )
 """The order of reports: first whom to wait for, then failures.
 
@@ -95,13 +101,13 @@ Releases up to 0.2.0 read only the first report.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ThisNode:
+class OwnNodeFacts:
     """What is known of this node when it polls the board."""
 
     node: str
     trial: Trial
     """It must have seen the running boot, or a failure may look like an unused permission."""
-    claim: ClaimedTurn | None
+    claim: LastTakenTurn | None
     wanted: BoardUpdate | Unknown = Unknown("nothing is armed")
     """What the armed candidate changes. While it waits, no failure is held against it."""
     refused: Entry | None = None
@@ -109,7 +115,7 @@ class ThisNode:
     since: Timestamp = NEVER
     """When the candidate was armed."""
     late: float = 0.0
-    """As in `decision.ask`."""
+    """As in `decide_permission`."""
     must_call: bool = False
     """The candidate waits, and nothing on this host asks for a reboot any more."""
     observed: SoakObservation | None = None
@@ -139,7 +145,7 @@ class ThisNode:
         return next(found, None)
 
 
-def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
+def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entry | None:
     """Return a node's complete entry; None if it has nothing to report.
 
     Reports that are already on the board stay unchanged. A node that has lost the record of its
@@ -155,7 +161,7 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
         each
         if waits
         and (
-            is_firmware_due_alone(board, each, waits)
+            is_firmware_due_for_own_trial(board, each, waits)
             or is_retried_without_firmware(each, waits, trial)
         )
         else narrow_failure_to_allow_candidate(each, waits)
@@ -173,7 +179,7 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     if result and reserved and result.boot_set == reserved.boot_set:
         result = None
     if isinstance(result, Passed):
-        result = restart_age_after_reset(result, this.reset)
+        result = reset_success_age_after_crash(result, this.reset)
     elif isinstance(result, Failed):  # the trial's record does not have the digests
         before = (
             list_blamed_applications(each) for each in said if each.boot_set == result.boot_set
@@ -197,7 +203,7 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     )
 
 
-def is_soaking(board: Board, node: str, claim: ClaimedTurn | None, now: Timestamp) -> bool:
+def is_soaking(board: Board, node: str, claim: LastTakenTurn | None, now: Timestamp) -> bool:
     """Return whether a node's success with its last candidate is still soaking, or watched."""
     own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
     return any(
@@ -210,19 +216,19 @@ def is_soaking(board: Board, node: str, claim: ClaimedTurn | None, now: Timestam
     )
 
 
-def _build_reservation_report(this: ThisNode, waits: BoardUpdate | None) -> Entry | None:
+def _build_reservation_report(this: OwnNodeFacts, waits: BoardUpdate | None) -> Entry | None:
     """Return the report of a node that has reserved its turn; None without a reservation."""
     candidate = candidate_if_armed(this.trial)
     if not (this.reserved and waits and candidate):
         return None
     fingerprint = candidate.boot_set.fingerprint
     return build_trial_started_report(
-        this.trial, ClaimedTurn(fingerprint=fingerprint, candidate=waits, at=this.reserved)
+        this.trial, LastTakenTurn(fingerprint=fingerprint, candidate=waits, at=this.reserved)
     )
 
 
 def build_entry_for_permitted_trial(
-    board: Board, this: ThisNode, claim: ClaimedTurn
+    board: Board, this: OwnNodeFacts, claim: LastTakenTurn
 ) -> Entry | None:
     """Return a node's entry once it has permission for a candidate, with its earlier reports.
 
@@ -235,8 +241,14 @@ def build_entry_for_permitted_trial(
         if told
         else []
     )
-    turn = [new_quorum_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
-    answers = (each for each in board.reports_by(this.node) if isinstance(each, ComparisonReport))
+    turn = (
+        [new_control_plane_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
+    )
+    answers = (
+        each
+        for each in board.reports_by(this.node)
+        if isinstance(each, ApplicationComparisonReport)
+    )
     return merge_reports_into_entry(
         entry,
         *turn,
@@ -246,7 +258,7 @@ def build_entry_for_permitted_trial(
 
 
 def _drop_redundant_reports(
-    board: Board, this: ThisNode, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
+    board: Board, this: OwnNodeFacts, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the due reports: existing ones with their old time, and new ones only if needed."""
     for entry in due:
@@ -275,7 +287,7 @@ def _says_more(new: Entry, before: Entry) -> bool:
 
 
 def _is_success_needed(
-    board: Board, this: ThisNode, entry: Passed, before: Entry | None, now: Timestamp
+    board: Board, this: OwnNodeFacts, entry: Passed, before: Entry | None, now: Timestamp
 ) -> bool:
     """Return whether a success belongs on the board. One that has left it does not soak again."""
     if before:
@@ -298,7 +310,7 @@ def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
 
 def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
     """Return the node's reboot request, as long as its candidate waits; None without one."""
-    call = next((each for each in said if isinstance(each, Requested)), None)
+    call = next((each for each in said if isinstance(each, RebootRequested)), None)
     lasts = call and trial.phase is Phase.ARMED and is_unexpired_reboot_request(call, now)
     return call if lasts else None
 
@@ -318,7 +330,7 @@ def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
     evidence = gather_evidence(board, entry.node, entry.candidate, now)
     if isinstance(entry, Trying) and (entry.why or entry.doubted):
         return False
-    is_open = board.rules.gate is Gate.OPEN and entry.said is ReportKind.TRYING
+    is_open = board.rules.gate is Gate.OPEN and entry.said is BoardReportKind.TRYING
     return is_open or is_budget_unlimited(board.rules, evidence)
 
 
@@ -332,11 +344,11 @@ def build_rehearsal_refusal_report(trial: Trial, next_boot: NextBoot | None) -> 
     """
     if trial.refused is None or next_boot is None or isinstance(next_boot.wanted, Unknown):
         return None
-    candidate, rows = wanted_boot_set_as_fleet_candidate(next_boot), next_boot.changes
+    candidate, rows = wanted_update_as_named_on_board(next_boot), next_boot.changes
     is_same = next_boot.wanted.boot_set.fingerprint == trial.refused.fingerprint
     if candidate is None or isinstance(rows, Unknown) or not is_same:
         return None
-    why = next(filter(None, map(objection_for_change, rows)), "")
+    why = next(filter(None, map(pre_check_failure_for_change, rows)), "")
     at = trial.refused.at
     digits = short_fingerprint(trial.refused.fingerprint)
     entry = RehearsalFailed(node="", at=at, candidate=candidate, why=why, boot_set=digits)
@@ -351,12 +363,17 @@ def merge_reports_into_entry(*said: Entry) -> Entry | None:
     if not said:
         return None
     newest = sorted(said, key=lambda each: each.at, reverse=True)
-    surplus = [each for each in newest if each.said is ReportKind.SOUND][MAX_SUCCESSES:]
+    surplus = [each for each in newest if each.said is BoardReportKind.SOUND][MAX_SUCCESSES:]
     first, *rest = sorted((each for each in newest if each not in surplus), key=_report_sort_key)
     if not rest:
         return first
     room, earlier = MAX_BYTES - _size(first) - len(',"earlier":[]'), []
-    for each in sorted(rest, key=lambda each: not (is_quorum_turn(each) or is_boot_report(each))):
+    for each in sorted(
+        rest,
+        key=lambda each: (
+            not (is_control_plane_turn(each) or is_report_on_boot_without_trial(each))
+        ),
+    ):
         if (size := _size(each)) <= room:
             earlier.append(each)
             room -= size + 1
@@ -370,13 +387,13 @@ def _size(report: Entry) -> int:
 
 def _report_sort_key(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
-    if isinstance(report, ComparisonReport):
+    if isinstance(report, ApplicationComparisonReport):
         return len(_ORDER) + 1
-    if is_quorum_turn(report) or is_boot_report(report):
+    if is_control_plane_turn(report) or is_report_on_boot_without_trial(report):
         return len(_ORDER)
     is_elsewhere = isinstance(report, Undecided)
-    said = ReportKind.TRYING if isinstance(report, Soaking) else report.said
-    return _ORDER.index(ReportKind.SOUND if is_elsewhere else said)
+    said = BoardReportKind.TRYING if isinstance(report, Soaking) else report.said
+    return _ORDER.index(BoardReportKind.SOUND if is_elsewhere else said)
 
 
 def select_still_valid_reports(
@@ -396,7 +413,7 @@ def select_still_valid_reports(
         elif isinstance(each, Proven):
             has_room = board.size <= CROWDED and not _is_spare_success(board, each, now)
             if has_room and is_confirmed_success(each, board.rules, now):
-                yield stop_rechecking_success(each)
+                yield finalize_success_report(each)
         elif isinstance(each, Rejected) and not _is_failure_withdrawn(each, trial):
             yield _without_present_trouble(each)
 
@@ -423,12 +440,13 @@ def _supersedes_report(new: Entry, before: Entry) -> bool:
     `trying` does not replace the result of the same change in another boot set, and a rehearsal
     does not replace the result of a boot.
     """
-    if new.said is ReportKind.REFUSED and before.said is not ReportKind.REFUSED:
+    if new.said is BoardReportKind.REFUSED and before.said is not BoardReportKind.REFUSED:
         return False
     if new.boot_set and new.boot_set == before.boot_set:
         return True
     return (
-        new.said not in {ReportKind.TRYING, ReportKind.NEXT} and new.candidate == before.candidate
+        new.said not in {BoardReportKind.TRYING, BoardReportKind.NEXT}
+        and new.candidate == before.candidate
     )
 
 
@@ -439,7 +457,7 @@ def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     well = (
         candidate_if_armed(trial),
-        trial.running if is_sound and not why_crashes_block_fleet(trial) else None,
+        trial.running if is_sound and not why_crashes_pause_rollout(trial) else None,
     )
     return any(
         target and short_fingerprint(target.boot_set.fingerprint) == bad.boot_set

@@ -10,15 +10,15 @@ from dataclasses import fields, replace
 from itertools import islice
 from typing import Any, Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardUpdate
-from trialboot.core.rollout.entries import ANY, Entry, StoredEntry, Trying
-from trialboot.core.safe_text import shorten
+from trialboot.core.rollout.board_entries import ANY, Entry, StoredEntry, Trying
+from trialboot.core.safe_text import shorten_text
 from trialboot.core.secret_masking import mask_json, mask_secrets
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.update.part import PartKind
-from trialboot.features.fleet.rules.settings import parse_rollout_rules
+from trialboot.features.fleet.rules.board_settings import parse_rollout_rules
 
 NAMESPACE: Final = "trialboot-system"
 NAME: Final = "trialboot-fleet"
@@ -112,9 +112,9 @@ def _parse_entry(key: str, text: str) -> Entry | Unknown:
 def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     """Parse the JSON object of one report on a candidate."""
     try:
-        said = ReportKind(found.get("is"))
+        said = BoardReportKind(found.get("is"))
     except ValueError:
-        return Unknown(f"`is` is none of {', '.join(ReportKind)}")
+        return Unknown(f"`is` is none of {', '.join(BoardReportKind)}")
     like, why = (_string_or_empty(found, key) for key in ("like", "why"))
     time, parts = _parse_time(found, "at"), _parse_change_parts(found, "parts")
     unless = _parse_change_parts(found, "unless")
@@ -122,19 +122,21 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         return parts
     if isinstance(unless, Unknown):
         return unless
-    if said in {ReportKind.SOUND, ReportKind.NEXT} and not (time and parts):
+    if said in {BoardReportKind.SOUND, BoardReportKind.NEXT} and not (time and parts):
         return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
     hardware = _string_or_empty(found, "hardware")
     like += f".{hardware}" if like and hardware else ""
     loads = found.get("loads_firmware") is True
     candidate = BoardUpdate(parts=parts, like=replace_unprintable(like), loads_firmware=loads)
-    soaking = found.get("soaking") is True and said is ReportKind.TRYING and bool(time and parts)
+    soaking = (
+        found.get("soaking") is True and said is BoardReportKind.TRYING and bool(time and parts)
+    )
     values = {name: parse(found, key) for name, key, parse in _PLAIN_FIELDS}
     values["unless"], values["soaking"] = unless, soaking
-    values["shared"] &= said in {ReportKind.TRYING, ReportKind.WORSE}
+    values["shared"] &= said in {BoardReportKind.TRYING, BoardReportKind.WORSE}
     stored = StoredEntry(
         node=_entry_author(key),
-        said=ReportKind.SOUND if soaking else said,
+        said=BoardReportKind.SOUND if soaking else said,
         at=time,
         candidate=candidate,
         why=_truncate_reason(why),
@@ -216,7 +218,7 @@ def _entry_to_dict(report: Entry) -> dict[str, Any]:
     # Two keys, so that releases up to 0.5.0 still heed the trouble of nodes like them.
     like, _, hardware = _truncate_and_sanitize(entry.candidate.like).partition(".")
     row = {
-        "is": ReportKind.TRYING if entry.soaking else entry.said,
+        "is": BoardReportKind.TRYING if entry.soaking else entry.said,
         "at": entry.at,
         "like": like,
         "hardware": hardware,
@@ -250,7 +252,7 @@ def _to_compact_json(value: object) -> str:
 
 
 def _truncate_reason(text: str) -> str:
-    return shorten(replace_unprintable(text), _LONGEST_WHY)
+    return shorten_text(replace_unprintable(text), _LONGEST_WHY)
 
 
 def _truncate_and_sanitize(text: str) -> str:

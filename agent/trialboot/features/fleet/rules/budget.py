@@ -3,33 +3,33 @@
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.board_update import BoardUpdate
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.board import Board, Gate, is_soak_confirmation_overdue
-from trialboot.core.rollout.entries import (
+from trialboot.core.rollout.board_entries import (
     ANY,
+    ControlPlaneTurn,
     Entry,
     Failed,
     Passed,
     Proven,
-    QuorumTurn,
     Rebooting,
     Soaking,
     Stalled,
     Trying,
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board_format import NOTE
+from trialboot.features.fleet.rules.board_settings import SHIPPED_BUDGET
 from trialboot.features.fleet.rules.broken_nodes import is_broken
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     RECENT_DAYS,
     count_days_with_update,
     is_confirmed_success,
-    shares_part,
+    is_entry_about_any_part,
 )
-from trialboot.features.fleet.rules.settings import SHIPPED_BUDGET
-from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 OVERDUE: Final = 900.0
 """Seconds from its permission after which a node that is not Ready counts as silent."""
@@ -37,7 +37,7 @@ LONGEST_TRIAL: Final = 3600.0
 """The same for any node without a result: nodes may lack the right to read Nodes."""
 
 
-class RiskReason(TextEnum):
+class AtRiskReason(TextEnum):
     """Why a node is at risk."""
 
     BROKEN = "broken"
@@ -50,7 +50,7 @@ class RiskReason(TextEnum):
     REQUESTED = "to be rebooted"
 
 
-OUT_OF_ORDER: Final = frozenset({RiskReason.BROKEN, RiskReason.UNWELL})
+OUT_OF_ORDER: Final = frozenset({AtRiskReason.BROKEN, AtRiskReason.UNWELL})
 """The reboot of such a node adds no risk, and may bring its fix."""
 
 
@@ -59,7 +59,7 @@ def budget_size(board: Board) -> int:
     return (board.rules.budget or SHIPPED_BUDGET).of(board.nodes.count or len(board.entries))
 
 
-def is_silent(board: Board, report: Entry, now: Timestamp) -> bool:
+def is_node_report_overdue(board: Board, report: Entry, now: Timestamp) -> bool:
     """Return whether the result of a node's trial or soak is overdue."""
     is_down = report.node in board.nodes.down
     if isinstance(report, Trying):
@@ -71,7 +71,7 @@ def is_silent(board: Board, report: Entry, now: Timestamp) -> bool:
 
 def find_nodes_at_risk(
     board: Board, candidate: BoardUpdate, now: Timestamp
-) -> dict[str, RiskReason]:
+) -> dict[str, AtRiskReason]:
     """Return the nodes that count against the budget for a node with this candidate."""
     broken = find_broken_nodes(board, now)
     found = dict(broken)
@@ -80,21 +80,24 @@ def find_nodes_at_risk(
         if is_node and (exposure := _find_exposure(board, report, candidate, now)):
             found.setdefault(report.node, exposure)
     for report in board.reports if broken else ():
-        if isinstance(report, Rebooting | QuorumTurn) and report.node not in board.nodes.gone:
-            found.setdefault(report.node, RiskReason.REBOOTING)
+        if (
+            isinstance(report, Rebooting | ControlPlaneTurn)
+            and report.node not in board.nodes.gone
+        ):
+            found.setdefault(report.node, AtRiskReason.REBOOTING)
     return found
 
 
-def find_broken_nodes(board: Board, now: Timestamp) -> dict[str, RiskReason]:
+def find_broken_nodes(board: Board, now: Timestamp) -> dict[str, AtRiskReason]:
     """Return the nodes that have come up broken, or have not come back from a reboot."""
-    found: dict[str, RiskReason] = {}
+    found: dict[str, AtRiskReason] = {}
     for report in board.reports:
         if report.node in board.nodes.gone or report.node.startswith(NOTE):
             continue
         if is_broken(report):
-            found[report.node] = RiskReason.BROKEN
+            found[report.node] = AtRiskReason.BROKEN
         elif _is_not_back(board, report, now):
-            found.setdefault(report.node, RiskReason.SILENT)
+            found.setdefault(report.node, AtRiskReason.SILENT)
     return found
 
 
@@ -120,31 +123,33 @@ def why_reboot_waits(board: Board, node: str, now: Timestamp) -> str:
     users, size = find_nodes_at_risk(board, ANY, now), budget_size(board)
     if users.pop(node, None) in OUT_OF_ORDER or len(users) < max(1, size):
         return ""
-    return FleetWait.BROKEN.describe(describe_nodes_at_risk(users), f"{len(users)} of {size}")
+    return BoardWaitReason.BROKEN.describe(
+        describe_nodes_at_risk(users), f"{len(users)} of {size}"
+    )
 
 
-def describe_nodes_at_risk(users: Mapping[str, RiskReason], most: int = 3) -> str:
+def describe_nodes_at_risk(users: Mapping[str, AtRiskReason], most: int = 3) -> str:
     """Return the first nodes at risk with their reasons, the most urgent first."""
-    names = sorted(users, key=lambda name: ([*RiskReason].index(users[name]), name))
+    names = sorted(users, key=lambda name: ([*AtRiskReason].index(users[name]), name))
     more = f" and {len(names) - most} more" if len(names) > most else ""
     return ", ".join(f"{name} ({users[name]})" for name in names[:most]) + more
 
 
 def _find_exposure(
     board: Board, report: Entry, candidate: BoardUpdate, now: Timestamp
-) -> RiskReason | None:
-    exposure: RiskReason | None
+) -> AtRiskReason | None:
+    exposure: AtRiskReason | None
     match report:
         case Stalled() if report.days >= RECENT_DAYS and not report.blamed:
             exposure = None
-        case Trying() | Soaking() if is_silent(board, report, now):
-            exposure = RiskReason.SILENT
+        case Trying() | Soaking() if is_node_report_overdue(board, report, now):
+            exposure = AtRiskReason.SILENT
         case Stalled() | Failed(unwell=True):
-            exposure = RiskReason.UNWELL
+            exposure = AtRiskReason.UNWELL
         case Trying():
-            exposure = RiskReason.TRYING
+            exposure = AtRiskReason.TRYING
         case Soaking() if report.boot or _is_recent(report, now):  # or it is cordoned for good
-            exposure = RiskReason.SOAKING
+            exposure = AtRiskReason.SOAKING
         case Proven():
             exposure = _find_exposure_after_soak(board, report, candidate, now)
         case _:
@@ -154,21 +159,21 @@ def _find_exposure(
 
 def _find_exposure_after_soak(
     board: Board, report: Proven, candidate: BoardUpdate, now: Timestamp
-) -> RiskReason | None:
+) -> AtRiskReason | None:
     """Return why a node that has confirmed its soak is at risk; None if it is not.
 
     One that fell silent on a recent change counts against that change for good. It may be off for
     another reason, so it does not starve later changes.
     """
     if report.unwell or report.node in board.nodes.down:
-        lasts = shares_part(report, candidate.parts) or _is_recent(report, now)
-        exposure = RiskReason.SILENT if report.node in board.nodes.down else RiskReason.UNWELL
+        lasts = is_entry_about_any_part(report, candidate.parts) or _is_recent(report, now)
+        exposure = AtRiskReason.SILENT if report.node in board.nodes.down else AtRiskReason.UNWELL
         is_suspect = report.why or count_days_with_update(report, now) < RECENT_DAYS
         return exposure if lasts and is_suspect else None
     if not is_confirmed_success(report, board.rules, now):
-        return RiskReason.SOAKING
+        return AtRiskReason.SOAKING
     return (
-        RiskReason.IDLE
+        AtRiskReason.IDLE
         if report.lacks_usual_work and _lacks_work(board, report, candidate, now)
         else None
     )
@@ -180,11 +185,13 @@ def _lacks_work(board: Board, report: Proven, candidate: BoardUpdate, now: Times
     It does until a drain has passed it by, and the change has worked under load somewhere. Only a
     drain brings work, so after a day without any trial the node makes room for one.
     """
-    if report.rechecked and not shares_part(report, candidate.parts):
+    if report.rechecked and not is_entry_about_any_part(report, candidate.parts):
         return False
     runs = [each for each in board.reports if isinstance(each, Trying | Passed)]
     loaded = (each for each in runs if isinstance(each, Proven) and not each.idle)
-    if report.rechecked and any(shares_part(each, report.candidate.parts) for each in loaded):
+    if report.rechecked and any(
+        is_entry_about_any_part(each, report.candidate.parts) for each in loaded
+    ):
         return False
     return seconds_between(max(each.at for each in runs), now) < DAY
 

@@ -6,27 +6,27 @@ of its own, and gives it back itself. To the others, only the deletion of its No
 
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.entries import QUORUM, Entry, QuorumTurn
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.rollout.board_entries import QUORUM, ControlPlaneTurn, Entry
+from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import AT_REST
-from trialboot.features.fleet.rules.soak import boot_digest
+from trialboot.core.trial.state_types import AT_REST
+from trialboot.features.fleet.rules.soak import boot_id_on_board
 from trialboot.features.fleet.rules.turn_reservation import RESERVATION_LASTS
-from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 UNUSED_TURN_LASTS: Final = 180.0
 """Seconds for which an uncordoned node that has no change to try keeps the turn after a yes."""
 
 
-def is_quorum_turn(report: Entry) -> bool:
+def is_control_plane_turn(report: Entry) -> bool:
     """Return whether a report holds the control plane's turn."""
-    return isinstance(report, QuorumTurn)
+    return isinstance(report, ControlPlaneTurn)
 
 
-def why_quorum_waits(board: Board, node: str) -> str:
+def why_control_plane_node_must_wait(board: Board, node: str) -> str:
     """Return why a control plane node must not go down now; empty if it may.
 
     Releases up to 0.4.0 report their trials without their role. If the Nodes cannot be read, each
@@ -36,20 +36,22 @@ def why_quorum_waits(board: Board, node: str) -> str:
     for report in board.reports_by_others(node):
         if not report.is_under_way or report.node in board.nodes.gone:
             continue
-        if is_quorum_turn(report) or (not isinstance(servers, Unknown) and report.node in servers):
-            return FleetWait.SERVER_AWAY.describe(report.node)
+        if is_control_plane_turn(report) or (
+            not isinstance(servers, Unknown) and report.node in servers
+        ):
+            return BoardWaitReason.SERVER_AWAY.describe(report.node)
         if isinstance(servers, Unknown):
-            return FleetWait.SERVER_UNKNOWN.describe(report.node, servers.why)
+            return BoardWaitReason.SERVER_UNKNOWN.describe(report.node, servers.why)
     down = [name for name in board.nodes.unready if name != node]
-    return FleetWait.SERVER_UNREADY.describe(down[0]) if down else ""
+    return BoardWaitReason.SERVER_UNREADY.describe(down[0]) if down else ""
 
 
-def new_quorum_turn(node: str, trial: Trial, now: Timestamp) -> Entry:
+def new_control_plane_turn(node: str, trial: Trial, now: Timestamp) -> Entry:
     """Return the report with which a node takes or renews the turn."""
-    return QuorumTurn(node=node, at=now, candidate=QUORUM, boot=boot_digest(trial))
+    return ControlPlaneTurn(node=node, at=now, candidate=QUORUM, boot=boot_id_on_board(trial))
 
 
-def keep_quorum_turn(
+def keep_control_plane_turn(
     board: Board, node: str, trial: Trial, now: Timestamp, *, is_due: bool
 ) -> Entry | None:
     """Return a control plane node's turn after a poll; None if it has none, or gives it back.
@@ -57,10 +59,16 @@ def keep_quorum_turn(
     `is_due`: it has reserved or requested its reboot. A node on trial or in a rollback takes the
     turn without asking, because nothing delays a rollback.
     """
-    held = next((each for each in board.reports_by(node) if isinstance(each, QuorumTurn)), None)
-    is_same_boot = held is not None and held.boot == boot_digest(trial)
+    held = next(
+        (each for each in board.reports_by(node) if isinstance(each, ControlPlaneTurn)), None
+    )
+    is_same_boot = held is not None and held.boot == boot_id_on_board(trial)
     if is_due or trial.phase not in AT_REST:
-        return held if held and (is_same_boot or not is_due) else new_quorum_turn(node, trial, now)
+        return (
+            held
+            if held and (is_same_boot or not is_due)
+            else new_control_plane_turn(node, trial, now)
+        )
     if held is None or (trial.running is None and trial.judged is None):
         return held
     if is_same_boot:

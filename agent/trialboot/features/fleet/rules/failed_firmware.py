@@ -5,13 +5,16 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.rollout.board import ENOUGH, Board
-from trialboot.core.rollout.entries import Entry, Failed, Proven
+from trialboot.core.rollout.board_entries import Entry, Failed, Proven
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
-from trialboot.core.update.firmware_parts import is_merged_part, select_firmware_parts
+from trialboot.core.update.firmware_parts import (
+    select_firmware_parts,
+    stands_for_many_firmware_files,
+)
 from trialboot.core.update.part import PartKind, select_parts
-from trialboot.features.fleet.rules.budget import is_silent
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.budget import is_node_report_overdue
+from trialboot.features.fleet.rules.evidence_on_update import (
     count_distinct_nodes,
     find_kernel_release,
     is_final_failure,
@@ -20,7 +23,7 @@ from trialboot.features.fleet.rules.report_evidence import (
     reports_for_change_parts,
     select_successes_of_healthy_nodes,
 )
-from trialboot.features.fleet.rules.suspects import list_suspect_firmware
+from trialboot.features.fleet.rules.reported_suspects import list_suspect_firmware
 
 _OPERATOR: Final = "the operator's word"
 
@@ -41,7 +44,11 @@ def list_firmware_failures(board: Board, node: str, now: Timestamp) -> tuple[Fir
     troubles = (
         each
         for each in reports
-        if (not each.shared if isinstance(each, Failed) else is_silent(board, each, now))
+        if (
+            not each.shared
+            if isinstance(each, Failed)
+            else is_node_report_overdue(board, each, now)
+        )
     )
     others = (each for each in troubles if each.node != node and each.candidate.parts)
     return (*(_describe_failure(board, each, reports, now) for each in others), *recalls)
@@ -61,7 +68,7 @@ def _describe_failure(
     passed = {x for e in board.reports if isinstance(e, Proven) for x in e.candidate.parts}
     works_with = (
         (like, part)
-        for part in filter(is_merged_part, passed)
+        for part in filter(stands_for_many_firmware_files, passed)
         for like in _find_cleared_node_groups(
             board, report, (*same, *reports_for_change_parts(board, (part,))), now
         )

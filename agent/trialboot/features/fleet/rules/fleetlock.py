@@ -8,9 +8,9 @@ import json
 import re
 from typing import Any, Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Permission
-from trialboot.core.shared_terms import Answer
+from trialboot.core.status_enums import BoardAnswer
 
 HEADERS: Final = {
     "fleet-lock-protocol": "true",  # a server refuses a request without it
@@ -48,11 +48,13 @@ def build_request_body(group: str, node: str) -> bytes:
 def parse_permission(status: int, raw: bytes) -> Permission:
     """Parse the answer to a pre-reboot request. Only 200 grants permission."""
     if status == _OK:
-        return Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
+        return Permission(answer=BoardAnswer.GO, why="the FleetLock server gave this node a slot")
     if words := _parse_refusal(raw):
-        return Permission(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
+        return Permission(
+            answer=BoardAnswer.WAIT, why=f"the FleetLock server gives no slot: {words}"
+        )
     return Permission(
-        answer=Answer.AWAY, why=f"no FleetLock server: {_describe_unexpected_status(status)}"
+        answer=BoardAnswer.AWAY, why=f"no FleetLock server: {_describe_unexpected_status(status)}"
     )
 
 

@@ -8,21 +8,21 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from trialboot.core.rollout.board import Board, BoardUpdate, Permission
-from trialboot.core.rollout.entries import Entry, Passed, Trying
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board_entries import Entry, Passed, Trying
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
 from trialboot.features.fleet.rules.budget import budget_size
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     count_days_with_update,
     count_distinct_nodes,
     find_kernel_part,
+    is_entry_about_any_part,
     is_same_node_group,
     select_successes_of_healthy_nodes,
-    shares_part,
 )
-from trialboot.features.fleet.rules.waits import FleetWait
-from trialboot.features.fleet.rules.without_budget import MAX_DAYS
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 YOUNG_SOAKS: Final = 6
 """For how many times the length of the soak an update is young: three hours, as shipped."""
@@ -45,13 +45,13 @@ def limit_nodes_on_new_update(
         if not is_full or _has_lasted(wait, board, present, now):
             continue
         if present:
-            yield FleetWait.YOUNG.answer(min(present, key=running_since).node)
+            yield BoardWaitReason.YOUNG.answer(min(present, key=running_since).node)
         else:
             names = sorted({each.node for each in lost})
             why = (
                 f"all {len(names)} nodes that got it were deleted within a day, such as {names[0]}"
             )
-            yield Permission(answer=Answer.FAILED, why=why)
+            yield Permission(answer=BoardAnswer.FAILED, why=why)
 
 
 def is_node_deleted_within_a_day(board: Board, report: Entry) -> bool:
@@ -72,7 +72,7 @@ def running_since(report: Trying | Passed) -> Timestamp:
     return (isinstance(report, Passed) and report.since) or report.at
 
 
-def has_run_for(seconds: float, report: Trying | Passed, now: Timestamp) -> bool:
+def has_run_update_for(seconds: float, report: Trying | Passed, now: Timestamp) -> bool:
     """Return whether a node has run an update for so long, and has reported the whole days of it.
 
     The clock alone also counts the time of a hang, until the node has been reset and has polled.
@@ -85,7 +85,7 @@ def has_run_for(seconds: float, report: Trying | Passed, now: Timestamp) -> bool
 
 def _has_lasted(seconds: float, board: Board, reports: Sequence[Entry], now: Timestamp) -> bool:
     return any(
-        has_run_for(seconds, e, now)
+        has_run_update_for(seconds, e, now)
         for e in select_successes_of_healthy_nodes(board, reports, now)
     )
 
@@ -96,6 +96,6 @@ def _select_reports_on(reports: Sequence[Entry], candidate: BoardUpdate) -> list
         each
         for each in reports
         if isinstance(each, Trying | Passed)
-        and shares_part(each, candidate.parts)
+        and is_entry_about_any_part(each, candidate.parts)
         and find_kernel_part(each.candidate) == find_kernel_part(candidate)
     ]

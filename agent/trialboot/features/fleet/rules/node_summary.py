@@ -12,20 +12,20 @@ from dataclasses import asdict, dataclass, fields, replace
 from hashlib import sha256
 from typing import Any, Final
 
-from trialboot.core.board_update import BoardUpdate
-from trialboot.core.drain import Blocker, parse_blockers
-from trialboot.core.facts import Unknown
-from trialboot.core.safe_text import shorten
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.drain_blockers import DrainBlocker, parse_blockers
+from trialboot.core.safe_text import shorten_text
 from trialboot.core.secret_masking import mask_json
-from trialboot.core.shared_terms import FleetRefusal, Phase, phase_display_name, short_fingerprint
+from trialboot.core.status_enums import FleetRefusal, Phase, phase_display_name, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
-from trialboot.core.trial.blame import find_failure
-from trialboot.core.trial.machine.probation import why_crashes_block_fleet
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.blame import find_stopping_failure
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.queries.pending_update import PendingUpdate
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
-from trialboot.core.trial.values import AT_REST, BootTarget
+from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
+from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
+from trialboot.core.update_on_board import BoardUpdate
 
 PHASE: Final = "trialboot.io/phase"
 KNOWN_GOOD: Final = "trialboot.io/known-good"
@@ -59,7 +59,7 @@ class NodeSummary:
     """The board has no say: the operator has exempted it, or a FleetLock server decides."""
     since: Timestamp = NEVER
     late: int = 0
-    """`since` and `late` are as in `decision.ask`."""
+    """`since` and `late` are as in `decide_permission`."""
     failure: str = ""
     """Why that boot set has failed, or why the known-good holds the fleet."""
     returns: str = ""
@@ -71,7 +71,7 @@ class NodeSummary:
     behind_since: Timestamp = NEVER
     behind_reason: str = ""
     """`behind_since` and `behind_reason` are those of `PendingUpdate`; empty without one."""
-    blockers: tuple[Blocker, ...] = ()
+    blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
 
     @property
@@ -96,8 +96,8 @@ def build_node_summary(
     summary = NodeSummary(
         phase=trial.phase,
         known_good=good.release if good else "",
-        failure=shorten(why_crashes_block_fleet(trial), _LONGEST_REASON),
-        returns=shorten(trial.wants_reboot, _LONGEST_REASON),
+        failure=shorten_text(why_crashes_pause_rollout(trial), _LONGEST_REASON),
+        returns=shorten_text(trial.wants_reboot, _LONGEST_REASON),
         token=short_fingerprint(sha256(repr(history).encode()).hexdigest()),
         behind_since=behind.since if behind else NEVER,
         behind_reason=str(behind.reason) if behind else "",
@@ -108,13 +108,13 @@ def build_node_summary(
     summary = replace(summary, release=change.boot_set.release)
     if (
         next_boot
-        and isinstance(next_boot.wanted, BootTarget)
+        and isinstance(next_boot.wanted, BootSetWithEntry)
         and next_boot.wanted.boot_set == change.boot_set
     ):
         summary = replace(summary, parts=next_boot.parts, like=next_boot.like)
-    if failed := find_failure(trial.condemned, change):
+    if failed := find_stopping_failure(trial.condemned, change):
         return replace(
-            summary, failure=shorten(failed.why, _LONGEST_REASON), in_doubt=failed.in_doubt
+            summary, failure=shorten_text(failed.why, _LONGEST_REASON), in_doubt=failed.in_doubt
         )
     if trial.phase not in AT_REST:
         return summary
@@ -124,7 +124,7 @@ def build_node_summary(
     return replace(
         summary,
         waits=True,
-        held=shorten(held, _LONGEST_REASON),
+        held=shorten_text(held, _LONGEST_REASON),
         alone=has_lock or is_exempt,
         since=trial.armed_at,
         late=int(late),
@@ -133,7 +133,7 @@ def build_node_summary(
 
 def _find_pending_or_failed_boot_set(
     trial: Trial, next_boot: NextBoot | None
-) -> BootTarget | None:
+) -> BootSetWithEntry | None:
     """Return the boot set that waits, is on trial or has failed; None without one."""
     if trial.phase not in {Phase.STEADY, Phase.RECOVERED} or next_boot is None:
         return trial.candidate

@@ -6,25 +6,25 @@ the cluster. Shutdowns and reservations always read the board, so the budget doe
 
 from typing import Final
 
-from trialboot.core.rollout.answer_age import FRESH
 from trialboot.core.rollout.board import Board, Gate
-from trialboot.core.rollout.entries import Proven, Returned
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.rollout.board_answer_age import FRESH
+from trialboot.core.rollout.board_entries import Proven, RollbackFinished
+from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.state import is_exempt_from_permission
-from trialboot.features.fleet.rules.board_entry import ThisNode
-from trialboot.features.fleet.rules.decision import is_named_first
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.evidence_on_update import DAY, is_soak_waiting_for_load
 from trialboot.features.fleet.rules.poll_times import jitter_fraction
-from trialboot.features.fleet.rules.report_evidence import DAY, is_soak_waiting_for_load
+from trialboot.features.fleet.rules.turn_decision import is_named_as_canary
 
 CLUSTER_RATE: Final = 4000
 """Bytes a second for these polls in a whole cluster."""
 
 
 def decide_poll_spacing(
-    board: Board, this: ThisNode, now: Timestamp, *, nodes: int, received: int
+    board: Board, this: OwnNodeFacts, now: Timestamp, *, nodes: int, received: int
 ) -> float:
-    """Return `LastAnswer.spacing` after a poll that has received so many bytes.
+    """Return `LastBoardAnswer.spacing` after a poll that has received so many bytes.
 
     The pauses are random, so that some node soon notices a free turn or a recall.
     """
@@ -34,11 +34,11 @@ def decide_poll_spacing(
     return float(round(min(DAY, FRESH + 2 * mean * jitter_fraction(f"{this.node} {now}"))))
 
 
-def _is_urgent(board: Board, this: ThisNode) -> bool:
+def _is_urgent(board: Board, this: OwnNodeFacts) -> bool:
     """Return whether this node needs a repair, or other nodes or the operator may wait for it."""
     trial = this.trial
     is_settled = all(
-        isinstance(each, Returned)
+        isinstance(each, RollbackFinished)
         or (isinstance(each, Proven) and not (each.unwell or is_soak_waiting_for_load(each)))
         for each in board.reports_by(this.node)
     )
@@ -48,6 +48,6 @@ def _is_urgent(board: Board, this: ThisNode) -> bool:
         or trial.wants_reboot
         or (trial.judged and trial.judged.outcome is not Outcome.SOUND)
         or is_exempt_from_permission(trial)
-        or is_named_first(board.rules, this.node)
+        or is_named_as_canary(board.rules, this.node)
         or board.rules.gate is Gate.OPEN
     )

@@ -11,31 +11,41 @@ from dataclasses import dataclass
 from hashlib import sha256
 from typing import Final
 
-from trialboot.core.facts import BootId, Unknown
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.rollout.board import (
     BoardMembership,
+    BoardSettings,
     BoardUpdate,
-    ClaimedTurn,
-    LastAnswer,
-    Rules,
+    LastBoardAnswer,
+    LastTakenTurn,
 )
-from trialboot.core.rollout.entries import Entry, Failed, Proven, Soaking, Trying
-from trialboot.core.shared_terms import Answer, ComparisonResult, Outcome, Phase, short_fingerprint
+from trialboot.core.rollout.board_entries import Entry, Failed, Proven, Soaking, Trying
+from trialboot.core.status_enums import (
+    BoardAnswer,
+    KnownGoodComparison,
+    Outcome,
+    Phase,
+    short_fingerprint,
+)
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.machine.probation import why_crashes_block_fleet
-from trialboot.core.trial.machine.second_trial import (
+from trialboot.core.trial.state import Trial, is_known_good
+from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
+from trialboot.core.trial.state_machine.second_trial import (
     first_inconclusive_failure,
     open_inconclusive_failures,
 )
-from trialboot.core.trial.state import Trial, is_known_good
-from trialboot.features.fleet.rules.board_entry import LEAVE_LASTS, ThisNode
-from trialboot.features.fleet.rules.broken_nodes import is_boot_report
-from trialboot.features.fleet.rules.poll import CONTROL_PLANE, PollState, has_own_entry_changed
-from trialboot.features.fleet.rules.report_evidence import DAY, is_soak_waiting_for_load
+from trialboot.features.fleet.rules.board_entry import LEAVE_LASTS, OwnNodeFacts
+from trialboot.features.fleet.rules.board_poll import (
+    CONTROL_PLANE,
+    PollState,
+    has_own_entry_changed,
+)
+from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
+from trialboot.features.fleet.rules.evidence_on_update import DAY, is_soak_waiting_for_load
 from trialboot.features.fleet.rules.soak import WATCH_LASTS, is_success_still_checked
 from trialboot.features.fleet.rules.turn_reservation import (
-    Reservation,
+    TurnReservation,
     reservation_time_if_still_valid,
 )
 
@@ -45,7 +55,7 @@ RECALL_WATCH: Final = 7 * DAY
 """Seconds after its permission for which a node that has accepted a change polls each hour."""
 SHORTEST: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
-_SOAK: Final = Rules().soak
+_SOAK: Final = BoardSettings().soak
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,11 +68,11 @@ class LocalFleetState:
     refused: Entry | None = None
     """The report of a rehearsal on this node; None if it refused nothing."""
     membership: BoardMembership
-    asked: LastAnswer | None
+    asked: LastBoardAnswer | None
     last: PollState | None
     share: float
     """See `jitter_fraction`."""
-    reservation: Reservation | None = None
+    reservation: TurnReservation | None = None
     has_failing_application: bool = False
     """An application failed here at the last poll, and other nodes may yet say why."""
 
@@ -80,7 +90,7 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
     if candidate and not has_fleet_answer_for_candidate(candidate, known.asked):
         return 0.0
     wanted = known.wanted or Unknown("it was not read")
-    this = ThisNode(
+    this = OwnNodeFacts(
         node="",
         trial=trial,
         claim=membership.claim,
@@ -120,7 +130,9 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
     trial, claim, last = known.trial, known.membership.claim, known.last
     spacing = _spacing(known)
     if candidate_if_armed(trial):
-        has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
+        has_failed = (
+            known.asked is not None and known.asked.permission.answer is BoardAnswer.FAILED
+        )
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot:
         yield SOON
@@ -154,10 +166,12 @@ def _spacing(known: LocalFleetState) -> float:
     return known.asked.spacing if known.asked and not known.has_failing_application else 0.0
 
 
-def do_others_wait(last: PollState | None) -> bool:
+def do_others_wait_for_own_report(last: PollState | None) -> bool:
     """Return whether other nodes may be waiting for this node's next report."""
     reports = last.entry.all_reports if last and last.entry else ()
-    is_unwell = any(is_boot_report(e) or (isinstance(e, Failed) and e.unwell) for e in reports)
+    is_unwell = any(
+        is_report_on_boot_without_trial(e) or (isinstance(e, Failed) and e.unwell) for e in reports
+    )
     return is_unwell or any(
         e.is_under_way or isinstance(e, Soaking) or is_soak_waiting_for_load(e) for e in reports
     )
@@ -170,7 +184,7 @@ def _may_go_back(report: Entry, trial: Trial) -> bool:
 
 
 def _awaits_load(
-    report: Entry, last: PollState, claim: ClaimedTurn | None, now: Timestamp
+    report: Entry, last: PollState, claim: LastTakenTurn | None, now: Timestamp
 ) -> bool:
     return (
         isinstance(report, Proven)
@@ -180,13 +194,13 @@ def _awaits_load(
 
 
 def _is_watching(
-    report: Entry, last: PollState, claim: ClaimedTurn | None, now: Timestamp
+    report: Entry, last: PollState, claim: LastTakenTurn | None, now: Timestamp
 ) -> bool:
     is_current = claim is not None and claim.candidate == report.candidate
     return (
         isinstance(report, Proven)
         and is_current
-        and is_success_still_checked(report, Rules(soak=last.soak), now)
+        and is_success_still_checked(report, BoardSettings(soak=last.soak), now)
     )
 
 
@@ -241,7 +255,7 @@ def seconds_until_slot_release(
 
 
 def why_keep_fleetlock_slot(
-    trial: Trial, claim: ClaimedTurn | None, *, now: Timestamp, uptime: float
+    trial: Trial, claim: LastTakenTurn | None, *, now: Timestamp, uptime: float
 ) -> str:
     """Return why this node keeps its slot for now; empty if it releases it.
 
@@ -249,11 +263,11 @@ def why_keep_fleetlock_slot(
     slot, if the server's answer was lost.
     """
     reasons = _reasons_to_keep_slot(trial, claim, now, uptime)
-    return why_crashes_block_fleet(trial) or next(reasons, "")
+    return why_crashes_pause_rollout(trial) or next(reasons, "")
 
 
 def _reasons_to_keep_slot(
-    trial: Trial, claim: ClaimedTurn | None, now: Timestamp, uptime: float
+    trial: Trial, claim: LastTakenTurn | None, now: Timestamp, uptime: float
 ) -> Iterator[str]:
     for failed in (*trial.condemned, *open_inconclusive_failures(trial)):
         if (
@@ -261,12 +275,12 @@ def _reasons_to_keep_slot(
             and failed.fingerprint == claim.fingerprint
             and (
                 first_inconclusive_failure(trial, failed.fingerprint)
-                or failed.control is not ComparisonResult.OVER
+                or failed.control is not KnownGoodComparison.OVER
             )
         ):
             what = "did not pass" if failed.is_shared else "failed"
             yield f"{failed.release} {what} here: {failed.why}"
-    is_over = bool(trial.condemned) and trial.condemned[-1].control is ComparisonResult.OVER
+    is_over = bool(trial.condemned) and trial.condemned[-1].control is KnownGoodComparison.OVER
     well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}
     if trial.phase not in well:
         yield f"the node is not well: its trial is in phase {trial.phase}"

@@ -7,31 +7,37 @@ A node reports them under a part of their own, which concerns no candidate.
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.recalls import matches_recall
+from trialboot.core.recall_matching import matches_recall
 from trialboot.core.rollout.board import (
     ENOUGH,
     Board,
+    BoardSettings,
     BoardUpdate,
-    ClaimedTurn,
     Gate,
+    LastTakenTurn,
     Permission,
     Recall,
-    Rules,
 )
-from trialboot.core.rollout.entries import RETURN, Entry, Failed, Returned, Returning
-from trialboot.core.shared_terms import Answer, Outcome, ReportKind
+from trialboot.core.rollout.board_entries import (
+    RETURN,
+    Entry,
+    Failed,
+    RollbackFinished,
+    RollbackRequested,
+)
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Outcome
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.events import Recalled
-from trialboot.core.trial.machine.probation import why_cannot_recall_now
 from trialboot.core.trial.state import Trial
-from trialboot.core.update.part import name_kernel_part
-from trialboot.features.fleet.rules.bad_soak import find_expected_follower
+from trialboot.core.trial.state_machine.probation import why_cannot_recall_now
+from trialboot.core.update.part import kernel_part_without_build
+from trialboot.features.fleet.rules.bad_soak import find_idle_node_about_to_roll_back
+from trialboot.features.fleet.rules.board_settings import find_recalled_change_part
 from trialboot.features.fleet.rules.budget import why_reboot_waits
-from trialboot.features.fleet.rules.etcd_quorum import why_quorum_waits
-from trialboot.features.fleet.rules.report_evidence import count_distinct_nodes
-from trialboot.features.fleet.rules.settings import find_recalled_change_part
-from trialboot.features.fleet.rules.trial_report import is_returning_from_soak
-from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.etcd_quorum import why_control_plane_node_must_wait
+from trialboot.features.fleet.rules.evidence_on_update import count_distinct_nodes
+from trialboot.features.fleet.rules.trial_report import is_rolling_back_after_soak
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
@@ -40,14 +46,14 @@ RETURN_COUNTS: Final = 7 * 86400.0
 
 
 def find_recall_of_known_good(
-    rules: Rules, trial: Trial, claim: ClaimedTurn | None
+    rules: BoardSettings, trial: Trial, claim: LastTakenTurn | None
 ) -> Recall | None:
     """Return the recall that applies to the known-good; None if none does."""
     good = trial.known_good
     if good is None:
         return None
     tried = claim.candidate.all_parts if claim and claim.fingerprint == good.fingerprint else ()
-    part = find_recalled_change_part(rules, (name_kernel_part(good.release), *tried))
+    part = find_recalled_change_part(rules, (kernel_part_without_build(good.release), *tried))
     return Recall(fingerprint=good.fingerprint, part=part) if part else None
 
 
@@ -68,11 +74,11 @@ def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     if (
         recall.part
         and trial.previous
-        and matches_recall(recall.part, name_kernel_part(trial.previous.release))
+        and matches_recall(recall.part, kernel_part_without_build(trial.previous.release))
     ):
         return (
             "the known-good before it has the same kernel"
-            if recall.part == name_kernel_part(trial.previous.release)
+            if recall.part == kernel_part_without_build(trial.previous.release)
             else "the known-good before it is recalled too"
         )
     return why_cannot_recall_now(trial, recall.fingerprint)
@@ -80,7 +86,7 @@ def why_recall_impossible(trial: Trial, recall: Recall) -> str:
 
 def is_report_on_non_trial_reboot(report: Entry) -> bool:
     """Return whether a report is about a reboot that tries nothing."""
-    return isinstance(report, Returning | Returned)
+    return isinstance(report, RollbackRequested | RollbackFinished)
 
 
 def own_report_on_non_trial_reboot(
@@ -96,8 +102,8 @@ def own_report_on_non_trial_reboot(
     if own is None or not _is_report_unexpired(own, now):
         return None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
-    if own.said is ReportKind.NEXT and is_sound and trial.running and not trial.wants_reboot:
-        return own.as_kind(Returned, at=now)
+    if own.said is BoardReportKind.NEXT and is_sound and trial.running and not trial.wants_reboot:
+        return own.as_kind(RollbackFinished, at=now)
     return own
 
 
@@ -107,17 +113,19 @@ def decide_non_trial_reboot_permission(
     """Return whether a node may have the reboot that it wants, and a new report that says so."""
     if not trial.wants_reboot or trial.known_good is None:
         return None, None
-    if control_plane and (why := why_quorum_waits(board, node)):
-        return Permission(answer=Answer.WAIT, why=why), None
+    if control_plane and (why := why_control_plane_node_must_wait(board, node)):
+        return Permission(answer=BoardAnswer.WAIT, why=why), None
     target = BoardUpdate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
-    unwell = is_worse or any(is_returning_from_soak(trial, each) for each in trial.condemned[-1:])
+    unwell = is_worse or any(
+        is_rolling_back_after_soak(trial, each) for each in trial.condemned[-1:]
+    )
     if not unwell and (why := why_reboot_waits(board, node, now)):
-        return Permission(answer=Answer.WAIT, why=why, is_for_broken_nodes=True), None
+        return Permission(answer=BoardAnswer.WAIT, why=why, is_for_broken_nodes=True), None
     is_open = board.rules.gate is Gate.OPEN
     if not is_open and (first := _find_node_to_return_first(board, node, now, unwell=unwell)):
-        return FleetWait.REQUESTED.answer(first), None
-    wanted = Returning(node=node, at=now, candidate=target, unwell=unwell)
+        return BoardWaitReason.REQUESTED.answer(first), None
+    wanted = RollbackRequested(node=node, at=now, candidate=target, unwell=unwell)
     return _decide_return_turn(board, wanted, control_plane=control_plane)
 
 
@@ -133,7 +141,7 @@ def _find_node_to_return_first(board: Board, node: str, now: Timestamp, *, unwel
     if own is None:
         return ""
     followers = (name for name in cures if not _find_failure_of_applications(board, name))
-    return next(followers, "") or find_expected_follower(board, own, now)
+    return next(followers, "") or find_idle_node_about_to_roll_back(board, own, now)
 
 
 def _find_failure_of_applications(board: Board, node: str) -> Failed | None:
@@ -146,17 +154,19 @@ def find_rollbacks_of_broken_nodes(board: Board, node: str, now: Timestamp) -> l
 
     Healthy nodes wait for them, so that kured's gates can open for these alone.
     """
-    turns = (e for e in board.reports_by_others(node) if isinstance(e, Returning) and e.unwell)
+    turns = (
+        e for e in board.reports_by_others(node) if isinstance(e, RollbackRequested) and e.unwell
+    )
     return [e for e in turns if _is_report_unexpired(e, now) and e.node not in board.nodes.gone]
 
 
 def _decide_return_turn(
-    board: Board, wanted: Returning, *, control_plane: bool
+    board: Board, wanted: RollbackRequested, *, control_plane: bool
 ) -> tuple[Permission, Entry | None]:
     node, target, now = wanted.node, wanted.candidate, wanted.at
-    go = Permission(answer=Answer.GO, why="it is this node's turn to reboot")
+    go = Permission(answer=BoardAnswer.GO, why="it is this node's turn to reboot")
     own = next(
-        (e for e in board.reports_by(node) if isinstance(e, Returning)),
+        (e for e in board.reports_by(node) if isinstance(e, RollbackRequested)),
         None,
     )
     if own and _is_report_unexpired(own, now):
@@ -169,24 +179,24 @@ def _decide_return_turn(
     going = (
         find_rollbacks_of_broken_nodes(board, node, now)
         if wanted.unwell
-        else [each for each in others if each.said is ReportKind.NEXT]
+        else [each for each in others if each.said is BoardReportKind.NEXT]
     )
     is_awaited = any(isinstance(e, Failed) and e.unwell and e.blamed for e in board.reports)
     if wanted.unwell and is_awaited and not _find_failure_of_applications(board, node):
         going = []  # it has no load, and a broken node waits for it
     back = count_distinct_nodes(
-        e for e in others if e.said is ReportKind.SOUND and e.candidate == target
+        e for e in others if e.said is BoardReportKind.SOUND and e.candidate == target
     )
     all_may = back >= ENOUGH or board.rules.gate is Gate.OPEN
     if all_may and not control_plane:  # a control plane node's request must be able to expire
         return go, None
     if not all_may and count_distinct_nodes(going) >= max(1, back):
-        return FleetWait.REQUESTED.answer(going[0].node), None
+        return BoardWaitReason.REQUESTED.answer(going[0].node), None
     if own:
-        return FleetWait.TURN_UNUSED.answer(), None
+        return BoardWaitReason.TURN_UNUSED.answer(), None
     return go, wanted
 
 
 def _is_report_unexpired(report: Entry, now: Timestamp) -> bool:
-    lasts = TURN_LASTS if report.said is ReportKind.NEXT else RETURN_COUNTS
+    lasts = TURN_LASTS if report.said is BoardReportKind.NEXT else RETURN_COUNTS
     return seconds_between(report.at, now) < lasts

@@ -12,12 +12,12 @@ from typing import Final
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.board import (
     Board,
-    NodeFacts,
+    BoardSettings,
+    NodeObjectFacts,
     Permission,
-    Rules,
     is_soak_confirmation_overdue,
 )
-from trialboot.core.rollout.entries import (
+from trialboot.core.rollout.board_entries import (
     ANY,
     Broken,
     Entry,
@@ -28,35 +28,35 @@ from trialboot.core.rollout.entries import (
     Stalled,
     Undecided,
 )
-from trialboot.core.shared_terms import Answer, Phase, ReportKind
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.desired_node_state import TRIAL_BEGINS
 from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
-from trialboot.core.trial.node_state import TRIAL_BEGINS
-from trialboot.core.update.part import name_kernel_part
+from trialboot.core.update.part import kernel_part_without_build
 from trialboot.features.fleet.rules.application_comparison import is_comparison_report
 from trialboot.features.fleet.rules.bad_soak import BAD_SOAK_LASTS
 from trialboot.features.fleet.rules.board_format import NOTE
-from trialboot.features.fleet.rules.broken_nodes import is_boot_report
+from trialboot.features.fleet.rules.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
 from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk, is_reboot_overdue
-from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.decision import (
-    decide_permission,
-    is_named_first,
-    is_unexpired_reboot_request,
-)
-from trialboot.features.fleet.rules.etcd_quorum import is_quorum_turn
-from trialboot.features.fleet.rules.new_update_limit import YOUNG_SOAKS
-from trialboot.features.fleet.rules.node_summary import NodeSummary
-from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.etcd_quorum import is_control_plane_turn
+from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     count_inconclusive_failures,
     is_confirmed_success,
+    is_entry_about_any_part,
     reports_for_change_parts,
-    shares_part,
 )
-from trialboot.features.fleet.rules.settings import find_recalled_change_part
-from trialboot.features.fleet.rules.soak_trouble import describe_soak_trouble
+from trialboot.features.fleet.rules.new_update_limit import YOUNG_SOAKS
+from trialboot.features.fleet.rules.node_summary import NodeSummary
+from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject
+from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
+from trialboot.features.fleet.rules.turn_decision import (
+    decide_permission,
+    is_named_as_canary,
+    is_unexpired_reboot_request,
+)
+from trialboot.features.fleet.rules.unhealthy_in_soak import describe_soak_trouble
 
 
 class RolloutStage(TextEnum):
@@ -98,7 +98,7 @@ class RolloutStage(TextEnum):
 class NodeRolloutStatus:
     """A node's stage, with the change that it is about and the reason."""
 
-    node: ClusterNode
+    node: ParsedNodeObject
     stage: RolloutStage
     parts: tuple[str, ...] = ()
     why: str = ""
@@ -110,7 +110,7 @@ class NodeRolloutStatus:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ChangeProgress:
+class UpdateProgress:
     """How far one change has come, as the names of nodes."""
 
     parts: tuple[str, ...]
@@ -140,7 +140,7 @@ _GONE: Final = "its Node is deleted: an inconclusive failure, if nodes may read 
 
 
 def derive_node_statuses(
-    nodes: Sequence[ClusterNode], board: Board | None, now: Timestamp
+    nodes: Sequence[ParsedNodeObject], board: Board | None, now: Timestamp
 ) -> list[NodeRolloutStatus]:
     """Return each node's standing by name, and that of deleted nodes whose change still waits."""
     board = board and with_node_facts(board, nodes)
@@ -153,19 +153,19 @@ def derive_node_statuses(
             for e in (board.reports_by(name) if board else ())
             if e.is_under_way or isinstance(e, Soaking)
         )
-        if report := next((e for e in turns if shares_part(e, wanted)), None):
-            gone, parts = ClusterNode(name=name), report.candidate.parts
+        if report := next((e for e in turns if is_entry_about_any_part(e, wanted)), None):
+            gone, parts = ParsedNodeObject(name=name), report.candidate.parts
             found.append(
                 NodeRolloutStatus(node=gone, stage=RolloutStage.GONE, parts=parts, why=_GONE)
             )
     return sorted(found, key=lambda each: each.node.name)
 
 
-def with_node_facts(board: Board, nodes: Sequence[ClusterNode]) -> Board:
+def with_node_facts(board: Board, nodes: Sequence[ParsedNodeObject]) -> Board:
     """Return the board with what the Node objects show."""
     servers = [node for node in nodes if node.is_control_plane]
     authors = frozenset(e.node for e in board.entries if not e.node.startswith(NOTE))
-    facts = NodeFacts(
+    facts = NodeObjectFacts(
         servers=frozenset(node.name for node in servers),
         unready=tuple(node.name for node in servers if not node.is_ready),
         gone=authors - {node.name for node in nodes},
@@ -187,7 +187,7 @@ def _with_permissions(
             yield each
             continue
         own = (
-            (e for e in board.reports_by(node.name) if shares_part(e, summary.parts))
+            (e for e in board.reports_by(node.name) if is_entry_about_any_part(e, summary.parts))
             if board
             else iter(())
         )
@@ -195,7 +195,11 @@ def _with_permissions(
         asks = replace(
             summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
         )
-        key = node.name if is_special else (asks, board and is_named_first(board.rules, node.name))
+        key = (
+            node.name
+            if is_special
+            else (asks, board and is_named_as_canary(board.rules, node.name))
+        )
         if key not in known:
             known[key] = _status_of_waiting_node(each, summary, board, now)
         yield replace(known[key], node=node)
@@ -205,26 +209,33 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
     """Yield a sentence for each item of `first` and `recall` that matches nothing."""
     nodes = [each.node for each in found if each.stage is not RolloutStage.GONE]
     for pattern in board.rules.first:
-        if not any(is_named_first(Rules(first=(pattern,)), node.name) for node in nodes):
+        if not any(
+            is_named_as_canary(BoardSettings(first=(pattern,)), node.name) for node in nodes
+        ):
             yield f"first: «{pattern}» matches no node"
     parts = {
         part for e in board.entries for each in e.all_reports for part in each.candidate.parts
     }
     parts |= {part for each in found for part in each.parts}
     parts |= {part for node in nodes if node.summary for part in node.summary.parts}
-    parts |= {name_kernel_part(node.kernel) for node in nodes}
+    parts |= {kernel_part_without_build(node.kernel) for node in nodes}
     for recall in board.rules.recall:
-        if not find_recalled_change_part(Rules(recall=(recall,)), parts):
+        if not find_recalled_change_part(BoardSettings(recall=(recall,)), parts):
             yield f"recall: «{recall}» matches no update that a node runs or waits for"
 
 
 def _is_about_change(report: Entry) -> bool:
-    others = (is_report_on_non_trial_reboot, is_quorum_turn, is_comparison_report, is_boot_report)
+    others = (
+        is_report_on_non_trial_reboot,
+        is_control_plane_turn,
+        is_comparison_report,
+        is_report_on_boot_without_trial,
+    )
     return not any(is_other(report) for is_other in others)
 
 
 def _derive_node_status(
-    node: ClusterNode, board: Board | None, now: Timestamp
+    node: ParsedNodeObject, board: Board | None, now: Timestamp
 ) -> NodeRolloutStatus:
     said = (
         each for each in (board.reports_by(node.name) if board else ()) if _is_about_change(each)
@@ -235,7 +246,7 @@ def _derive_node_status(
     stages = (
         *_status_if_on_trial(node, reports, now),
         *_status_if_broken(node, board.reports_by(node.name) if board else (), now),
-        *_status_if_soaking(node, reports, board.rules if board else Rules(), now),
+        *_status_if_soaking(node, reports, board.rules if board else BoardSettings(), now),
     )
     if stages:
         return stages[0]
@@ -245,10 +256,10 @@ def _derive_node_status(
 
 
 def _status_if_broken(
-    node: ClusterNode, reports: Sequence[Entry], now: Timestamp
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
 ) -> Iterator[NodeRolloutStatus]:
     """Yield the standing of a node that a reboot has broken, or that is not back from one."""
-    for report in filter(is_boot_report, reports):
+    for report in filter(is_report_on_boot_without_trial, reports):
         found = NodeRolloutStatus(
             node=node, stage=RolloutStage.BROKEN, why=report.why, since=report.at
         )
@@ -259,10 +270,10 @@ def _status_if_broken(
 
 
 def _status_of_returning_node(
-    node: ClusterNode, summary: NodeSummary, board: Board | None
+    node: ParsedNodeObject, summary: NodeSummary, board: Board | None
 ) -> NodeRolloutStatus:
     """Return the standing of a node that asks for a reboot into its previous known-good."""
-    running = (name_kernel_part(node.kernel),)
+    running = (kernel_part_without_build(node.kernel),)
     parts = running if summary.waits else summary.parts or running  # a fix may wait already
     is_recalled = board and find_recalled_change_part(board.rules, (*parts, *running))
     what = "its drain or reboot has not finished" if node.is_cordoned else "it needs a reboot"
@@ -275,7 +286,7 @@ def _status_of_returning_node(
 
 
 def _status_if_on_trial(
-    node: ClusterNode, reports: Sequence[Entry], now: Timestamp
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
 ) -> Iterator[NodeRolloutStatus]:
     """Yield the standing of a node that has its turn, is on trial, or has just failed it."""
     turn = next((each for each in reports if each.is_under_way), None)
@@ -284,7 +295,7 @@ def _status_if_on_trial(
         return
     if stage is RolloutStage.FAILED and summary and summary.in_doubt:
         stage = RolloutStage.IN_DOUBT
-    about = turn or next((each for each in reports if each.said is ReportKind.WORSE), None)
+    about = turn or next((each for each in reports if each.said is BoardReportKind.WORSE), None)
     parts = about.candidate.parts if about and (turn or stage is not RolloutStage.TRYING) else ()
     found = NodeRolloutStatus(
         node=node,
@@ -306,12 +317,12 @@ def _describe_rollout_turn(turn: Entry | None, stage: RolloutStage | None) -> st
 
 
 def _status_if_soaking(
-    node: ClusterNode, reports: Sequence[Entry], rules: Rules, now: Timestamp
+    node: ParsedNodeObject, reports: Sequence[Entry], rules: BoardSettings, now: Timestamp
 ) -> Iterator[NodeRolloutStatus]:
     """Yield the standing of a node whose success does not count yet."""
     for report in reports:
         trouble = describe_soak_trouble(report)
-        if report.said is not ReportKind.SOUND or (
+        if report.said is not BoardReportKind.SOUND or (
             is_confirmed_success(report, rules, now) and not trouble
         ):
             continue
@@ -343,13 +354,13 @@ def _status_if_soaking(
 
 
 def _status_from_summary(
-    node: ClusterNode, summary: NodeSummary, board: Board | None
+    node: ParsedNodeObject, summary: NodeSummary, board: Board | None
 ) -> NodeRolloutStatus:
     """Return the standing of a node at rest."""
-    release = (name_kernel_part(summary.release),) if summary.release else ()
+    release = (kernel_part_without_build(summary.release),) if summary.release else ()
     found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY, parts=summary.parts or release)
     recalled = (
-        find_recalled_change_part(board.rules, (name_kernel_part(summary.known_good),))
+        find_recalled_change_part(board.rules, (kernel_part_without_build(summary.known_good),))
         if board
         else ""
     )
@@ -381,7 +392,7 @@ def _status_of_waiting_node(
     if permission.is_granted:
         why = "it may take the next turn" if permission.claims else permission.why
         return replace(found, stage=RolloutStage.CLEARED, why=why)
-    if permission.answer is Answer.FAILED:
+    if permission.answer is BoardAnswer.FAILED:
         return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
     ends = (
         end
@@ -398,7 +409,7 @@ def _status_of_waiting_node(
 
 
 def _predict_permission(
-    board: Board, node: ClusterNode, summary: NodeSummary, now: Timestamp, *, confirmed: bool
+    board: Board, node: ParsedNodeObject, summary: NodeSummary, now: Timestamp, *, confirmed: bool
 ) -> Permission:
     """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
     if confirmed:
@@ -431,7 +442,7 @@ def _times_when_permission_may_change(
     successes = [
         each
         for each in reports_for_change_parts(board, summary.parts)
-        if each.said is ReportKind.SOUND
+        if each.said is BoardReportKind.SOUND
     ]
     if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
         return []
@@ -447,7 +458,7 @@ def _times_when_permission_may_change(
 
 
 def _status_from_reports(
-    node: ClusterNode, reports: Sequence[Entry], now: Timestamp
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
 ) -> NodeRolloutStatus:
     """Return the standing of a node without a summary, from its newest report."""
     found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY)
@@ -466,9 +477,9 @@ def _status_from_reports(
 
 def summarize_changes(
     found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
-) -> list[ChangeProgress]:
+) -> list[UpdateProgress]:
     """Return the changes that nodes are busy with, and the last finished one; the newest first."""
-    board = board or Board(rules=Rules(), entries=(), version="")
+    board = board or Board(rules=BoardSettings(), entries=(), version="")
     said = (
         each for entry in board.entries for each in entry.all_reports if _is_about_change(each)
     )
@@ -484,9 +495,9 @@ def _summarize_change(
     parts: tuple[str, ...],
     found: Sequence[NodeRolloutStatus],
     reports: Sequence[Entry],
-    rules: Rules,
+    rules: BoardSettings,
     now: Timestamp,
-) -> ChangeProgress:
+) -> UpdateProgress:
     said = [each for each in reports if each.candidate.parts == parts]
     stages = {each.node.name: each.stage for each in found if each.parts == parts}
     proven = {each.node for each in said if is_confirmed_success(each, rules, now)}
@@ -503,7 +514,7 @@ def _summarize_change(
     waiting = {name for name, stage in stages.items() if stage in _WAITS}
     idle = {RolloutStage.STEADY, RolloutStage.WORSE, RolloutStage.RECALLED, RolloutStage.GONE}
     busy = {name for name, stage in stages.items() if stage not in idle}
-    return ChangeProgress(
+    return UpdateProgress(
         parts=parts,
         is_recalled=bool(find_recalled_change_part(rules, parts)),
         proven=frozenset(proven - busy),

@@ -7,20 +7,20 @@ brings a newer one, that never happens in time, so the servers take turns at bei
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardUpdate, Permission
-from trialboot.core.rollout.entries import Passed, Proven, Trying
+from trialboot.core.rollout.board_entries import Passed, Proven, Trying
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.features.fleet.rules.new_update_limit import has_run_for, running_since
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     count_distinct_nodes,
     find_kernel_part,
+    is_entry_about_any_part,
     list_tested_parts,
     select_successes_of_healthy_nodes,
-    shares_part,
 )
-from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.new_update_limit import has_run_update_for, running_since
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 YIELD_LASTS: Final = 15 * DAY
 """Seconds after its own update for which a server lets others go first: two weekly windows."""
@@ -41,7 +41,7 @@ def wait_for_majority_of_servers(
     others = (each for each in board.reports_by_others(node) if each.node not in board.nodes.gone)
     running = [each for each in others if isinstance(each, Trying | Passed)]
     successes = select_successes_of_healthy_nodes(board, running, now)
-    old = [each for each in successes if has_run_for(wait, each, now)]
+    old = [each for each in successes if has_run_update_for(wait, each, now)]
     aged = _find_aged_parts(old, running, candidate)
     young = [part for part in candidate.parts if part not in aged]
     servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
@@ -58,18 +58,21 @@ def wait_for_majority_of_servers(
         if each.node in servers
         and not aged.issuperset(each.candidate.parts)
         and (
-            shares_part(each, young)
-            or (each is last[each.node] and not has_run_for(wait, each, now))
+            is_entry_about_any_part(each, young)
+            or (each is last[each.node] and not has_run_update_for(wait, each, now))
         )
     ]
-    awaited = [each for each in running if shares_part(each, young)] or exposed
+    awaited = [each for each in running if is_entry_about_any_part(each, young)] or exposed
     if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
-        yield FleetWait.MAJORITY.answer(min(awaited, key=running_since).node)
+        yield BoardWaitReason.MAJORITY.answer(min(awaited, key=running_since).node)
     may_yield = (
-        find_kernel_part(candidate) and not is_chosen and own and has_run_for(wait, own, now)
+        find_kernel_part(candidate)
+        and not is_chosen
+        and own
+        and has_run_update_for(wait, own, now)
     )
     if may_yield and (behind := _find_server_behind(own, running, servers, now)):
-        yield FleetWait.SERVER_BEHIND.answer(behind)
+        yield BoardWaitReason.SERVER_BEHIND.answer(behind)
 
 
 def _find_aged_parts(
@@ -102,7 +105,10 @@ def _find_server_behind(
     if not isinstance(own, Proven) or own.unwell:
         return ""
     since = running_since(own)
-    same = {own.node, *(e.node for e in running if shares_part(e, own.candidate.parts))}
+    same = {
+        own.node,
+        *(e.node for e in running if is_entry_about_any_part(e, own.candidate.parts)),
+    }
     if seconds_between(since, now) >= YIELD_LASTS or 2 * len(same & {*servers}) >= len(servers):
         return ""
     later = {each.node for each in running if running_since(each) > since}

@@ -8,19 +8,19 @@ from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Final, TypeVar
 
-from trialboot.core.rollout.board import Board, Rules
-from trialboot.core.rollout.entries import Passed, Proven, Soaking, Stalled
-from trialboot.core.shared_terms import Outcome, short_fingerprint
+from trialboot.core.rollout.board import Board, BoardSettings
+from trialboot.core.rollout.board_entries import Passed, Proven, Soaking, Stalled
+from trialboot.core.status_enums import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
-from trialboot.core.trial.boot_end import BootEnd
+from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial, is_known_good
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
+from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     RECENT_DAYS,
-    find_following_trial,
+    find_next_trial_of_other_node,
     is_soak_waiting_for_load,
 )
-from trialboot.features.fleet.rules.without_budget import MAX_DAYS
 
 WATCH_LASTS: Final = 15 * DAY
 """Seconds for which a success can be taken back. They cover two weekly reboot windows."""
@@ -64,7 +64,11 @@ class SoakObservation:
 
 
 def advance_soak(
-    report: Passed, trial: Trial, seen: SoakObservation | None, rules: Rules, now: Timestamp
+    report: Passed,
+    trial: Trial,
+    seen: SoakObservation | None,
+    rules: BoardSettings,
+    now: Timestamp,
 ) -> Passed:
     """Return a success after one more poll of its soak; `seen` is None if nothing was observed."""
     if not rules.soak:
@@ -75,7 +79,7 @@ def advance_soak(
     if why:
         at = report.at if isinstance(report, Soaking) and not report.boot else now
         return report.as_kind(Soaking, boot="", at=at, why=why, days=0, blamed=())
-    boot = boot_digest(trial)
+    boot = boot_id_on_board(trial)
     if report.boot != boot:
         return report.as_kind(Soaking, boot=boot, at=now, why="", days=0, blamed=())
     report = _with_failing_applications(report, seen)
@@ -110,18 +114,18 @@ def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Repor
     return replace(report, failing=failing, blamed=seen.blamed)
 
 
-def stop_rechecking_success(report: Proven) -> Proven:
+def finalize_success_report(report: Proven) -> Proven:
     """Return a success without what only a node that still watches it could withdraw."""
     return replace(report, rechecked=report.idle, unwell=False, why="", failing=())
 
 
-def restart_age_after_reset(report: Passed, reset: BootEnd | None) -> Passed:
+def reset_success_age_after_crash(report: Passed, reset: BootEnd | None) -> Passed:
     """Return a success that is no older than the node's last reset, which may have been a hang."""
     is_older = reset is not None and (report.since or report.at) < reset.at
     return replace(report, since=reset.at, days=0) if reset and is_older else report
 
 
-def is_success_still_checked(report: Passed, rules: Rules, now: Timestamp) -> bool:
+def is_success_still_checked(report: Passed, rules: BoardSettings, now: Timestamp) -> bool:
     """Return whether a node still checks its work for a success that it has confirmed."""
     is_recent = seconds_between(report.at, now) < WATCH_LASTS
     return bool(rules.soak and report.boot) and is_recent
@@ -138,19 +142,19 @@ def recheck_success(
     days = min(MAX_DAYS, int(seconds_between(max(report.at, report.since), now) / DAY))
     if not is_success_still_checked(report, board.rules, now):
         is_counting = report.since > report.at and not _why_change_not_running(trial)
-        return stop_rechecking_success(replace(report, days=days) if is_counting else report)
+        return finalize_success_report(replace(report, days=days) if is_counting else report)
     if seen is None or _why_change_not_running(trial):
         return report
     report, since = _with_failing_applications(report, seen), report.since or report.at
     if seen.trouble:
         relapsed = not (report.lacks_usual_work or seen.blamed)
-        at, boot = add_seconds(now, -board.rules.soak), boot_digest(trial)
+        at, boot = add_seconds(now, -board.rules.soak), boot_id_on_board(trial)
         return report.as_kind(
             Stalled, at=at, boot=boot, since=since, why=seen.trouble, relapsed=relapsed
         )
     if report.idle and not (seen.missing_work or seen.is_vacant or seen.out_of_service):
         return report.as_kind(
-            Soaking, at=now, since=since, boot=boot_digest(trial), why="", days=0
+            Soaking, at=now, since=since, boot=boot_id_on_board(trial), why="", days=0
         )
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
     unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
@@ -167,7 +171,7 @@ def _has_drain_passed_by(
     board: Board, report: Proven, seen: SoakObservation, now: Timestamp
 ) -> bool:
     """Return whether the next node's pods have had time to come here. A cordon may last."""
-    following = find_following_trial(board, report)
+    following = find_next_trial_of_other_node(board, report)
     patience = DAY if seen.out_of_service else board.rules.soak / 2
     return isinstance(following, Passed) and seconds_between(following.at, now) >= patience
 
@@ -176,7 +180,7 @@ def _is_sound(trial: Trial) -> bool:
     return trial.judged is not None and trial.judged.outcome is Outcome.SOUND
 
 
-def boot_digest(trial: Trial) -> str:
+def boot_id_on_board(trial: Trial) -> str:
     """Return the name of the trial's boot on the board."""
     return short_fingerprint(sha256(trial.boot.encode()).hexdigest())
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.baseline.baseline import item_matches_any_pattern, line_matches_any_pattern
-from trialboot.core.baseline.cluster_items import Resource, Workload
+from trialboot.core.baseline.cluster_items import BaselineWorkload, ExtendedResource
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.application_health import (
     START_SECONDS,
@@ -23,7 +23,7 @@ from trialboot.core.checks.cluster_checks import (
     pending_containers,
     why_workload_excused,
 )
-from trialboot.core.known_workloads import (
+from trialboot.core.remembered_pods import (
     Application,
     UsualApplicationHealth,
     list_application_results,
@@ -42,8 +42,8 @@ class SoakBaseline:
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"passed"})
 
     fingerprint: Fingerprint
-    workloads: tuple[Workload, ...] = ()
-    resources: tuple[Resource, ...] = ()
+    workloads: tuple[BaselineWorkload, ...] = ()
+    resources: tuple[ExtendedResource, ...] = ()
     passed: tuple[str, ...] = ()
     """The digests of the applications that have worked here after the soak's time."""
 
@@ -84,7 +84,10 @@ def check_workloads_during_soak(
     resources = [one for one in baseline.resources if not item_matches_any_pattern(one, ignored)]
     # The baseline of a trial lacks the workloads that it has left to the soak.
     ready = usual.workloads if usual else ()
-    expected = (*baseline.workloads, *(Workload(name=e.name, revision=e.revision) for e in ready))
+    expected = (
+        *baseline.workloads,
+        *(BaselineWorkload(name=e.name, revision=e.revision) for e in ready),
+    )
     workloads = [one for one in expected if not item_matches_any_pattern(one, ignored)]
     troubles = (
         *(words for _, words in find_resource_shortfalls(resources, view)),
@@ -106,7 +109,9 @@ def _is_ignored(application: Application, patterns: tuple[str, ...]) -> bool:
     return line_matches_any_pattern(f"application: {application.name}", patterns)
 
 
-def _describe_lost_workloads(items: Iterable[Workload], view: ClusterView) -> Iterator[str]:
+def _describe_lost_workloads(
+    items: Iterable[BaselineWorkload], view: ClusterView
+) -> Iterator[str]:
     for expected in items:
         pods = [pod for pod in view.pods if pod.workload == expected.name]
         if not any(pod.is_ready for pod in pods) and not why_workload_excused(expected, pods):
@@ -144,7 +149,9 @@ def _list_new_failures(
         is_old_failure = failed_before and one.digest not in worked_lately
         if one.works or is_old_failure or (one.is_task and has_worked):
             continue
-        lack = why_workload_excused(Workload(name=one.name, revision=pods[0].revision), pods)
+        lack = why_workload_excused(
+            BaselineWorkload(name=one.name, revision=pods[0].revision), pods
+        )
         yield FailingApplication(
             name=one.name,
             digest=one.digest,

@@ -4,10 +4,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.failure_cause import is_about_node_pool
+from trialboot.core.failure_cause import is_finding_specific_to_node_pool
 from trialboot.core.rollout.armed_update import candidate_if_armed
-from trialboot.core.rollout.board import Board, ClaimedTurn
-from trialboot.core.rollout.entries import (
+from trialboot.core.rollout.board import Board, LastTakenTurn
+from trialboot.core.rollout.board_entries import (
     Entry,
     Failed,
     Passed,
@@ -17,35 +17,42 @@ from trialboot.core.rollout.entries import (
     Trying,
     Undecided,
 )
-from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase, short_fingerprint
+from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.machine.probation import why_crashes_block_fleet
-from trialboot.core.trial.machine.second_trial import (
-    first_inconclusive_failure,
-    still_has_shared_fault,
+from trialboot.core.trial.state import (
+    Trial,
+    is_permission_for_withdrawn_failure,
+    summarize_verdict_reasons,
 )
-from trialboot.core.trial.state import Trial, is_permission_spent, summarize_verdict_reasons
-from trialboot.core.trial.values import Failure
-from trialboot.core.update.firmware_parts import is_merged_part, select_firmware_parts
+from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
+from trialboot.core.trial.state_machine.second_trial import (
+    does_known_good_still_share_fault,
+    first_inconclusive_failure,
+)
+from trialboot.core.trial.state_types import Failure
+from trialboot.core.update.firmware_parts import (
+    select_firmware_parts,
+    stands_for_many_firmware_files,
+)
 from trialboot.core.verdict import Verdict
-from trialboot.features.fleet.rules.report_evidence import (
+from trialboot.features.fleet.rules.evidence_on_update import (
     count_inconclusive_failures,
     find_kernel_release,
     is_confirmed_success,
 )
+from trialboot.features.fleet.rules.reported_suspects import limit_report_to_suspects
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
     is_success_still_checked,
     recheck_success,
 )
-from trialboot.features.fleet.rules.suspects import limit_report_to_suspects
 
 LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
 
 
-def build_trial_started_report(trial: Trial, claim: ClaimedTurn) -> Trying:
+def build_trial_started_report(trial: Trial, claim: LastTakenTurn) -> Trying:
     """Return the report with which a node takes its turn, without the node's name.
 
     A first trial whose fault the known-good shared is not held against the update any longer.
@@ -66,7 +73,7 @@ def build_trial_result_report(
     board: Board,
     said: Iterable[Entry],
     trial: Trial,
-    claim: ClaimedTurn,
+    claim: LastTakenTurn,
     now: Timestamp,
     *,
     seen: SoakObservation | None,
@@ -87,7 +94,7 @@ def build_trial_result_report(
     sound = entry.as_kind(
         Soaking, at=now, doubted=_time_of_earlier_inconclusive_failure(before, trial)
     )
-    if crash := why_crashes_block_fleet(trial):
+    if crash := why_crashes_pause_rollout(trial):
         return before if _is_final(before) else sound.as_kind(Failed, why=crash, unwell=True)
     report = _build_soak_report(board, before, trial, claim, sound, seen=seen)
     return replace(report, doubts=0) if isinstance(report, Failed) and not second_trial else report
@@ -115,12 +122,15 @@ def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry |
     if first_inconclusive_failure(trial, failed.fingerprint):
         doubts = 1 if failed.in_doubt else 2
     if (failed.recalled and not failed.in_soak) or (
-        failed.control is ComparisonResult.OVER and not doubts
+        failed.control is KnownGoodComparison.OVER and not doubts
     ):
         return None
     digits = short_fingerprint(failed.fingerprint)
     about = entry.as_kind(Rejected, at=failed.at, why=failed.why, boot_set=digits)
-    if failed.control in {ComparisonResult.DOUBTED, ComparisonResult.ELSEWHERE} and not doubts:
+    if (
+        failed.control in {KnownGoodComparison.DOUBTED, KnownGoodComparison.ELSEWHERE}
+        and not doubts
+    ):
         return about.as_kind(Undecided) if failed.is_shared else about.as_kind(Trying)
     is_last = failed in trial.condemned[-1:]
     report = about.as_kind(
@@ -128,15 +138,15 @@ def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry |
         shared=failed.is_shared,
         serves=failed.is_shared and trial.phase is not Phase.STRANDED,
         doubts=doubts,
-        local=bool(doubts) and any(map(is_about_node_pool, failed.reasons[:1])),
+        local=bool(doubts) and any(map(is_finding_specific_to_node_pool, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
         unwell=is_last
-        and (trial.phase is Phase.CONDEMNED or is_returning_from_soak(trial, failed)),
+        and (trial.phase is Phase.CONDEMNED or is_rolling_back_after_soak(trial, failed)),
     )
     return limit_report_to_suspects(report, failed, trial, is_new=isinstance(entry, Trying))
 
 
-def is_returning_from_soak(trial: Trial, failed: Failure) -> bool:
+def is_rolling_back_after_soak(trial: Trial, failed: Failure) -> bool:
     """Return whether a node that has given a change up in its soak has yet to come back."""
     return failed.in_soak and bool(trial.wants_reboot) and trial.probation is None
 
@@ -148,14 +158,14 @@ def _can_retry(trial: Trial, inconclusive: Failure) -> bool:
     )
     if trial.hold or trial.refused or has_moved_on or trial.phase is Phase.STRANDED:
         return False
-    if still_has_shared_fault(trial, inconclusive):
+    if does_known_good_still_share_fault(trial, inconclusive):
         return False
     return (
         trial.candidate is None or trial.candidate.boot_set.fingerprint == inconclusive.fingerprint
     )
 
 
-def _find_failure_of_permitted_trial(trial: Trial, claim: ClaimedTurn) -> Failure | None:
+def _find_failure_of_permitted_trial(trial: Trial, claim: LastTakenTurn) -> Failure | None:
     """Return the failure of the candidate that had permission; None if it has not failed.
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
@@ -172,22 +182,26 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: ClaimedTurn) -> Failur
     return next((each for each in later if _may_be_failure_of(claim, each, trial)), None)
 
 
-def _may_be_failure_of(claim: ClaimedTurn, failed: Failure, trial: Trial) -> bool:
+def _may_be_failure_of(claim: LastTakenTurn, failed: Failure, trial: Trial) -> bool:
     """Return whether a failure has the permitted kernel and, if that is known, firmware."""
     if release := find_kernel_release(claim.candidate):
         return failed.release == release
-    named = {x for x in select_firmware_parts(claim.candidate.parts) if not is_merged_part(x)}
+    named = {
+        x
+        for x in select_firmware_parts(claim.candidate.parts)
+        if not stands_for_many_firmware_files(x)
+    }
     if failed.blame and named and named.isdisjoint(failed.blame.parts):
         return False
     return trial.known_good is None or failed.release == trial.known_good.release
 
 
-def _is_permitted_trial_in_progress(trial: Trial, claim: ClaimedTurn, now: Timestamp) -> bool:
+def _is_permitted_trial_in_progress(trial: Trial, claim: LastTakenTurn, now: Timestamp) -> bool:
     """Return whether the candidate that had permission is running, or its reboot is under way."""
     candidate = candidate_if_armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL
-    if is_permission_spent(trial, claim.at):
+    if is_permission_for_withdrawn_failure(trial, claim.at):
         return False
     inconclusive = first_inconclusive_failure(trial, claim.fingerprint)
     if (
@@ -201,7 +215,7 @@ def _build_soak_report(
     board: Board,
     before: Entry | None,
     trial: Trial,
-    claim: ClaimedTurn,
+    claim: LastTakenTurn,
     sound: Soaking,
     *,
     seen: SoakObservation | None,

@@ -6,32 +6,33 @@ whose last reboot did not try the change, on a board or with a FleetLock server.
 """
 
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import ClassVar, Final
 
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import BootId
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Permission
-from trialboot.core.shared_terms import IN_VAIN, Answer, Phase
+from trialboot.core.status_enums import IN_VAIN, BoardAnswer, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.machine.failures import find_ended_blame
-from trialboot.core.trial.machine.second_trial import first_inconclusive_failure
-from trialboot.core.trial.state import Trial, is_permission_spent
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state import Trial, is_permission_for_withdrawn_failure
+from trialboot.core.trial.state_machine.failure_list import find_blame_ended_by_new_dependency
+from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 RESERVATION_LASTS: Final = 3600.0
 """Seconds from `may-reboot` to the shutdown, which include a drain."""
 RESERVED: Final = Permission(
-    answer=Answer.GO, why="this node reserved its turn before it went down", claims=True
+    answer=BoardAnswer.GO, why="this node reserved its turn before it went down", claims=True
 )
 MAX_MISSED: Final = 2
 """Reboots with a reservation that may miss the candidate. A lost one-shot is set once more."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Reservation:
+class TurnReservation:
     """A node's turn for a candidate. Its presence also means that the shutdown needs one."""
 
+    STORED_AS: ClassVar[str] = "Reservation"
     fingerprint: Fingerprint
     boot: BootId
     at: Timestamp
@@ -44,10 +45,16 @@ class Reservation:
     """Shutdowns that did not reach the API server, although the poll before them did."""
 
 
-def reservation_for_this_boot(stored: Reservation | None, trial: Trial) -> Reservation | None:
+def reservation_for_this_boot(
+    stored: TurnReservation | None, trial: Trial
+) -> TurnReservation | None:
     """Return a stored reservation as it stands in the trial's boot; None if it is obsolete."""
     candidate = trial.candidate if trial.phase is Phase.ARMED else None
-    if stored is None or candidate is None or is_permission_spent(trial, stored.at):
+    if (
+        stored is None
+        or candidate is None
+        or is_permission_for_withdrawn_failure(trial, stored.at)
+    ):
         return None
     if stored.fingerprint != candidate.boot_set.fingerprint:
         return None
@@ -72,10 +79,12 @@ def is_second_trial_armed(trial: Trial) -> bool:
     parts = {*candidate.update.parts} if candidate.update else set()
     is_split = parts and any(parts < {*x.blame.parts} for x in trial.condemned if x.blame)
     inconclusive = first_inconclusive_failure(trial, candidate.boot_set.fingerprint)
-    return bool(inconclusive or is_split or find_ended_blame(trial, candidate))
+    return bool(inconclusive or is_split or find_blame_ended_by_new_dependency(trial, candidate))
 
 
-def reservation_time_if_still_valid(reservation: Reservation | None, now: Timestamp) -> Timestamp:
+def reservation_time_if_still_valid(
+    reservation: TurnReservation | None, now: Timestamp
+) -> Timestamp:
     """Return when a current reservation was last renewed; empty if it is not valid now."""
     if reservation is None or not reservation.is_held:
         return NEVER
@@ -84,13 +93,13 @@ def reservation_time_if_still_valid(reservation: Reservation | None, now: Timest
     )
 
 
-def why_stop_requesting_reboots(reservation: Reservation | None) -> str:
+def why_stop_requesting_reboots(reservation: TurnReservation | None) -> str:
     """Return why no further reboot is requested for the armed candidate; or empty."""
     return IN_VAIN if reservation and reservation.missed >= MAX_MISSED else ""
 
 
 def expects_no_fleet_answer_at_shutdown(
-    reservation: Reservation | None, *, control_plane: bool
+    reservation: TurnReservation | None, *, control_plane: bool
 ) -> bool:
     """Return whether a reboot that does not ask `may-reboot` would again get no answer.
 
@@ -100,33 +109,33 @@ def expects_no_fleet_answer_at_shutdown(
 
 
 def renew_reservation(
-    before: Reservation | None, trial: Trial, candidate: BootTarget, now: Timestamp
-) -> Reservation:
+    before: TurnReservation | None, trial: Trial, candidate: BootSetWithEntry, now: Timestamp
+) -> TurnReservation:
     """Return a reservation that is held from now on."""
     return replace(before or _new_reservation(trial, candidate), at=now, is_held=True)
 
 
 def update_reservation(
-    before: Reservation | None, trial: Trial, reserved: Timestamp
-) -> Reservation | None:
+    before: TurnReservation | None, trial: Trial, reserved: Timestamp
+) -> TurnReservation | None:
     """Return the record of a node that holds its turn since `reserved`; empty: it does not."""
     if reserved and (candidate := candidate_if_armed(trial)):
         return renew_reservation(before, trial, candidate, reserved)
     return before and release_reservation(before)
 
 
-def release_reservation(before: Reservation) -> Reservation:
+def release_reservation(before: TurnReservation) -> TurnReservation:
     """Return a reservation that has expired or was refused: a reboot without it is not missed."""
     return replace(before, is_held=False)
 
 
-def increment_unanswered_shutdowns(
-    before: Reservation | None, trial: Trial, candidate: BootTarget, now: Timestamp
-) -> Reservation:
+def count_shutdown_without_board_answer(
+    before: TurnReservation | None, trial: Trial, candidate: BootSetWithEntry, now: Timestamp
+) -> TurnReservation:
     """Return the record of a shutdown that had neither a reservation nor an answer."""
     before = before or _new_reservation(trial, candidate)
     return replace(before, at=now, is_held=False, unanswered=before.unanswered + 1)
 
 
-def _new_reservation(trial: Trial, candidate: BootTarget) -> Reservation:
-    return Reservation(fingerprint=candidate.boot_set.fingerprint, boot=trial.boot, at=NEVER)
+def _new_reservation(trial: Trial, candidate: BootSetWithEntry) -> TurnReservation:
+    return TurnReservation(fingerprint=candidate.boot_set.fingerprint, boot=trial.boot, at=NEVER)

@@ -9,13 +9,13 @@ from collections.abc import Iterable
 from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline, BaselineCni
-from trialboot.core.facts import Package, Unknown
-from trialboot.core.update.change import Change
-from trialboot.core.update.facts import Driver, Interface
-from trialboot.core.update.firmware_names import name_changed_microcode
+from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.update.changed_parts import list_changed_parts_outside_initrd, short_digest
+from trialboot.core.update.host_snapshot import BootSetDetails
+from trialboot.core.update.modules_and_devices import Interface, ModulesForDevice
+from trialboot.core.update.name_changed_firmware import identify_changed_microcode
+from trialboot.core.update.next_boot_change import Change
 from trialboot.core.update.part import Part, PartKind
-from trialboot.core.update.parts import name_parts_by_kind, short_digest
-from trialboot.core.update.snapshot import BootDetail
 from trialboot.features.fleet.rules.board_format import (
     MAX_OF_A_KIND,
     ROOM,
@@ -33,8 +33,8 @@ _MAKES_INITRDS: Final = re.compile(
 
 
 def identify_changed_parts(
-    before: BootDetail,
-    after: BootDetail,
+    before: BootSetDetails,
+    after: BootSetDetails,
     rows: Iterable[Change],
     packages: Iterable[Package] | Unknown = (),
 ) -> tuple[str, ...]:
@@ -46,7 +46,7 @@ def identify_changed_parts(
     """
     if before.boot_set.fingerprint == after.boot_set.fingerprint:
         return ()
-    kinds = name_parts_by_kind(before, after, rows)
+    kinds = list_changed_parts_outside_initrd(before, after, rows)
     parts = sorted(
         part
         for kind, found in kinds.items()
@@ -54,7 +54,7 @@ def identify_changed_parts(
     )
     # Releases up to 0.5.0 know new microcode only as a new initrd: that part is shared with them.
     parts = parts or [_identify_initrd_change(after, packages)]
-    microcode = name_changed_microcode(before, after)
+    microcode = identify_changed_microcode(before, after)
     parts += _collapse_to_digest_if_oversized(PartKind.MICROCODE, microcode)
     return tuple(sorted(parts))
 
@@ -88,7 +88,9 @@ def compute_node_group_id(
     )
 
 
-def compute_hardware_id(processor: str | Unknown, devices: Iterable[Driver] | Unknown) -> str:
+def compute_hardware_id(
+    processor: str | Unknown, devices: Iterable[ModulesForDevice] | Unknown
+) -> str:
     """Return an id shared by nodes with the same processor model, disk controllers and GPUs.
 
     Each NVMe disk is its own controller. They count as one model, because vendors mix them.
@@ -109,7 +111,7 @@ def _collapse_to_digest_if_oversized(kind: PartKind, found: Iterable[str]) -> li
     return [str(Part(kind, version=short_digest(parts), merged=len(parts)))]
 
 
-def _identify_initrd_change(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
+def _identify_initrd_change(after: BootSetDetails, packages: Iterable[Package] | Unknown) -> str:
     """Name the locally built initrd by the packages from which it is built."""
     known = () if isinstance(packages, Unknown) else packages
     makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})

@@ -8,17 +8,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
 
-from trialboot.core.facts import BootId, Unknown
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.shared_terms import Area, Outcome, Phase
-from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, read_tag_of_older_text
+from trialboot.core.status_enums import ChangeArea, Outcome, Phase
+from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, infer_tag_of_older_timeline_entry
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, Failure, TimelineEntry
-from trialboot.core.update.change import Change
-from trialboot.core.verdict import CheckAnswer, Verdict, is_check_idle
+from trialboot.core.trial.state_types import NO_BOOT, Failure, TimelineEntry
+from trialboot.core.update.next_boot_change import Change
+from trialboot.core.verdict import CheckAnswer, Verdict, had_nothing_to_check
 
 MAX_BOOTS: Final = 50
 MAX_VERDICTS: Final = 8
@@ -26,10 +26,10 @@ MAX_TIMELINE: Final = 48
 MAX_REASONS: Final = 60
 """The maximum number of reasons, and of lines of evidence, that are kept for one verdict."""
 MAX_CHANGES: Final = 40
-_SHORT_AREAS: Final = frozenset({Area.KERNEL, Area.COMMAND_LINE, Area.MICROCODE})
+_SHORT_AREAS: Final = frozenset({ChangeArea.KERNEL, ChangeArea.COMMAND_LINE, ChangeArea.MICROCODE})
 
 
-class End(TextEnum):
+class BootResult(TextEnum):
     """How a boot ended, or its current state. Disk and JSON use these names: never rename one."""
 
     ON_TRIAL = "on trial"
@@ -46,9 +46,9 @@ class End(TextEnum):
     UNSURE = "unsure"
 
 
-FAILED: Final = frozenset({End.CONDEMNED, End.STRANDED})
-_COMPARED_WITH_KNOWN_GOOD: Final = frozenset({End.ON_TRIAL, End.CONDEMNED})
-"""The values of `End` for boots whose boot set differs from the known-good."""
+FAILED: Final = frozenset({BootResult.CONDEMNED, BootResult.STRANDED})
+_COMPARED_WITH_KNOWN_GOOD: Final = frozenset({BootResult.ON_TRIAL, BootResult.CONDEMNED})
+"""The values of `BootResult` for boots whose boot set differs from the known-good."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,7 +60,7 @@ class PastBoot:
     at: Timestamp
     """When its kernel started or, failing that, the earliest known time of this boot."""
     release: str
-    end: End
+    end: BootResult
     fingerprint: str = ""
     """The fingerprint of the boot set that it loaded; empty if that is not known."""
     seconds: float | None = None
@@ -94,7 +94,7 @@ class PastBoot:
     @staticmethod
     def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
         """Add the two facts that releases up to 0.7.0 only have in the reason."""
-        tag = read_tag_of_older_text(stored.get("why"))
+        tag = infer_tag_of_older_timeline_entry(stored.get("why"))
         return {
             "by_operator": tag is TimelineTag.ROLLED_BACK_BY_HAND,
             "is_shared": tag is TimelineTag.SAME_FAULT,
@@ -167,7 +167,7 @@ def _record_failed_boot_set(
     if last and _did_failure_occur_in_boot(last, boot, failed):
         ended = replace(
             last,
-            end=End.CONDEMNED,
+            end=BootResult.CONDEMNED,
             condemned_at=failed.at,
             why=_failure_reason_not_in_verdict(failed),
             by_operator=failed.by_operator,
@@ -204,7 +204,10 @@ def _did_failure_occur_in_boot(past: PastBoot, boot: BootId, failed: Failure) ->
     if boot != NO_BOOT:
         return past.boot == boot
     # It went down before its verdict.
-    return past.end in {End.ON_TRIAL, End.UNSURE} and past.fingerprint == failed.fingerprint
+    return (
+        past.end in {BootResult.ON_TRIAL, BootResult.UNSURE}
+        and past.fingerprint == failed.fingerprint
+    )
 
 
 def _build_failed_boot_entry(
@@ -223,7 +226,7 @@ def _build_failed_boot_entry(
         boot=boot,
         at=moments[0] if moments else failed.at,
         release=failed.release,
-        end=End.CONDEMNED,
+        end=BootResult.CONDEMNED,
         fingerprint=failed.fingerprint,
         trial=True,
         summary=candidate.summary if candidate else "",
@@ -250,7 +253,9 @@ def _record_running_boot(history: History, trial: Trial, now: RunningBoot) -> Hi
     if place == len(history):
         if trial.judged is None and not on_trial:
             return history
-        new = PastBoot(boot=trial.boot, at=now.started, release=now.release, end=End.ON_TRIAL)
+        new = PastBoot(
+            boot=trial.boot, at=now.started, release=now.release, end=BootResult.ON_TRIAL
+        )
         history = (*history, new)
     past = history[place]
     past = replace(
@@ -284,16 +289,16 @@ def _is_running_boot_a_trial(trial: Trial) -> bool:
 
 def _mark_trial_cut_short_if_unfinished(past: PastBoot, running: BootId) -> PastBoot:
     """Mark an earlier boot that is still recorded as on trial as cut short."""
-    is_open = past.end is End.ON_TRIAL and past.boot != running
-    return replace(past, end=End.CUT_SHORT) if is_open else past
+    is_open = past.end is BootResult.ON_TRIAL and past.boot != running
+    return replace(past, end=BootResult.CUT_SHORT) if is_open else past
 
 
 def _restore_blessing(past: PastBoot, trial: Trial) -> PastBoot:
     """Mark a trial as blessed again that an older release, without the record, cut short."""
     is_good = trial.known_good is not None and trial.known_good.fingerprint == past.fingerprint
     was_blessed = any(m.boot == past.boot and m.tag in BLESSINGS for m in past.story)
-    is_lost = past.end is End.CUT_SHORT and is_good and was_blessed
-    return replace(past, end=End.BLESSED) if is_lost else past
+    is_lost = past.end is BootResult.CUT_SHORT and is_good and was_blessed
+    return replace(past, end=BootResult.BLESSED) if is_lost else past
 
 
 def _add_or_update_verdict(
@@ -303,7 +308,9 @@ def _add_or_update_verdict(
     if verdict is None:
         return past.verdicts
     failing = (
-        c for c in verdict.checks if c.answer is not CheckAnswer.PASS and not is_check_idle(c)
+        c
+        for c in verdict.checks
+        if c.answer is not CheckAnswer.PASS and not had_nothing_to_check(c)
     )
     verdict = Verdict(
         outcome=verdict.outcome,
@@ -329,30 +336,30 @@ def _merge_timeline_events(
     return (*past.story, *(moment for moment in told if moment not in past.story))[-MAX_TIMELINE:]
 
 
-def _derive_boot_outcome(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
+def _derive_boot_outcome(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> BootResult:
     if _is_running_boot_a_trial(trial):
         is_unsure = trial.judged is not None and trial.judged.outcome is Outcome.UNSURE
-        return End.UNSURE if is_unsure else End.ON_TRIAL
+        return BootResult.UNSURE if is_unsure else BootResult.ON_TRIAL
     if trial.phase is Phase.STRANDED:
-        return End.STRANDED
+        return BootResult.STRANDED
     if past.trial or past.condemned_at:
         return _derive_trial_outcome(past, trial)
-    if past.end is End.RECOVERED or trial.judged is None:
+    if past.end is BootResult.RECOVERED or trial.judged is None:
         return past.end
     after_failure = bool(before) and before[-1].end in FAILED
     if after_failure and trial.phase is Phase.RECOVERED and trial.judged.outcome is Outcome.SOUND:
-        return End.RECOVERED
-    return End(str(trial.judged.outcome))
+        return BootResult.RECOVERED
+    return BootResult(str(trial.judged.outcome))
 
 
-def _derive_trial_outcome(past: PastBoot, trial: Trial) -> End:
+def _derive_trial_outcome(past: PastBoot, trial: Trial) -> BootResult:
     good = trial.known_good
     if good and good.fingerprint == past.fingerprint:
-        return End.BLESSED
+        return BootResult.BLESSED
     if past.condemned_at:
-        return End.CONDEMNED
+        return BootResult.CONDEMNED
     was_sound = any(each.verdict.outcome is Outcome.SOUND for each in past.verdicts)
-    return End.NOT_KEPT if was_sound and trial.pinned else End.CUT_SHORT
+    return BootResult.NOT_KEPT if was_sound and trial.pinned else BootResult.CUT_SHORT
 
 
 # --- what a candidate changes -------------------------------------------------------------------

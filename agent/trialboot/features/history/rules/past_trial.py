@@ -4,13 +4,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from trialboot.core.failure_cause import summarize_cause
-from trialboot.core.shared_terms import Outcome
-from trialboot.core.suspects import Differences, compare_releases
+from trialboot.core.status_enums import Outcome
+from trialboot.core.suspects import BootSetDifferences, compare_releases
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
-from trialboot.core.trial.values import TimelineEntry
+from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
+from trialboot.core.trial.state_types import TimelineEntry
 from trialboot.core.verdict import Verdict
-from trialboot.features.history.rules.boots import FAILED, End, History, PastBoot
+from trialboot.features.history.rules.boots import FAILED, BootResult, History, PastBoot
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,11 +26,11 @@ class PastTrial:
     """When the boot set that worked before it first booted; empty if that is not known."""
 
     @property
-    def differences(self) -> Differences:
+    def differences(self) -> BootSetDifferences:
         """How the boot differs from that boot set."""
         boot, verdict = self.boot, last_unsound_verdict(self.boot)
         good = boot.known_good or ("" if boot.condemned_at else boot.release)
-        return Differences(
+        return BootSetDifferences(
             release=boot.release,
             changes=boot.changes or compare_releases(good, boot.release),
             since=self.good_since,
@@ -57,7 +57,7 @@ def index_of_last_failure_or_trial(history: History, observed: Sequence[Observed
     """
     places = range(len(history) - 1, -1, -1)
     changed = {each.boot for each in observed}
-    bad = {each.boot for each in observed if each.result is ArmedOutcome.ROLL_BACK}
+    bad = {each.boot for each in observed if each.result is OutcomeIfArmed.ROLL_BACK}
     failed = (i for i in places if history[i].end in FAILED or history[i].boot in bad)
     tried = (i for i in places if history[i].trial or history[i].boot in changed)
     return next(failed, next(tried, len(history) - 1))
@@ -65,7 +65,7 @@ def index_of_last_failure_or_trial(history: History, observed: Sequence[Observed
 
 def find_trial_for_boot_index(history: History, place: int) -> PastTrial:
     """Return the trial to which the boot at this index of the history belongs."""
-    if history[place].end in {End.RECOVERED, End.STRANDED}:
+    if history[place].end in {BootResult.RECOVERED, BootResult.STRANDED}:
         place = _index_of_previous_failed_boot(history, place)
     boot = history[place]
     after = _collect_boots_until_recovery(history[place + 1 :]) if boot.end in FAILED else ()
@@ -79,7 +79,11 @@ def find_trial_for_boot_index(history: History, place: int) -> PastTrial:
 
 def _first_start_of_last_good(earlier: History, boot: PastBoot) -> Timestamp:
     others = [past for past in earlier if past.fingerprint not in {"", boot.fingerprint}]
-    good = [x.fingerprint for x in others if x.end in {End.SOUND, End.BLESSED, End.RECOVERED}]
+    good = [
+        x.fingerprint
+        for x in others
+        if x.end in {BootResult.SOUND, BootResult.BLESSED, BootResult.RECOVERED}
+    ]
     return next((past.at for past in others if past.fingerprint in good[-1:]), NEVER)
 
 
@@ -97,7 +101,7 @@ def _collect_boots_until_recovery(later: History) -> History:
         if past.trial or past.condemned_at:
             break
         found.append(past)
-        if past.end is not End.STRANDED and past.end is not End.UNSURE:
+        if past.end is not BootResult.STRANDED and past.end is not BootResult.UNSURE:
             break
     return tuple(found)
 
@@ -120,16 +124,18 @@ def format_trial_headline(trial: PastTrial, node: str) -> str:
     """Return what happened on a node, in one sentence."""
     kernel = trial.boot.release
     words = {
-        End.ON_TRIAL: f"{kernel} is on trial on {node}, and has no verdict yet",
-        End.BLESSED: f"{kernel} was tried on {node}, passed and became the known-good",
-        End.CONDEMNED: _format_failure_headline(trial, node),
-        End.NOT_KEPT: f"{kernel} passed on {node}, but could not be kept as the known-good",
-        End.CUT_SHORT: f"The trial of {kernel} on {node} was cut short, without a decision",
-        End.RECOVERED: f"{kernel} passed its checks on {node} after a rollback",
-        End.STRANDED: f"{node} needs a human: {kernel} runs, and no working fallback is left",
-        End.SOUND: f"The network of {node} is as it should be on {kernel}; no trial was on",
-        End.WORSE: f"The network of {node} is worse on {kernel}; no trial was on",
-        End.UNSURE: f"It is not known if {kernel} keeps the network of {node}",
+        BootResult.ON_TRIAL: f"{kernel} is on trial on {node}, and has no verdict yet",
+        BootResult.BLESSED: f"{kernel} was tried on {node}, passed and became the known-good",
+        BootResult.CONDEMNED: _format_failure_headline(trial, node),
+        BootResult.NOT_KEPT: f"{kernel} passed on {node}, but could not be kept as the known-good",
+        BootResult.CUT_SHORT: f"The trial of {kernel} on {node} was cut short, without a decision",
+        BootResult.RECOVERED: f"{kernel} passed its checks on {node} after a rollback",
+        BootResult.STRANDED: (
+            f"{node} needs a human: {kernel} runs, and no working fallback is left"
+        ),
+        BootResult.SOUND: f"The network of {node} is as it should be on {kernel}; no trial was on",
+        BootResult.WORSE: f"The network of {node} is worse on {kernel}; no trial was on",
+        BootResult.UNSURE: f"It is not known if {kernel} keeps the network of {node}",
     }
     return f"{words[trial.boot.end]}."
 
@@ -144,12 +150,12 @@ def _format_failure_headline(trial: PastTrial, node: str) -> str:
         head, how = f"The operator rolled back {boot.release} on {node}", ""
     back = last.release if last else boot.known_good or "the known-good"
     if boot.is_shared:
-        human = "; the node needs a human" if last and last.end is End.STRANDED else ""
+        human = "; the node needs a human" if last and last.end is BootResult.STRANDED else ""
         head = f"The trial of {boot.release} on {node} decided nothing"
         return f"{head}: {back} had the same fault{human}"
-    if last and last.end is End.STRANDED:
+    if last and last.end is BootResult.STRANDED:
         return f"{head}, and {back} fails too: the node needs a human"
-    if last and last.end is End.RECOVERED:
+    if last and last.end is BootResult.RECOVERED:
         return f"{head}, and the node rolled back{how} to {back}, which has passed its checks"
     # Without a boot id, a later boot reported that this one never came up.
     rolls = "rolls" if boot.boot and last is None else "rolled"

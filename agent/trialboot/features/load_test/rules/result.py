@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final, TypeAlias
 
-from trialboot.core.check_name import CheckName
-from trialboot.core.facts import BootId, Unknown
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.verdict import Check, CheckAnswer
 
 _LOG_LINES_SHOWN: Final = 3
@@ -64,9 +64,10 @@ Result: TypeAlias = Accepted | RefusedProgram | Unknown
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class KeptObject:
+class KeptBpfObject:
     """One compiled object of a CNI, with the result of loading it on the kernel it was kept on."""
 
+    STORED_AS: ClassVar[str] = "KeptObject"
     name: str
     """Its path; for one inside an agent's image, with the agent's name in front."""
     digest: str
@@ -81,17 +82,19 @@ class KeptObject:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Probe:
+class KernelFeatureProbe:
     """One small program that tests a kernel feature, as CNIs do themselves."""
 
+    STORED_AS: ClassVar[str] = "Probe"
     name: str
     result: Result
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Manifest:
+class KeptObjectsManifest:
     """All objects that are kept, and the kernel that they were tried on."""
 
+    STORED_AS: ClassVar[str] = "Manifest"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cnis_without_objects"})
 
     boot: BootId
@@ -100,10 +103,10 @@ class Manifest:
     """From /proc/version: two builds of one release differ in it."""
     seen: str
     """SHA-256 over all objects that were found. While it is unchanged, nothing new is kept."""
-    objects: tuple[KeptObject, ...]
+    objects: tuple[KeptBpfObject, ...]
     left_out: tuple[str, ...] = ()
     """A sentence for each thing that was found and not kept."""
-    probes: tuple[Probe, ...] = ()
+    probes: tuple[KernelFeatureProbe, ...] = ()
     cnis_without_objects: tuple[str, ...] = ()
     """The known CNIs whose programs were loaded although no object could be kept."""
 
@@ -120,20 +123,21 @@ class ObjectLoadResult:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LoadTest:
+class LoadTestResults:
     """All results of the load test of one boot."""
 
+    STORED_AS: ClassVar[str] = "LoadTest"
     boot: BootId
     release: str
     objects: tuple[ObjectLoadResult, ...] = ()
-    probes: tuple[Probe, ...] = ()
+    probes: tuple[KernelFeatureProbe, ...] = ()
     not_needed: str = ""
     """Why nothing had to be loaded; empty if the test was needed."""
     seconds: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Refusal:
+class VerifierRefusal:
     """A program that a kernel's verifier refuses."""
 
     name: str
@@ -146,7 +150,7 @@ class Refusal:
     """Why the refusal proves nothing; empty if it is conclusive."""
 
 
-def why_refusal_would_prove_nothing(kept: KeptObject) -> Unknown | None:
+def why_refusal_would_be_inconclusive(kept: KeptBpfObject) -> Unknown | None:
     """Return why a refusal of this object would prove nothing; None if it would be evidence."""
     if isinstance(kept.control, Unknown):
         return kept.control
@@ -164,7 +168,7 @@ def why_no_objects_kept(manifest: Unknown | None) -> str:
     return f"what is kept cannot be read: {manifest.why}"
 
 
-def describe_missing_objects(manifest: Manifest) -> str:
+def describe_missing_objects(manifest: KeptObjectsManifest) -> str:
     """Return that a CNI uses eBPF and none of its objects is kept, with what was left out."""
     cnis = " and ".join(manifest.cnis_without_objects)
     words = f"{cnis} uses eBPF, but none of its objects is kept"
@@ -172,7 +176,9 @@ def describe_missing_objects(manifest: Manifest) -> str:
 
 
 def judge_load_test(
-    manifest: Manifest | Unknown | None, test: LoadTest | Unknown | None, boot: BootId
+    manifest: KeptObjectsManifest | Unknown | None,
+    test: LoadTestResults | Unknown | None,
+    boot: BootId,
 ) -> Check:
     """Judge this boot by its load test. What could not be tested does not count against it."""
     passed = Check(name=CheckName.LOAD, answer=CheckAnswer.PASS)
@@ -184,7 +190,7 @@ def judge_load_test(
         passed = replace(passed, idle=f"load test: {why_no_objects_kept(None)}")
     elif words := describe_untried_objects(manifest, test, boot):
         passed = replace(passed, untried=(f"load test: {words}",))
-    if manifest is None or not isinstance(test, LoadTest) or test.boot != boot:
+    if manifest is None or not isinstance(test, LoadTestResults) or test.boot != boot:
         return passed
     reasons, notes = _format_refusals_as_reasons_or_notes(manifest, test)
     notes += [
@@ -203,15 +209,15 @@ def judge_load_test(
 
 
 def describe_untried_objects(
-    manifest: Manifest, test: LoadTest | Unknown | None, boot: BootId
+    manifest: KeptObjectsManifest, test: LoadTestResults | Unknown | None, boot: BootId
 ) -> str:
     """Return which objects were not tried on the running kernel, and why; empty if all were."""
-    if manifest.boot == boot or (isinstance(test, LoadTest) and test.not_needed):
+    if manifest.boot == boot or (isinstance(test, LoadTestResults) and test.not_needed):
         # The kernel that runs is the one on which they were kept.
         return format_untried_objects_with_reasons(
             [(kept.name, kept.control) for kept in manifest.objects]
         )
-    if isinstance(test, LoadTest) and test.boot == boot:
+    if isinstance(test, LoadTestResults) and test.boot == boot:
         return format_untried_objects_with_reasons(
             [(tried.name, tried.result) for tried in test.objects]
         )
@@ -258,7 +264,7 @@ def downgrade_harmless_refusal_to_note(
 
 
 def _format_refusals_as_reasons_or_notes(
-    manifest: Manifest, test: LoadTest
+    manifest: KeptObjectsManifest, test: LoadTestResults
 ) -> tuple[list[str], list[str]]:
     """Return refusals that prove that the CNI cannot work on this kernel, and notes on others."""
     reasons: list[str] = []
@@ -275,12 +281,14 @@ def _format_refusals_as_reasons_or_notes(
     return reasons, notes
 
 
-def find_refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
+def find_refusals(
+    manifest: KeptObjectsManifest | None, test: LoadTestResults
+) -> tuple[VerifierRefusal, ...]:
     """Return the programs that the tested kernel refuses, each with its uncertainty, if any."""
     if manifest is None:
         return ()
     return tuple(
-        Refusal(
+        VerifierRefusal(
             name=tried.name,
             digest=tried.digest,
             program=tried.result.program,
@@ -296,11 +304,11 @@ def find_refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, .
 
 
 def _why_refusal_inconclusive(
-    manifest: Manifest, test: LoadTest, digest: str, program: str
+    manifest: KeptObjectsManifest, test: LoadTestResults, digest: str, program: str
 ) -> str:
     """Return why the refusal of a program proves nothing; empty if it is conclusive."""
     kept = next((one for one in manifest.objects if one.digest == digest), None)
-    if kept is None or why_refusal_would_prove_nothing(kept):
+    if kept is None or why_refusal_would_be_inconclusive(kept):
         return "this is inconclusive: the kernel it was kept on is not known to have accepted it"
     if kept.used and program not in {used.name for used in kept.used}:
         return "the CNI did not use that program"
@@ -322,7 +330,7 @@ def _strip_verifier_statistics(log: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(line for line in log if not line.startswith(_STATISTICS)) or log
 
 
-def _iter_verifier_limit_warnings(test: LoadTest) -> Iterator[str]:
+def _iter_verifier_limit_warnings(test: LoadTestResults) -> Iterator[str]:
     for tried in test.objects:
         programs = tried.result.programs if isinstance(tried.result, Accepted) else ()
         for program in sorted(programs, key=lambda p: -p.verified_instructions):
@@ -343,7 +351,9 @@ def format_verifier_limit_warning(program: str, instructions: int) -> str:
     return f"{word}{program} took the verifier {instructions:,} of {_LIMIT:,} instructions"
 
 
-def _describe_newly_refused_features(manifest: Manifest, test: LoadTest) -> Iterator[str]:
+def _describe_newly_refused_features(
+    manifest: KeptObjectsManifest, test: LoadTestResults
+) -> Iterator[str]:
     """Yield a note for each feature that this kernel refuses and the previous one accepted."""
     had = {probe.name for probe in manifest.probes if isinstance(probe.result, Accepted)}
     for probe in test.probes:

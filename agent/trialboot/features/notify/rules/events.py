@@ -5,9 +5,9 @@ from typing import Final, TypeAlias
 
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.shared_terms import ComparisonResult, Outcome, Phase
+from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome, ObservedBoot
+from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
 from trialboot.core.trial.state import (
     Trial,
     is_known_good,
@@ -16,9 +16,13 @@ from trialboot.core.trial.state import (
     last_failure_reason,
     summarize_verdict_reasons,
 )
-from trialboot.core.trial.values import AT_REST
+from trialboot.core.trial.state_types import AT_REST
 from trialboot.core.update_origin import find_boot_set_origin
-from trialboot.features.notify.rules.notification import Notification, NotifiedEvent, NotifiedState
+from trialboot.features.notify.rules.notification import (
+    Notification,
+    NotifiedEvent,
+    StateBehindNotifications,
+)
 
 _ENDED: Final = frozenset({Phase.CONDEMNED, Phase.STRANDED})
 """The phases after a failure, until the known-good has proven itself."""
@@ -32,16 +36,19 @@ _BAD: Final = frozenset(
     }
 )
 _WOULD: Final = {
-    ArmedOutcome.KEEP: (NotifiedEvent.WOULD_KEEP, "would have kept"),
-    ArmedOutcome.ROLL_BACK: (NotifiedEvent.WOULD_ROLL_BACK, "would have rolled back"),
-    ArmedOutcome.NOT_TRY: (NotifiedEvent.WOULD_NOT_TRY, "would not have tried"),
+    OutcomeIfArmed.KEEP: (NotifiedEvent.WOULD_KEEP, "would have kept"),
+    OutcomeIfArmed.ROLL_BACK: (NotifiedEvent.WOULD_ROLL_BACK, "would have rolled back"),
+    OutcomeIfArmed.NOT_TRY: (NotifiedEvent.WOULD_NOT_TRY, "would not have tried"),
 }
 _Told: TypeAlias = tuple[str, tuple[str, ...]] | None
 """The text and the reasons of an event; None if it has not happened."""
 
 
 def derive_notifications(
-    before: NotifiedState, after: NotifiedState, at: Timestamp, runs: Journal = ()
+    before: StateBehindNotifications,
+    after: StateBehindNotifications,
+    at: Timestamp,
+    runs: Journal = (),
 ) -> tuple[Notification, ...]:
     """Return the events between two states, in the order in which they happened."""
     told = {
@@ -76,7 +83,7 @@ def derive_notifications(
 
 
 def has_unresolved_problem(
-    before: NotifiedState, after: NotifiedState, told: Iterable[Notification]
+    before: StateBehindNotifications, after: StateBehindNotifications, told: Iterable[Notification]
 ) -> bool:
     """Return whether a reported problem is still unresolved after these events."""
     return any(each.event in _BAD for each in told) or (
@@ -92,7 +99,7 @@ def _detect_observed_result(
     (event, would), release = _WOULD[boot.result], boot.target.boot_set.release
     origin = find_boot_set_origin(runs, boot.differences)
     run = f", which came with {origin.run.command or origin.run.manager}" if origin else ""
-    reasons = () if boot.result is ArmedOutcome.KEEP else boot.reasons or (boot.why,)
+    reasons = () if boot.result is OutcomeIfArmed.KEEP else boot.reasons or (boot.why,)
     cause = f": {summarize_cause(reasons)}" if reasons else ""
     return {event: (f"an armed node {would} {release}{run}{cause}", reasons)}
 
@@ -136,7 +143,7 @@ def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
     else:
         end = f"the node cannot roll back to {_known_good_kernel_release(after)}"
     head = f"{_candidate_kernel_release(after)} has failed"
-    if any(failed.control is ComparisonResult.DOUBTED for failed in after.condemned):
+    if any(failed.control is KnownGoodComparison.DOUBTED for failed in after.condemned):
         head = (
             f"the trial of {_candidate_kernel_release(after)} found a fault that may lie elsewhere"
         )
@@ -145,7 +152,9 @@ def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
     return f"{head}, and {end}: {last_failure_reason(after)}", _last_failure_reasons(after)
 
 
-def _detect_known_good_damaged(before: NotifiedState, after: NotifiedState) -> _Told:
+def _detect_known_good_damaged(
+    before: StateBehindNotifications, after: StateBehindNotifications
+) -> _Told:
     if after.damage and not before.damage:
         words = (
             f"the known-good {_known_good_kernel_release(after.trial)} is damaged on disk: "
@@ -201,7 +210,9 @@ def _detect_worse_verdict_at_rest(before: Trial, after: Trial) -> _Told:
     return f"the node is worse than it was: {summarize_verdict_reasons(verdict)}", verdict.reasons
 
 
-def _detect_problem_resolved(before: NotifiedState, after: NotifiedState) -> _Told:
+def _detect_problem_resolved(
+    before: StateBehindNotifications, after: StateBehindNotifications
+) -> _Told:
     """Return the event that closes a problem with no closing event, such as a worse network."""
     if not before.alarmed or not _is_node_healthy(after):
         return None
@@ -215,7 +226,7 @@ def _is_inconclusive(trial: Trial) -> bool:
     return bool(trial.condemned) and trial.condemned[-1].in_doubt
 
 
-def _is_node_healthy(known: NotifiedState) -> bool:
+def _is_node_healthy(known: StateBehindNotifications) -> bool:
     verdict = known.trial.judged
     is_sound = verdict is not None and verdict.outcome is Outcome.SOUND
     return is_sound and known.trial.phase in AT_REST and not known.damage

@@ -51,16 +51,17 @@ class Notification:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Delivery:
+class PendingDelivery:
     """A notification that one program has not accepted yet."""
 
+    STORED_AS: ClassVar[str] = "Delivery"
     program: str
     """Its file name."""
     notification: Notification
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NotifiedState:
+class StateBehindNotifications:
     """The state from which events are derived: the trial, and any damage to the known-good."""
 
     STORED_AS: ClassVar[str] = "Known"

@@ -12,7 +12,13 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.features.load_test import load_test
-from trialboot.features.rehearsal.rules.guest import PLAN, Plan, Report, Step, StepResult
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    PLAN,
+    GuestResults,
+    GuestTestPlan,
+    NetworkTestStep,
+    StepResult,
+)
 from trialboot.host import pid1
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
@@ -33,7 +39,7 @@ def main() -> None:
         pid1.mount_essential_file_systems()
         host = Host()
         report = _execute_plan(
-            host, parse_record(Plan, json.loads(Path(PLAN).read_text(encoding="utf-8")))
+            host, parse_record(GuestTestPlan, json.loads(Path(PLAN).read_text(encoding="utf-8")))
         )
         line = json.dumps(to_json_value(report))
         Path(host.architecture.guest.result).write_text(f"{line}\n", encoding="utf-8")
@@ -43,12 +49,12 @@ def main() -> None:
         pid1.power_off()
 
 
-def _execute_plan(host: Host, plan: Plan) -> Report:
+def _execute_plan(host: Host, plan: GuestTestPlan) -> GuestResults:
     modules = _load_modules(host, plan.modules)
     load = partial(load_test.load_object_in_child_process, seconds=_EACH_SECONDS)
     test = load_test.run_load_test(host, seconds=plan.seconds, ask=load_test.KernelCalls(load))
     steps = tuple(_run_steps(host, plan.steps))
-    return Report(nonce=plan.nonce, test=test, modules=modules, steps=steps)
+    return GuestResults(nonce=plan.nonce, test=test, modules=modules, steps=steps)
 
 
 def _load_modules(host: Host, names: tuple[str, ...]) -> tuple[StepResult, ...]:
@@ -69,7 +75,7 @@ def _load_module(host: Host, name: str) -> StepResult:
     return StepResult(name=done.name) if done.why.endswith(_NO_HARDWARE) else done
 
 
-def _run_steps(host: Host, steps: tuple[Step, ...]) -> Iterator[StepResult]:
+def _run_steps(host: Host, steps: tuple[NetworkTestStep, ...]) -> Iterator[StepResult]:
     """Run the steps while there is time: a guest that is killed reports nothing at all."""
     end = host.monotonic() + _STEPS_SECONDS
     for step in steps:
@@ -78,7 +84,7 @@ def _run_steps(host: Host, steps: tuple[Step, ...]) -> Iterator[StepResult]:
         yield _run_step(host, step)
 
 
-def _run_step(host: Host, step: Step) -> StepResult:
+def _run_step(host: Host, step: NetworkTestStep) -> StepResult:
     if not step.text:
         return _run_command(host, step.name, step.command)
     text = Path("/tmp/text")  # noqa: S108  the guest's own /tmp

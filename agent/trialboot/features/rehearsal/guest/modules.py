@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.update.used_modules import module_name_from_path
-from trialboot.features.rehearsal.guest.files import InitramfsBuilder
+from trialboot.features.rehearsal.guest.initramfs_files import InitramfsBuilder
 from trialboot.host.host import Host
 
 _INDEXES: Final = (

@@ -10,7 +10,7 @@ import sys
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.features.rehearsal.rules.pod_path import (
+from trialboot.features.rehearsal.rules.pod_to_service_test import (
     SERVER_PORT,
     SERVICE,
     SERVICE_PORT,

@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from trialboot.features.rehearsal.guest.files import InitramfsBuilder
+from trialboot.features.rehearsal.guest.initramfs_files import InitramfsBuilder
 from trialboot.host.host import Host
 
 # Modules that are imported lazily: codecs, and standard modules that our functions import.

@@ -3,26 +3,26 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, TypeAlias
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.update.network_modules import MERGED, is_network_module
 from trialboot.core.update.used_modules import module_name_from_path
-from trialboot.features.rehearsal.rules.guest import Step
-from trialboot.features.rehearsal.rules.link_kinds import (
-    build_link_test_steps,
-    build_routing_rule_test_steps,
-    parse_link_kinds,
-)
-from trialboot.features.rehearsal.rules.pod_path import (
-    build_pod_traffic_step,
-    choose_pod_traffic_path,
-)
-from trialboot.features.rehearsal.rules.rule_kinds import (
+from trialboot.features.rehearsal.rules.firewall_rule_samples import (
     build_ipset_restore_scripts,
     build_ipvsadm_restore_scripts,
     parse_ipset_names,
     shorten_iptables_tables,
     shorten_nft_tables,
 )
+from trialboot.features.rehearsal.rules.network_link_tests import (
+    build_link_test_steps,
+    build_routing_rule_test_steps,
+    parse_link_kinds,
+)
+from trialboot.features.rehearsal.rules.pod_to_service_test import (
+    build_pod_traffic_step,
+    choose_pod_traffic_path,
+)
+from trialboot.features.rehearsal.rules.virtual_machine import NetworkTestStep
 
 LINKS: Final = "links"
 RULES: Final[Mapping[str, int]] = {"rules": 4, "rules of IPv6": 6}
@@ -37,7 +37,7 @@ Saved: TypeAlias = Mapping[str, str | Unknown]
 """Each tool's output for this node's network, by tool name, `LINKS` or a key of `RULES`."""
 
 
-def build_network_test_steps(saved: Saved) -> tuple[Step, ...]:
+def build_network_test_steps(saved: Saved) -> tuple[NetworkTestStep, ...]:
     """Return a step for each kind of link, rule, set and service in the saved output."""
     texts = _drop_outputs_of_failed_tools(saved)
     way = choose_pod_traffic_path(parse_link_kinds(texts.get(LINKS, "")), texts)
@@ -57,21 +57,25 @@ def _drop_outputs_of_failed_tools(saved: Saved) -> dict[str, str]:
     return {subject: text for subject, text in saved.items() if isinstance(text, str)}
 
 
-def _build_firewall_test_steps(texts: Mapping[str, str]) -> Iterator[Step]:
+def _build_firewall_test_steps(texts: Mapping[str, str]) -> Iterator[NetworkTestStep]:
     """Return the steps for rule sets. They share a namespace, because rules refer to sets."""
     sets = texts.get(IPSET, "")
     for kind, text in build_ipset_restore_scripts(sets).items():
-        yield Step(name=f"ipset of type {kind}", command=("ipset", "restore"), text=text)
+        yield NetworkTestStep(
+            name=f"ipset of type {kind}", command=("ipset", "restore"), text=text
+        )
     for tool in IPTABLES:
         for table, text in shorten_iptables_tables(
             texts.get(tool, ""), parse_ipset_names(sets)
         ).items():
             name = f"rules of {tool}, table {table}"
-            yield Step(name=name, command=(f"{tool}-restore",), text=text)
+            yield NetworkTestStep(name=name, command=(f"{tool}-restore",), text=text)
     for table, text in shorten_nft_tables(texts.get(NFT, "")).items():
-        yield Step(name=f"nftables table {table}", command=("nft", "-f", "-"), text=text)
+        yield NetworkTestStep(
+            name=f"nftables table {table}", command=("nft", "-f", "-"), text=text
+        )
     for scheduler, text in build_ipvsadm_restore_scripts(texts.get(IPVS, "")).items():
-        yield Step(name=f"IPVS by {scheduler}", command=_IPVS_RESTORE, text=text)
+        yield NetworkTestStep(name=f"IPVS by {scheduler}", command=_IPVS_RESTORE, text=text)
 
 
 # A server's address is accepted only if a link is up.

@@ -10,27 +10,30 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Risk
+from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.update.change import Change, Kind, make_change
 from trialboot.core.update.change_summary import format_count, format_truncated_name_list
+from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
 from trialboot.features.load_test.rules.result import (
     Accepted,
-    Manifest,
+    KeptObjectsManifest,
     RefusedProgram,
     find_refusals,
     format_untried_objects_with_reasons,
 )
-from trialboot.features.rehearsal.rules.guest import Report, map_failed_steps_to_errors
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    GuestResults,
+    map_failed_steps_to_errors,
+)
 
 _NOT_PROVEN: Final = "refused, but not twice, or by the running kernel, too"
 _FEATURE: Final = "network feature"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LostProgram:
+class NewlyRefusedProgram:
     """A program of the CNI that the next kernel refuses and the running one accepts."""
 
     STORED_AS: ClassVar[str] = "Refused"
@@ -44,7 +47,7 @@ class LostProgram:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LostFeature:
+class NewlyMissingFeature:
     """Another feature of this node's network that only the running kernel supports."""
 
     STORED_AS: ClassVar[str] = "Lost"
@@ -54,14 +57,15 @@ class LostFeature:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rehearsal:
+class RehearsalResult:
     """The stored result of a rehearsal."""
 
+    STORED_AS: ClassVar[str] = "Rehearsal"
     fingerprint: Fingerprint
     """The boot set whose kernel was tried."""
     release: str
     programs: str
-    """`Manifest.seen` of the CNI's programs that it was tried with."""
+    """`KeptObjectsManifest.seen` of the CNI's programs that it was tried with."""
     at: Timestamp
     taken: int = 0
     """The number of CNI objects that loaded completely."""
@@ -71,9 +75,9 @@ class Rehearsal:
     """The number of steps that succeeded."""
     unmade: tuple[str, ...] = ()
     """The steps and modules that failed, but not twice, or under the running kernel too."""
-    refused: tuple[LostProgram, ...] = ()
-    lost: tuple[LostFeature, ...] = ()
-    probes: tuple[LostFeature, ...] = ()
+    refused: tuple[NewlyRefusedProgram, ...] = ()
+    lost: tuple[NewlyMissingFeature, ...] = ()
+    probes: tuple[NewlyMissingFeature, ...] = ()
     """trialboot's own probes that only the running kernel accepts. A CNI may not need them."""
     initrd: str = ""
     """Why the boot set's own initrd cannot work, as its kernel reports it."""
@@ -84,7 +88,7 @@ class Rehearsal:
     seconds: float = 0.0
 
 
-def has_guest_passed_all_tests(manifest: Manifest | None, report: Report) -> bool:
+def has_guest_passed_all_tests(manifest: KeptObjectsManifest | None, report: GuestResults) -> bool:
     """Return whether a kernel passed everything, in which case no other guest is needed."""
     refused = [each for each in find_refusals(manifest, report.test) if not each.uncertainty]
     return not (
@@ -98,12 +102,12 @@ _NOT_NEEDED: Final = Unknown("not needed")
 
 
 def add_guest_results_to_rehearsal(
-    found: Rehearsal,
-    manifest: Manifest | None,
-    first: Report,
-    again: Report | Unknown = _NOT_NEEDED,
-    control: Report | Unknown = _NOT_NEEDED,
-) -> Rehearsal:
+    found: RehearsalResult,
+    manifest: KeptObjectsManifest | None,
+    first: GuestResults,
+    again: GuestResults | Unknown = _NOT_NEEDED,
+    control: GuestResults | Unknown = _NOT_NEEDED,
+) -> RehearsalResult:
     """Return the rehearsal with the results of its guests.
 
     `again` is from the same kernel, `control` from the running one. Both run only after a refusal.
@@ -135,7 +139,7 @@ def add_guest_results_to_rehearsal(
 
 
 def _describe_untried_bpf_objects(
-    manifest: Manifest | None, report: Report, proven: Collection[str] = ()
+    manifest: KeptObjectsManifest | None, report: GuestResults, proven: Collection[str] = ()
 ) -> str:
     """Return which objects are neither accepted nor certainly refused, and why.
 
@@ -153,8 +157,11 @@ def _describe_untried_bpf_objects(
 
 
 def _find_newly_refused_programs(
-    manifest: Manifest | None, first: Report, again: Report, control: Report
-) -> Iterator[LostProgram]:
+    manifest: KeptObjectsManifest | None,
+    first: GuestResults,
+    again: GuestResults,
+    control: GuestResults,
+) -> Iterator[NewlyRefusedProgram]:
     """Yield the programs that a kernel refuses in both guests and the running one accepts."""
     accepted = {each.digest for each in control.test.objects if isinstance(each.result, Accepted)}
     twice = {(each.digest, each.program) for each in find_refusals(manifest, again.test)}
@@ -165,7 +172,7 @@ def _find_newly_refused_programs(
             and (each.digest, each.program) in twice
             and each.digest in accepted
         ):
-            yield LostProgram(
+            yield NewlyRefusedProgram(
                 name=each.name,
                 program=each.program,
                 why=f"{each.error}: {each.log.rpartition(' / ')[2]}",
@@ -174,25 +181,25 @@ def _find_newly_refused_programs(
 
 
 def _find_newly_refused_probes(
-    manifest: Manifest | None, first: Report, control: Report | Unknown
-) -> Iterator[LostFeature]:
+    manifest: KeptObjectsManifest | None, first: GuestResults, control: GuestResults | Unknown
+) -> Iterator[NewlyMissingFeature]:
     """Yield the probes that a kernel refuses and the running one accepts.
 
     They are only a caution, so they cost no further guest: the host's result is the control.
     """
     known = manifest.probes if manifest else ()
-    if isinstance(control, Report):
+    if isinstance(control, GuestResults):
         known = control.test.probes
     accepted = {each.name for each in known if isinstance(each.result, Accepted)}
     for each in first.test.probes:
         if isinstance(each.result, RefusedProgram) and each.name in accepted:
             words = [x for x in each.result.log if not x.startswith("processed ")][-1:]
-            yield LostFeature(name=each.name, why=": ".join((each.result.error, *words)))
+            yield NewlyMissingFeature(name=each.name, why=": ".join((each.result.error, *words)))
 
 
 def _find_regressed_modules_and_steps(
-    first: Report, again: Report, control: Report
-) -> Iterator[LostFeature]:
+    first: GuestResults, again: GuestResults, control: GuestResults
+) -> Iterator[NewlyMissingFeature]:
     """Yield the modules and steps that fail in both guests but not under the running kernel."""
     parts = (
         (first.modules, again.modules, control.modules),
@@ -203,14 +210,14 @@ def _find_regressed_modules_and_steps(
             if name in map_failed_steps_to_errors(
                 twice
             ) and name not in map_failed_steps_to_errors(then):
-                yield LostFeature(name=name, why=why)
+                yield NewlyMissingFeature(name=name, why=why)
 
 
 # --- what it means for the next boot ------------------------------------------------------------
 
 
 def list_rehearsal_failures_as_changes(
-    rehearsal: Rehearsal, *, proven: str = ""
+    rehearsal: RehearsalResult, *, proven: str = ""
 ) -> tuple[Change, ...]:
     """Return what a rehearsal adds to the changes of the next boot.
 
@@ -218,29 +225,29 @@ def list_rehearsal_failures_as_changes(
     the programs that the CNI compiles locally must have compiled differently there.
     """
     rows = (
-        [_build_change_for_refusal(Kind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)]
+        [_build_change_for_refusal(ChangeKind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)]
         if rehearsal.initrd
         else []
     )
     for each in rehearsal.refused:
-        kind, why = Kind.REHEARSAL_REFUSED, each.why
+        kind, why = ChangeKind.REHEARSAL_REFUSED, each.why
         if not each.shipped:
-            kind = Kind.REHEARSAL_LOST if proven else Kind.REHEARSAL_REFUSED_HERE
+            kind = ChangeKind.REHEARSAL_LOST if proven else ChangeKind.REHEARSAL_REFUSED_HERE
             why += f"; but {proven} keeps its network with this update" if proven else ""
         rows.append(_build_change_for_refusal(kind, f"program {each.program} of {each.name}", why))
     rows += [
-        _build_change_for_refusal(Kind.REHEARSAL_LOST, each.name, each.why)
+        _build_change_for_refusal(ChangeKind.REHEARSAL_LOST, each.name, each.why)
         for each in (*rehearsal.lost, *rehearsal.probes)
     ]
     return tuple(rows)
 
 
-def _build_change_for_refusal(kind: Kind, subject: str, why: str) -> Change:
-    risk = Risk.CAUTION if kind is Kind.REHEARSAL_LOST else Risk.DANGER
+def _build_change_for_refusal(kind: ChangeKind, subject: str, why: str) -> Change:
+    risk = ChangeRisk.CAUTION if kind is ChangeKind.REHEARSAL_LOST else ChangeRisk.DANGER
     return make_change(kind, subject, "works", "refused", risk, why)
 
 
-def summarize_rehearsal(rehearsal: Rehearsal) -> str:
+def summarize_rehearsal(rehearsal: RehearsalResult) -> str:
     """Return a sentence with the result of a rehearsal, or with why it has none."""
     if rehearsal.unknown:
         return f"Not rehearsed: {rehearsal.unknown}."
@@ -278,7 +285,7 @@ _RETRY_SECONDS: Final = 3600.0
 """Seconds after which a kernel that gave no answer is asked again."""
 
 
-def is_rehearsal_due(known: Rehearsal | None, programs: str, now: Timestamp) -> bool:
+def is_rehearsal_due(known: RehearsalResult | None, programs: str, now: Timestamp) -> bool:
     """Return whether a rehearsal is due; `known` is the last one of the same boot set."""
     if known is None or known.programs != programs:
         return True
@@ -315,7 +322,9 @@ def why_rehearsal_must_wait(meminfo: str, pressure: Mapping[str, str], room: int
     return ""
 
 
-def keep_earlier_refusal_if_undecided(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
+def keep_earlier_refusal_if_undecided(
+    known: RehearsalResult | None, found: RehearsalResult
+) -> RehearsalResult:
     """Return the result to store: a refusal is kept until a later rehearsal gives an answer."""
     if known is None or known.fingerprint != found.fingerprint or not found.unknown:
         return found
@@ -324,7 +333,7 @@ def keep_earlier_refusal_if_undecided(known: Rehearsal | None, found: Rehearsal)
     return replace(known, programs=found.programs, at=found.at, unknown=found.unknown)
 
 
-def were_programs_and_initrd_accepted(rehearsal: Rehearsal) -> bool:
+def were_programs_and_initrd_accepted(rehearsal: RehearsalResult) -> bool:
     """Return whether a kernel accepted all programs of the CNI, and can use its initrd."""
     uncertainties = rehearsal.refused or rehearsal.initrd or rehearsal.unknown or rehearsal.untried
     return bool(rehearsal.programs and rehearsal.taken and not uncertainties)

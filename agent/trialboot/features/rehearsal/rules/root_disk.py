@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.command_line import get_argument_value
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.kernel_command_line import get_argument_value
 
 CONTROLLERS: Final = MappingProxyType(
     {

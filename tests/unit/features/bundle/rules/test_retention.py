@@ -1,10 +1,10 @@
 """Which verdicts a node keeps."""
 
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Verdict
 from trialboot.features.bundle.rules.retention import (
     KeptVerdict,
-    choose_file,
+    choose_file_for_verdict,
     choose_for_report,
     list_replaced_bundles,
     parse_file_names,
@@ -15,7 +15,7 @@ SOUND, WORSE, UNSURE = (Verdict(outcome=outcome, reasons=()) for outcome in Outc
 
 def boot(kept: list[KeptVerdict], name: str, *verdicts: Verdict, is_trial: bool = False) -> None:
     for before, verdict in zip((None, *verdicts), verdicts, strict=False):
-        if new := choose_file(kept, name, verdict, before, is_candidate=is_trial):
+        if new := choose_file_for_verdict(kept, name, verdict, before, is_candidate=is_trial):
             gone = list_replaced_bundles(kept, new)
             kept[:] = parse_file_names(["new", *(x.name for x in (new, *kept) if x not in gone)])
 
@@ -38,6 +38,6 @@ def test_last_four_failed_trials_are_kept() -> None:
 
 
 def test_repeated_verdict_is_written_only_if_its_boot_has_no_file() -> None:
-    first = choose_file([], "a", SOUND, SOUND, is_candidate=False)
+    first = choose_file_for_verdict([], "a", SOUND, SOUND, is_candidate=False)
     assert first
-    assert not choose_file([first], "a", SOUND, SOUND, is_candidate=False)
+    assert not choose_file_for_verdict([first], "a", SOUND, SOUND, is_candidate=False)

@@ -4,12 +4,16 @@ from dataclasses import replace
 from typing import Final
 
 from tests.unit.report.states import PROVEN, observed
+from trialboot.core.basic_host_facts import CrashRecorders, EntryId, Package, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import CrashRecorders, EntryId, Package, Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK, SafetyFacts, assess_protection
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome
-from trialboot.features.doctor.rules.facts import (
+from trialboot.core.protection_assessment import (
+    ENVIRONMENT_BLOCK,
+    ProtectionFacts,
+    assess_protection,
+)
+from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
+from trialboot.features.doctor.rules.facts_and_rows import (
     AptKernels,
     DiskSpace,
     DoctorFacts,
@@ -37,7 +41,7 @@ BARE: Final = Menu(entries=(replace(HOSTS, place=(0,)),), default_spec="0")
 GRUB: Final = GrubConfigFacts(
     script=True, before_ours=(), other_default=(), waits=False, password=False
 )
-SAFETY_FACTS: Final = SafetyFacts(
+SAFETY_FACTS: Final = ProtectionFacts(
     carrier=ENVIRONMENT_BLOCK,
     against_once=(),
     running="ro panic=10",
@@ -90,7 +94,7 @@ WELL: Final = DoctorFacts(
     rpm=False,
     networkd=(),
     verdict=PROVEN,
-    observed=(observed(ArmedOutcome.KEEP),),
+    observed=(observed(OutcomeIfArmed.KEEP),),
     daemon="",
     state_age=60.0,
     rehearses=True,

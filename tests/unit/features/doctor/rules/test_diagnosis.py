@@ -24,24 +24,32 @@ from tests.unit.features.doctor.rules.hosts import (
     WHY,
 )
 from trialboot.core.architecture import lookup_architecture
-from trialboot.core.checks.baseline_wait import BaselineWait
-from trialboot.core.facts import CrashRecorders, Unknown
-from trialboot.core.menus.boot_path import BootOrder, MenuDiversion
+from trialboot.core.basic_host_facts import CrashRecorders, Unknown
+from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
 from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT
-from trialboot.core.protection import (
+from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
+from trialboot.core.protection_assessment import (
+    ProtectionFacts,
+    assess_protection,
+    grubenv_write_obstacles,
+)
+from trialboot.core.protection_level import (
     Protection,
     is_below_minimum_protection,
     minimum_protection_errors,
 )
-from trialboot.core.protection_assessment import (
-    SafetyFacts,
-    assess_protection,
-    grubenv_write_obstacles,
-)
-from trialboot.core.shared_terms import Level
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.features.doctor.rules.diagnosis import ROWS, arming_obstacles, diagnose
-from trialboot.features.doctor.rules.facts import BoardStatus, DiskSpace, DoctorFacts, Severity
-from trialboot.features.doctor.rules.recovery import SUBJECTS, assess_recovery_per_failure
+from trialboot.features.doctor.rules.facts_and_rows import (
+    BoardStatus,
+    DiskSpace,
+    DoctorFacts,
+    Severity,
+)
+from trialboot.features.doctor.rules.recoverable_failures import (
+    SUBJECTS,
+    assess_recovery_per_failure,
+)
 
 UNREAD: Final = {"unread_running": "no kernel", "unread_wanted": "no kernel"}
 
@@ -76,7 +84,7 @@ def kept(**other: Any) -> dict[str, Any]:
 
 def test_healthy_host_is_fine_in_every_row() -> None:
     found = diagnose(WELL)
-    assert (found.level, found.reasons) == (Level.FULL, ())
+    assert (found.level, found.reasons) == (ProtectionLevel.FULL, ())
     assert {made.severity for made in found.rows} == {Severity.FINE}
     assert arming_obstacles(found) == ()
     assert {made.subject for made in found.rows} == set(ROWS) - {
@@ -128,7 +136,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         ({"menu": WHY}, Severity.BLOCKS, "and this host stays on the known-good: it cannot"),
         ({"menu": WHY, **kept(pinned=False)}, Severity.BLOCKS, "is not understood: it cannot"),
         (
-            {"menu": WHY, "instead": MenuDiversion("GRUB reads /a", "b")},
+            {"menu": WHY, "instead": OtherGrubMenu("GRUB reads /a", "b")},
             Severity.BLOCKS,
             "reads /a → b",
         ),
@@ -148,9 +156,13 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         ({"protection": BY_BOOT_NEXT}, Severity.FINE, "held by UEFI BootNext"),
         (menu(loader=SYSTEMD_BOOT), Severity.FINE, "held by the EFI variable LoaderEntryOneShot"),
         ({"protection": NO_BLOCK}, Severity.BLOCKS, "through md"),
-        ({"protection": Protection(level=Level.NONE)}, Severity.BLOCKS, "no one-shot"),
+        ({"protection": Protection(level=ProtectionLevel.NONE)}, Severity.BLOCKS, "no one-shot"),
         ({"protection": replace(NO_BLOCK, against_once=("a", "b"))}, Severity.BLOCKS, "a; b"),
-        ({"protection": Protection(level=Level.NONE, reasons=("c",))}, Severity.BLOCKS, "c →"),
+        (
+            {"protection": Protection(level=ProtectionLevel.NONE, reasons=("c",))},
+            Severity.BLOCKS,
+            "c →",
+        ),
         ({"protection": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"protection": WHY, "as_root": False}, Severity.UNKNOWN, "cannot be read"),
         ({"protection": WHY, "menu": WHY}, Severity.UNKNOWN, "needs a boot loader"),
@@ -321,7 +333,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     "contract": [
         ({"no_trial": None}, None, ""),
         (
-            {"no_trial": BaselineWait("its agents are young")},
+            {"no_trial": WhyUpdateAwaitsBaseline("its agents are young")},
             Severity.NOTE,
             "tried yet: its agents are young",
         ),
@@ -421,25 +433,25 @@ def test_row_has_expected_severity_and_text(
 @pytest.mark.parametrize(
     ("ground", "level"),
     [
-        ({}, Level.FULL),
-        ({"early_watchdog": False}, Level.PANIC_ONLY),
-        ({"early_watchdog": WHY}, Level.PANIC_ONLY),
-        ({"watchdog_seconds": 0.0}, Level.PANIC_ONLY),
-        ({"watchdogs": ()}, Level.PANIC_ONLY),
-        ({"running": "ro"}, Level.USERSPACE_ONLY),
-        ({"following": WHY, "watchdogs": ()}, Level.USERSPACE_ONLY),
-        ({"against_once": ("nothing",)}, Level.NONE),
-        ({"against_once": ("nothing",), "running": "ro"}, Level.NONE),
-        ({"carrier": "an own block on /dev/sda1"}, Level.FULL),
+        ({}, ProtectionLevel.FULL),
+        ({"early_watchdog": False}, ProtectionLevel.PANIC_ONLY),
+        ({"early_watchdog": WHY}, ProtectionLevel.PANIC_ONLY),
+        ({"watchdog_seconds": 0.0}, ProtectionLevel.PANIC_ONLY),
+        ({"watchdogs": ()}, ProtectionLevel.PANIC_ONLY),
+        ({"running": "ro"}, ProtectionLevel.USERSPACE_ONLY),
+        ({"following": WHY, "watchdogs": ()}, ProtectionLevel.USERSPACE_ONLY),
+        ({"against_once": ("nothing",)}, ProtectionLevel.NONE),
+        ({"against_once": ("nothing",), "running": "ro"}, ProtectionLevel.NONE),
+        ({"carrier": "an own block on /dev/sda1"}, ProtectionLevel.FULL),
     ],
 )
 def test_protection_level_is_set_by_weakest_safeguard(
-    ground: dict[str, Any], level: Level
+    ground: dict[str, Any], level: ProtectionLevel
 ) -> None:
     found = assess_protection(replace(SAFETY_FACTS, **ground))
     assert found.level is level
-    assert bool(found.reasons) is (level is not Level.FULL)
-    assert bool(found.carrier) is (level is not Level.NONE)
+    assert bool(found.reasons) is (level is not ProtectionLevel.FULL)
+    assert bool(found.carrier) is (level is not ProtectionLevel.NONE)
 
 
 @pytest.mark.parametrize(
@@ -499,27 +511,48 @@ def test_arming_is_refused_if_one_shot_is_unavailable_or_protection_is_unknown()
 @pytest.mark.parametrize(
     ("found", "least", "words"),
     [
-        (assess_protection(SAFETY_FACTS), Level.FULL, ""),
-        (assess_protection(replace(SAFETY_FACTS, watchdogs=())), Level.PANIC_ONLY, ""),
+        (assess_protection(SAFETY_FACTS), ProtectionLevel.FULL, ""),
+        (assess_protection(replace(SAFETY_FACTS, watchdogs=())), ProtectionLevel.PANIC_ONLY, ""),
         (
             assess_protection(replace(SAFETY_FACTS, watchdogs=())),
-            Level.FULL,
+            ProtectionLevel.FULL,
             BELOW,
         ),
-        (NO_BLOCK, Level.USERSPACE_ONLY, "GRUB cannot write its environment block through md"),
-        (Protection(level=Level.NONE), Level.USERSPACE_ONLY, "no one-shot can be relied on"),
-        (Protection(level=Level.NONE, reasons=("why",)), Level.USERSPACE_ONLY, "why"),
-        (WHY, Level.USERSPACE_ONLY, "what this host can survive is not known: it cannot be read"),
+        (
+            NO_BLOCK,
+            ProtectionLevel.USERSPACE_ONLY,
+            "GRUB cannot write its environment block through md",
+        ),
+        (
+            Protection(level=ProtectionLevel.NONE),
+            ProtectionLevel.USERSPACE_ONLY,
+            "no one-shot can be relied on",
+        ),
+        (
+            Protection(level=ProtectionLevel.NONE, reasons=("why",)),
+            ProtectionLevel.USERSPACE_ONLY,
+            "why",
+        ),
+        (
+            WHY,
+            ProtectionLevel.USERSPACE_ONLY,
+            "what this host can survive is not known: it cannot be read",
+        ),
     ],
 )
 def test_protection_below_configured_minimum_is_an_obstacle(
-    found: Protection | Unknown, least: Level, words: str
+    found: Protection | Unknown, least: ProtectionLevel, words: str
 ) -> None:
     assert minimum_protection_errors(found, least) == ((words,) if words else ())
 
 
 def test_protection_levels_are_ordered_from_full_to_none() -> None:
-    levels = [Level.FULL, Level.PANIC_ONLY, Level.USERSPACE_ONLY, Level.NONE]
+    levels = [
+        ProtectionLevel.FULL,
+        ProtectionLevel.PANIC_ONLY,
+        ProtectionLevel.USERSPACE_ONLY,
+        ProtectionLevel.NONE,
+    ]
     for at, level in enumerate(levels):
         assert [is_below_minimum_protection(other, level) for other in levels] == [
             n > at for n in range(4)
@@ -531,7 +564,7 @@ def hosts(draw: st.DrawFn) -> DoctorFacts:
     """Give any host whose level is that of its own ground, as a real one's is."""
     # Where the loader is only read, no row depends on the level: a test of its own is above.
     made = replace(draw(st.from_type(DoctorFacts)), uncontrolled="")
-    ground = draw(st.from_type(SafetyFacts))
+    ground = draw(st.from_type(ProtectionFacts))
     if isinstance(made.protection, Unknown):
         return made
     return replace(
@@ -570,19 +603,19 @@ def test_rows_are_always_consistent_with_protection_level(seen: DoctorFacts) -> 
     assert len(set(subjects)) == len(subjects)
     deciding = {made.subject: made.severity for made in found.rows if made.subject in DECIDING}
     assert set(deciding) == DECIDING
-    assert (found.level is Level.FULL) is (set(deciding.values()) == {Severity.FINE})
-    assert (found.level is Level.NONE) is (deciding["one-shot"] is Severity.BLOCKS)
-    assert bool(found.reasons) is (found.level is not Level.FULL)
+    assert (found.level is ProtectionLevel.FULL) is (set(deciding.values()) == {Severity.FINE})
+    assert (found.level is ProtectionLevel.NONE) is (deciding["one-shot"] is Severity.BLOCKS)
+    assert bool(found.reasons) is (found.level is not ProtectionLevel.FULL)
     if not arming_obstacles(found):
-        assert isinstance(found.level, Level)
-        assert found.level is not Level.NONE
+        assert isinstance(found.level, ProtectionLevel)
+        assert found.level is not ProtectionLevel.NONE
         assert Severity.BLOCKS not in {made.severity for made in found.rows}
 
 
 @settings(max_examples=200)
-@given(st.from_type(Protection), st.sampled_from(Level))
+@given(st.from_type(Protection), st.sampled_from(ProtectionLevel))
 def test_obstacle_exists_exactly_if_protection_is_none_or_below_minimum(
-    found: Protection, least: Level
+    found: Protection, least: ProtectionLevel
 ) -> None:
-    below = is_below_minimum_protection(found.level, least) or found.level is Level.NONE
+    below = is_below_minimum_protection(found.level, least) or found.level is ProtectionLevel.NONE
     assert bool(minimum_protection_errors(found, least)) is below

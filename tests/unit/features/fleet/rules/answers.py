@@ -4,12 +4,12 @@ from dataclasses import replace
 
 from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.rollout.board import LastAnswer, Permission
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer
 
-GO = LastAnswer(
+GO = LastBoardAnswer(
     at=at(1),
-    permission=Permission(answer=Answer.GO, why="this node tries it first"),
+    permission=Permission(answer=BoardAnswer.GO, why="this node tries it first"),
     fingerprint=trials.NEW.boot_set.fingerprint,
 )
-NO = replace(GO, permission=Permission(answer=Answer.WAIT, why="worker-1 tries it first"))
+NO = replace(GO, permission=Permission(answer=BoardAnswer.WAIT, why="worker-1 tries it first"))

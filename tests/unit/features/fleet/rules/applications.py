@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from tests.unit.core.checks.cluster_views import crashing, pod, view
 from tests.unit.features.fleet.rules.samples import NEW, at, board
-from trialboot.core.baseline.cluster_items import Resource, Workload
+from trialboot.core.baseline.cluster_items import BaselineWorkload, ExtendedResource
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
@@ -16,8 +16,8 @@ Pods = tuple[NodePod, ...]
 AGENT = pod("agent")
 BASELINE = SoakBaseline(
     fingerprint=Fingerprint("f"),
-    workloads=(Workload(name=AGENT.workload, revision=AGENT.revision),),
-    resources=(Resource(name="nvidia.com/gpu", amount=2),),
+    workloads=(BaselineWorkload(name=AGENT.workload, revision=AGENT.revision),),
+    resources=(ExtendedResource(name="nvidia.com/gpu", amount=2),),
 )
 
 

@@ -4,17 +4,17 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from tests.unit.features.fleet.rules.samples import altered, at, says
-from trialboot.core.drain import Blocker
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Phase, ReportKind
+from trialboot.core.drain_blockers import DrainBlocker
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
+from trialboot.features.fleet.rules.board_settings import SHIPPED
 from trialboot.features.fleet.rules.node_summary import (
     RETRY,
     SUMMARY,
     NodeSummary,
     format_summary_annotation,
 )
-from trialboot.features.fleet.rules.settings import SHIPPED
 
 OLD, NEW = "6.1.0-56-amd64", "6.12.9-amd64"
 PART = f"kernel {NEW} #1 SMP"
@@ -35,7 +35,7 @@ class Sample(NamedTuple):
     board: dict[str, str] | None
 
 
-BLOCKER = Blocker(
+BLOCKER = DrainBlocker(
     namespace="shop",
     pod="web-5d8f7c-x2x9k",
     budget="web",
@@ -75,7 +75,7 @@ def node(
     }
 
 
-def report(name: str, said: ReportKind, minute: int, part: str = PART, **more: Any) -> Entry:
+def report(name: str, said: BoardReportKind, minute: int, part: str = PART, **more: Any) -> Entry:
     return altered(says(name, said, minute, part), **more)
 
 
@@ -84,14 +84,14 @@ def data(*entries: Entry, **settings: str) -> dict[str, str]:
 
 
 def soaking(name: str, minute: int, why: str = "") -> Entry:
-    return report(name, ReportKind.SOUND, minute, soaking=True, boot="b", why=why)
+    return report(name, BoardReportKind.SOUND, minute, soaking=True, boot="b", why=why)
 
 
 DEAD = "applications are not ready, or keep restarting: shop/web"
 LONG_AGO = "2025-12-22T00:00:00Z"
 WAITERS = [node("w2", ARMED), node("w3", ARMED)]
 TRYING = node("w1", ON_TRIAL, "TrialRunning", f"first boot of {NEW}", kernel=NEW)
-FAILURE = report("w1", ReportKind.WORSE, 50, why=REFUSED)
+FAILURE = report("w1", BoardReportKind.WORSE, 50, why=REFUSED)
 BY_0_2_0 = (
     '{"is":"worse","at":"2026-01-01T00:05:00Z","like":"505c6d608bf4",'
     '"parts":["kernel 6.12.9-amd64 #1 SMP"],"why":"no route"}'
@@ -109,11 +109,11 @@ SAMPLES = {
         data(
             report(
                 "w1",
-                ReportKind.SOUND,
+                BoardReportKind.SOUND,
                 10,
-                earlier=(report("w1", ReportKind.SOUND, 0, f"kernel {OLD}"),),
+                earlier=(report("w1", BoardReportKind.SOUND, 0, f"kernel {OLD}"),),
             ),
-            report("w2", ReportKind.SOUND, 20),
+            report("w2", BoardReportKind.SOUND, 20),
             **SHIPPED,
         ),
     ),
@@ -126,11 +126,11 @@ SAMPLES = {
                 replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)"),
             ),
         ],
-        data(report("w1", ReportKind.NEXT, 40, volunteers=True)),
+        data(report("w1", BoardReportKind.NEXT, 40, volunteers=True)),
     ),
     "without_a_board": Sample([TRYING, *WAITERS], None),
     "first_trial": Sample(
-        [TRYING, *WAITERS], data(report("w1", ReportKind.TRYING, 58), **SHIPPED)
+        [TRYING, *WAITERS], data(report("w1", BoardReportKind.TRYING, 58), **SHIPPED)
     ),
     "soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), **SHIPPED)),
     "silent": Sample([node("w1", BLESSED, ready=False), *WAITERS], data(soaking("w1", 10))),
@@ -163,7 +163,7 @@ SAMPLES = {
         data(replace(FAILURE, why=DEAD, doubts=1, retries=True, unwell=True), **SHIPPED),
     ),
     "budget_of_zero": Sample(WAITERS, data(budget="0", servers_wait="1d")),
-    "gone": Sample(WAITERS, data(report("w1", ReportKind.TRYING, 5))),
+    "gone": Sample(WAITERS, data(report("w1", BoardReportKind.TRYING, 5))),
     "in_doubt": Sample(
         [
             node("w1", replace(RECOVERED, failure="no peer answers", in_doubt=True)),
@@ -196,8 +196,8 @@ SAMPLES = {
             node("w4", replace(RECOVERED, failure="recalled")),
         ],
         data(
-            report("w1", ReportKind.SOUND, 5),
-            report("w3", ReportKind.SOUND, 10),
+            report("w1", BoardReportKind.SOUND, 5),
+            report("w3", BoardReportKind.SOUND, 10),
             recall=NEW,
             **SHIPPED,
         ),
@@ -211,18 +211,18 @@ SAMPLES = {
             *(node(f"w{n}", BLESSED) for n in range(1, 21)),
             *(node(f"x{n:03}", ARMED) for n in range(180)),
         ],
-        data(*(report(f"w{n}", ReportKind.SOUND, n) for n in range(1, 17))),
+        data(*(report(f"w{n}", BoardReportKind.SOUND, n) for n in range(1, 17))),
     ),
     "budget_in_use": Sample(
         [TRYING, *WAITERS, node("w4", BLESSED), node("w5", BLESSED, ready=False)],
         data(
-            report("w1", ReportKind.TRYING, 58),
-            *(report(n, ReportKind.SOUND, 5) for n in ("w4", "w5")),
+            report("w1", BoardReportKind.TRYING, 58),
+            *(report(n, BoardReportKind.SOUND, 5) for n in ("w4", "w5")),
             **SHIPPED,
         ),
     ),
     "budget_too_small": Sample(
         [node("w1", BLESSED), *(node(f"w{n}", replace(ARMED, since=LONG_AGO)) for n in (2, 3, 4))],
-        data(report("w1", ReportKind.SOUND, 0, at=LONG_AGO), **SHIPPED),
+        data(report("w1", BoardReportKind.SOUND, 0, at=LONG_AGO), **SHIPPED),
     ),
 }

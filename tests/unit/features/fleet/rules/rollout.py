@@ -16,17 +16,23 @@ from typing import Final, NamedTuple, TypeAlias
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, make_entry
-from trialboot.core.rollout.board import Board, BoardUpdate, ClaimedTurn, Permission, Rules
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board import (
+    Board,
+    BoardSettings,
+    BoardUpdate,
+    LastTakenTurn,
+    Permission,
+)
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_entry import (
-    ThisNode,
+    OwnNodeFacts,
     build_entry_for_permitted_trial,
     build_own_entry,
     merge_reports_into_entry,
 )
-from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 BEFORE, LONG_AGO, NOW = "2025-12-31T00:00:00Z", at(0), at(600)
 
@@ -82,7 +88,7 @@ AT_REST: Final = (Stage.WAITS, Stage.SOUND, Stage.FAILED)
 class Words(NamedTuple):
     """What a node says of a kernel on the board, and whether it has just begun to."""
 
-    said: ReportKind
+    said: BoardReportKind
     fresh: bool
     about: BoardUpdate
     boot_set: str
@@ -116,10 +122,10 @@ class Node(NamedTuple):
         )
 
     @property
-    def claim(self) -> ClaimedTurn | None:
+    def claim(self) -> LastTakenTurn | None:
         """The leave that it remembers."""
         fingerprint = CHOICES[self.claims].boot_set.fingerprint
-        claim = ClaimedTurn(fingerprint=fingerprint, candidate=self.claims, at=self.claimed)
+        claim = LastTakenTurn(fingerprint=fingerprint, candidate=self.claims, at=self.claimed)
         return claim if self.claimed else None
 
 
@@ -212,7 +218,7 @@ class Rollout:
             for number, rows in enumerate(words)
         )
         entries = (*self.witnesses, *(entry for entry in said if entry))
-        return Board(rules=Rules(), entries=entries, version="")
+        return Board(rules=BoardSettings(), entries=entries, version="")
 
     def _entries(self, number: int, rows: tuple[Words, ...]) -> Iterator[Entry]:
         for each in rows:
@@ -225,14 +231,14 @@ class Rollout:
                 unless=each.unless,
             )
 
-    def claim(self, number: int, node: Node) -> ClaimedTurn | None:
+    def claim(self, number: int, node: Node) -> LastTakenTurn | None:
         claim = node.claim
         return claim and replace(claim, candidate=self.candidate(number, claim.candidate))
 
-    def this(self, number: int, node: Node) -> ThisNode:
+    def this(self, number: int, node: Node) -> OwnNodeFacts:
         """Give what a node knows when it looks at the board, or goes down."""
         claim, wanted = self.claim(number, node), self.candidate(number, node.has)
-        return ThisNode(node=str(number), trial=node.trial, claim=claim, wanted=wanted)
+        return OwnNodeFacts(node=str(number), trial=node.trial, claim=claim, wanted=wanted)
 
 
 @cache

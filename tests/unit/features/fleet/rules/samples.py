@@ -1,8 +1,8 @@
 """Entries and boards for the tests of the fleet, with times as minutes of one day."""
 
-from trialboot.core.rollout.board import Board, BoardUpdate, Rules
-from trialboot.core.rollout.entries import Entry, StoredEntry
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate
+from trialboot.core.rollout.board_entries import Entry, StoredEntry
+from trialboot.core.status_enums import BoardReportKind
 
 KERNEL, FIRMWARE = "kernel 2", "firmware ice 2"
 NEW = BoardUpdate(parts=(KERNEL,), like="ice")
@@ -26,11 +26,13 @@ def altered(entry: Entry, **flat) -> Entry:
     return make_entry(**{name: getattr(stored, name) for name in stored.__slots__} | flat)
 
 
-def says(node: str, said: ReportKind, minute: int = 0, *parts: str, like: str = "ice") -> Entry:
+def says(
+    node: str, said: BoardReportKind, minute: int = 0, *parts: str, like: str = "ice"
+) -> Entry:
     """Give what a node says; of the new kernel if no parts are named."""
     candidate = BoardUpdate(parts=parts or NEW.parts, like=like)
     return make_entry(node=node, said=said, at=at(minute), candidate=candidate)
 
 
-def board(*entries: Entry, rules: Rules | None = None) -> Board:
-    return Board(rules=rules or Rules(), entries=entries, version="1")
+def board(*entries: Entry, rules: BoardSettings | None = None) -> Board:
+    return Board(rules=rules or BoardSettings(), entries=entries, version="1")

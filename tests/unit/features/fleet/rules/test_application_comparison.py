@@ -10,30 +10,30 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, this_
 from tests.unit.features.fleet.rules.own_entries import SOUND
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
-from trialboot.core.known_workloads import KnownWorkloads
-from trialboot.core.rollout.entries import Failed, Proven, Soaking, Stalled, Trying
+from trialboot.core.remembered_pods import KnownWorkloads
+from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled, Trying
 from trialboot.features.fleet.rules.application_comparison import (
     MAX_FAILING,
     build_comparison_report,
 )
 from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
-from trialboot.features.fleet.rules.budget import RiskReason, find_nodes_at_risk
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.settings import SHIPPED
-from trialboot.features.fleet.rules.soak import boot_digest
-from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
-from trialboot.features.fleet.rules.worker_steps import (
+from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.budget import AtRiskReason, find_nodes_at_risk
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
     has_soaked,
     is_soak_new,
 )
+from trialboot.features.fleet.rules.soak import boot_id_on_board
+from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 NOW = at(100)
 WORKED, BROKEN = (
     learn_usual_application_health(view(*pods), NOW) for pods in (apps("d"), broken("d"))
 )
-PASSED = replace(SOUND, boot=boot_digest(BLESSED))
+PASSED = replace(SOUND, boot=boot_id_on_board(BLESSED))
 SOAKING = PASSED.as_kind(Soaking, at=at(90))
 NEXT = replace(NEW, parts=("kernel 3",))
 
@@ -73,7 +73,7 @@ def test_revision_that_has_worked_nowhere_does_not_count():
 def test_one_application_that_works_elsewhere_stalls_even_an_old_success():
     found = canary(replace(ASKING, days=6), YES)
     assert (type(found), found.why, found.relapsed) == (Stalled, f"{FALL}d", False)
-    assert find_nodes_at_risk(shipped(found), NEW, NOW) == {"me": RiskReason.UNWELL}
+    assert find_nodes_at_risk(shipped(found), NEW, NOW) == {"me": AtRiskReason.UNWELL}
     assert canary(found) == found, "the answer may leave the board"
 
 
@@ -82,7 +82,7 @@ def test_application_that_also_fails_without_the_update_only_keeps_the_node_at_r
     found = canary(before, YES, NO)
     assert (type(found), found.why, found.blamed) == (Proven, f"{FALL}d", ())
     assert find_nodes_at_risk(shipped(replace(found, days=6)), NEW, NOW) == {
-        "me": RiskReason.UNWELL
+        "me": AtRiskReason.UNWELL
     }
     answers = [decide_permission(b(found), "x", NEW, now=NOW) for b in (shipped, board)]
     assert [each.is_granted for each in answers] == [True, False]

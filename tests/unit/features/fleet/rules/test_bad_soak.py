@@ -8,28 +8,28 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, NOT_SURE, RECALLED, this_node
 from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, mine
 from tests.unit.features.fleet.rules.samples import NEW, at, board
-from trialboot.core.rollout.entries import Failed, Soaking, Stalled
-from trialboot.core.shared_terms import ReportKind
-from trialboot.core.trial.boot_end import BootEnd, Ending
+from trialboot.core.rollout.board_entries import Failed, Soaking, Stalled
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.trial.events import SnapshotTaken
-from trialboot.core.trial.machine.step import step
-from trialboot.core.trial.state import without_previous
-from trialboot.features.fleet.rules.bad_soak import find_bad_soak
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
+from trialboot.core.trial.state import without_previous_known_good
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.features.fleet.rules.bad_soak import why_bad_soak_rolls_back
 from trialboot.features.fleet.rules.board_entry import build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import decide_poll
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
     make_recall_event,
 )
-from trialboot.features.fleet.rules.settings import SHIPPED
-from trialboot.features.fleet.rules.soak import SoakObservation, boot_digest
-from trialboot.features.fleet.rules.worker_steps import decide_poll
+from trialboot.features.fleet.rules.soak import SoakObservation, boot_id_on_board
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 POLICY = replace(trials.ARMED, second_trial=True)
-STALLED = SOUND.as_kind(Stalled, boot=boot_digest(BLESSED), why="pods crash")
-LOCKUP = replace(mine(ReportKind.WORSE, 50), why="lockup", doubts=1)
+STALLED = SOUND.as_kind(Stalled, boot=boot_id_on_board(BLESSED), why="pods crash")
+LOCKUP = replace(mine(BoardReportKind.WORSE, 50), why="lockup", doubts=1)
 SOAKS = {
     "applications fail": (STALLED, BLESSED, True),
     "not long enough": (replace(STALLED, at=at(21)), BLESSED, None),
@@ -37,7 +37,7 @@ SOAKS = {
     "after they had worked": (replace(STALLED, relapsed=True), BLESSED, None),
     "of another boot set": (replace(STALLED, boot_set="0"), BLESSED, None),
     "the verdict is unsure": (STALLED, NOT_SURE, None),
-    "worse in doubt": (LOCKUP, BROKEN, True),
+    "worse, but inconclusive": (LOCKUP, BROKEN, True),
     "worse with proof": (replace(LOCKUP, doubts=0), BROKEN, False),
     "worse, perhaps elsewhere": (replace(TRYING, why="no peer"), BROKEN, True),
     "a crash is left to the probation": (replace(LOCKUP, doubts=0), CRASHED, None),
@@ -45,7 +45,7 @@ SOAKS = {
 
 
 def recall_for(own, trial=BLESSED, *, second_trial=True):
-    return find_bad_soak(board(own), "me", trial, at(80), second_trial=second_trial)
+    return why_bad_soak_rolls_back(board(own), "me", trial, at(80), second_trial=second_trial)
 
 
 def leave(own):
@@ -53,7 +53,7 @@ def leave(own):
 
 
 @pytest.mark.parametrize(("own", "trial", "in_doubt"), SOAKS.values(), ids=SOAKS)
-def test_whether_node_goes_back_and_in_doubt(own, trial, in_doubt):
+def test_whether_node_rolls_back_and_failure_is_inconclusive(own, trial, in_doubt):
     recall = recall_for(own, trial)
     assert (recall and recall.in_doubt) is in_doubt
 
@@ -111,7 +111,7 @@ RESET = BootEnd(
     found_in=BLESSED.boot,
     at=at(79),
     release=BLESSED.known_good.release,
-    how=Ending.UNKNOWN,
+    how=BootEndKind.UNKNOWN,
 )
 LATE = replace(RESET, at=at(80))
 RESETS = {
@@ -124,15 +124,15 @@ RESETS = {
     "before this soak": (replace(BEFORE, boot=STALLED.boot), RESET, None),
     "after the soak": (replace(SOUND, boot="earlier"), RESET, None),
     "in a relapse": (replace(STALLED, boot="earlier", relapsed=True), RESET, None),
-    "a reboot": (BEFORE, replace(RESET, how=Ending.ORDERLY), None),
-    "a panic is left to the probation": (BEFORE, replace(RESET, how=Ending.PANIC), None),
+    "a reboot": (BEFORE, replace(RESET, how=BootEndKind.ORDERLY), None),
+    "a panic is left to the probation": (BEFORE, replace(RESET, how=BootEndKind.PANIC), None),
     "of another kernel": (BEFORE, replace(RESET, release="other"), None),
     "of an older boot": (BEFORE, replace(RESET, found_in="earlier"), None),
 }
 
 
 @pytest.mark.parametrize(("own", "end", "in_doubt"), RESETS.values(), ids=RESETS)
-def test_whether_a_reset_ends_the_soak_and_in_doubt(own, end, in_doubt):
+def test_whether_a_reset_ends_the_soak_and_failure_is_inconclusive(own, end, in_doubt):
     recall = poll(this_node(BLESSED, ends=(end,)), 81, own).asked.recall
     assert (recall and recall.in_doubt) is in_doubt
 
@@ -140,7 +140,7 @@ def test_whether_a_reset_ends_the_soak_and_in_doubt(own, end, in_doubt):
 def test_reset_is_found_at_each_poll_unless_there_is_no_fallback():
     this = this_node(BLESSED, ends=(RESET,), observed=SoakObservation())
     assert poll(this, 82, poll(this, 81, BEFORE).entry).asked.recall
-    found = poll(replace(this, trial=without_previous(BLESSED)), 81, BEFORE)
+    found = poll(replace(this, trial=without_previous_known_good(BLESSED)), 81, BEFORE)
     assert (found.asked.recall, found.entry.at) == (None, at(81))
 
 

@@ -7,10 +7,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.features.fleet.rules.samples import make_entry
-from trialboot.core.facts import Unknown
-from trialboot.core.rollout.board import Board, BoardUpdate, Gate, Rules
-from trialboot.core.rollout.entries import ANY, Entry
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate, Gate
+from trialboot.core.rollout.board_entries import ANY, Entry
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.rules.board_format import (
     MAX_BYTES,
     entry_key,
@@ -24,7 +24,7 @@ CANDIDATE = BoardUpdate(parts=(FIRMWARE, KERNEL), like="3f9c0b1d22ae")
 AT = "2026-12-18T18:31:10Z"
 FAILED = make_entry(
     node="worker-1",
-    said=ReportKind.WORSE,
+    said=BoardReportKind.WORSE,
     at=AT,
     candidate=CANDIDATE,
     why="cilium-agent: the kernel refused its programs",
@@ -36,12 +36,12 @@ def board(**data: str) -> Board:
 
 
 def test_empty_board_uses_default_rules() -> None:
-    assert parse_board({}, "7") == Board(rules=Rules(), entries=(), version="7")
+    assert parse_board({}, "7") == Board(rules=BoardSettings(), entries=(), version="7")
 
 
 def test_gate_soak_and_failures_settings_are_parsed() -> None:
     read = board(gate="closed", soak="90s", failures="3")
-    assert read.rules == Rules(gate=Gate.CLOSED, soak=90.0, failures=3)
+    assert read.rules == BoardSettings(gate=Gate.CLOSED, soak=90.0, failures=3)
     assert not read.unread
     assert read.size == len("closed90s3")
 
@@ -147,8 +147,10 @@ def test_timestamps_are_converted_to_utc_or_dropped_if_invalid(at: str, read: st
 )
 def test_malformed_entry_is_treated_as_running_trial_of_any_change(text: str) -> None:
     read = board(node__a=text, node__b=serialize_entry(FAILED))
-    assert read.entries[0] == make_entry(node="a", said=ReportKind.TRYING, at="", candidate=ANY)
-    assert read.entries[1].said is ReportKind.WORSE
+    assert read.entries[0] == make_entry(
+        node="a", said=BoardReportKind.TRYING, at="", candidate=ANY
+    )
+    assert read.entries[1].said is BoardReportKind.WORSE
     assert len(read.unread) == 1
     assert read.unread[0].startswith("node.a: ")
 
@@ -164,7 +166,7 @@ def test_oversized_entry_is_truncated_to_size_limit() -> None:
     parts = tuple(f'{n:03} «ü"\\»' * 20 for n in range(100))
     long = make_entry(
         node="a",
-        said=ReportKind.WORSE,
+        said=BoardReportKind.WORSE,
         at=AT,
         candidate=BoardUpdate(parts=parts, like="ü" * 9000),
         why="𝄞" * 9000,
@@ -189,7 +191,7 @@ WORDS = st.text(st.characters(categories=("L", "N", "P", "S")), min_size=1, max_
 ENTRIES = st.builds(
     make_entry,
     node=WORDS,
-    said=st.sampled_from(ReportKind),
+    said=st.sampled_from(BoardReportKind),
     at=st.datetimes().map(lambda time: f"{time.replace(microsecond=0).isoformat()}Z"),
     candidate=st.builds(
         BoardUpdate,

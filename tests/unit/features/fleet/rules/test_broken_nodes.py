@@ -9,35 +9,42 @@ from tests.unit.core.trial.samples import HERE, LATER, SOUND, STEADY, UNSURE, WA
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.rollout.board import (
     BoardMembership,
+    BoardSettings,
     Budget,
     Gate,
-    LastAnswer,
-    NodeFacts,
+    LastBoardAnswer,
+    NodeObjectFacts,
     Permission,
-    Rules,
 )
-from trialboot.core.rollout.entries import QUORUM, REBOOT, Broken, Failed, QuorumTurn, Rebooting
-from trialboot.core.shared_terms import Answer, FleetRefusal, ReportKind
-from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
+from trialboot.core.rollout.board_entries import (
+    QUORUM,
+    REBOOT,
+    Broken,
+    ControlPlaneTurn,
+    Failed,
+    Rebooting,
+)
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, FleetRefusal
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.budget import why_reboot_waits
-from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node_table
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.poll import (
+from trialboot.features.fleet.rules.board_poll import (
     PollState,
     build_entry_for_plain_reboot,
     decide_entry_and_permission,
     must_list_nodes,
 )
+from trialboot.features.fleet.rules.budget import why_reboot_waits
+from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node_table
 from trialboot.features.fleet.rules.poll_times import (
     SOON,
     LocalFleetState,
-    do_others_wait,
+    do_others_wait_for_own_report,
     seconds_until_next_poll,
 )
 from trialboot.features.fleet.rules.rollout_overview import derive_node_statuses, summarize_changes
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
-TWO = Rules(budget=Budget(2))
+TWO = BoardSettings(budget=Budget(2))
 HEALTHY, FAULTY = replace(STEADY, judged=SOUND), replace(STEADY, judged=WORSE, broken="no runc")
 
 
@@ -54,15 +61,15 @@ def stranded(node, **more):
 
 
 def cluster(*entries, rules=TWO, down="", gone="", count=10):
-    nodes = NodeFacts(down=frozenset(down), gone=frozenset(gone), count=count)
+    nodes = NodeObjectFacts(down=frozenset(down), gone=frozenset(gone), count=count)
     return replace(board(*entries, rules=rules), nodes=nodes)
 
 
 def this(trial=HEALTHY, **more):
-    return ThisNode(node="x", trial=trial, claim=None, **more)
+    return OwnNodeFacts(node="x", trial=trial, claim=None, **more)
 
 
-TURN = QuorumTurn(node="b", at=at(0), candidate=QUORUM)
+TURN = ControlPlaneTurn(node="b", at=at(0), candidate=QUORUM)
 
 
 @pytest.mark.parametrize(
@@ -71,23 +78,23 @@ TURN = QuorumTurn(node="b", at=at(0), candidate=QUORUM)
         (cluster(), False),
         (cluster(broken("a")), False),
         (cluster(broken("a"), broken("b")), True),
-        (cluster(broken("a"), broken("b"), rules=Rules()), True),
-        (cluster(broken("a"), broken("b"), rules=Rules(), count=30), False),
+        (cluster(broken("a"), broken("b"), rules=BoardSettings()), True),
+        (cluster(broken("a"), broken("b"), rules=BoardSettings(), count=30), False),
         (cluster(broken("a"), broken("b"), rules=replace(TWO, gate=Gate.OPEN)), False),
         (cluster(broken("a"), broken("b"), gone="b"), False),
         (cluster(broken("a"), broken("note.b")), False),
         (cluster(broken("a"), broken("b"), broken("x")), False),
-        (cluster(broken("a"), rules=Rules(budget=Budget(0))), True),
+        (cluster(broken("a"), rules=BoardSettings(budget=Budget(0))), True),
         (cluster(stranded("a"), stranded("b")), True),
         (cluster(stranded("a"), stranded("b", serves=True)), False),
         (cluster(broken("a"), rebooting("b", 19)), True),
         (cluster(broken("a"), rebooting("b", 19), gone="b"), False),
         (cluster(broken("a"), TURN), True),
-        (cluster(broken("a"), says("b", ReportKind.TRYING, 19)), True),
-        (cluster(rebooting("a"), rebooting("b"), says("c", ReportKind.TRYING)), False),
+        (cluster(broken("a"), says("b", BoardReportKind.TRYING, 19)), True),
+        (cluster(rebooting("a"), rebooting("b"), says("c", BoardReportKind.TRYING)), False),
         (cluster(rebooting("a"), rebooting("b"), down="ab"), True),
         (cluster(rebooting("a", 10), rebooting("b", 10), down="ab"), False),
-        (cluster(says("a", ReportKind.TRYING), TURN, down="ab"), True),
+        (cluster(says("a", BoardReportKind.TRYING), TURN, down="ab"), True),
     ],
 )
 def test_reboot_needs_room_in_the_budget_once_a_node_is_broken(found, waits):
@@ -103,7 +110,7 @@ FULL = cluster(broken("a"), broken("b"))
 WHY = "healthy nodes do not reboot while the budget is in use by a (broken), b (broken): 2 of 2"
 
 
-@pytest.mark.parametrize("rules", [TWO, Rules()])
+@pytest.mark.parametrize("rules", [TWO, BoardSettings()])
 def test_trial_waits_too_unless_the_node_is_broken_itself(rules):
     found = replace(FULL, rules=rules)
     assert decide_permission(found, "x", NEW, now=at(20)).why == WHY
@@ -170,7 +177,7 @@ def test_observing_node_reports_nothing():
 
 
 def test_report_of_a_reboot_keeps_the_nodes_other_reports():
-    failure = says("x", ReportKind.WORSE)
+    failure = says("x", BoardReportKind.WORSE)
     entry = build_entry_for_plain_reboot(cluster(failure), "x", HEALTHY, at(1))
     assert [type(one) for one in entry.all_reports] == [Failed, Rebooting]
 
@@ -178,16 +185,18 @@ def test_report_of_a_reboot_keeps_the_nodes_other_reports():
 @pytest.mark.parametrize("entry", [broken("a"), rebooting("a"), stranded("a", serves=True)])
 def test_reports_pass_through_the_boards_text(entry):
     assert parse_board({"node.a": serialize_entry(entry)}, "").entries == (entry,)
-    assert do_others_wait(PollState(boot=LATER, entry=entry)) is not isinstance(entry, Failed)
+    assert do_others_wait_for_own_report(PollState(boot=LATER, entry=entry)) is not isinstance(
+        entry, Failed
+    )
 
 
 def pause_until_poll(trial, polled_in, reboot_waits=""):
-    permission = Permission(answer=Answer.GO, why="")
+    permission = Permission(answer=BoardAnswer.GO, why="")
     known = LocalFleetState(
         trial=trial,
         wanted=None,
         membership=BoardMembership(seen=True, looked_at=at(0)),
-        asked=LastAnswer(at=at(0), permission=permission, reboot_waits=reboot_waits),
+        asked=LastBoardAnswer(at=at(0), permission=permission, reboot_waits=reboot_waits),
         last=PollState(boot=polled_in),
         share=0.9,
     )
@@ -202,7 +211,9 @@ def test_node_polls_after_its_first_verdict_and_while_it_is_held():
 
 def test_plugin_shows_broken_nodes_and_those_that_are_not_back():
     found = cluster(broken("a"), rebooting("b"), rebooting("c"), rebooting("d", 19))
-    nodes = [ClusterNode(name=name, is_ready=name in "ac", reason="Booted") for name in "abcd"]
+    nodes = [
+        ParsedNodeObject(name=name, is_ready=name in "ac", reason="Booted") for name in "abcd"
+    ]
     statuses = derive_node_statuses(nodes, found, at(20))
     assert [(one.stage, one.why) for one in statuses] == [
         ("broken", "no runc"),
@@ -225,9 +236,9 @@ def test_cordoned_node_is_ready_but_not_in_service():
 @pytest.mark.parametrize(
     ("more", "answer"),
     [
-        ({"serves": True, "retries": True}, Answer.GO),
-        ({"serves": True}, Answer.FAILED),
-        ({"shared": False, "retries": True}, Answer.FAILED),
+        ({"serves": True, "retries": True}, BoardAnswer.GO),
+        ({"serves": True}, BoardAnswer.FAILED),
+        ({"shared": False, "retries": True}, BoardAnswer.FAILED),
     ],
 )
 def test_kernel_gets_its_second_trial_on_nodes_that_a_package_had_stranded(more, answer):

@@ -7,18 +7,18 @@ import pytest
 from tests.unit.features.fleet.rules.nodes import BLESSED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import SOUND, others
 from tests.unit.features.fleet.rules.samples import NEW, at, board
-from trialboot.core.facts import Unknown
-from trialboot.core.rollout.board import NodeFacts, Rules
-from trialboot.core.rollout.entries import (
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import BoardSettings, NodeObjectFacts
+from trialboot.core.rollout.board_entries import (
     Failed,
     Passed,
     Proven,
-    Requested,
+    RebootRequested,
     Soaking,
     Stalled,
     Trying,
 )
-from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.features.fleet.rules.board_entry import CROWDED, build_own_entry
 from trialboot.features.fleet.rules.board_format import (
     entry_key,
@@ -26,17 +26,17 @@ from trialboot.features.fleet.rules.board_format import (
     parse_board,
     serialize_entry,
 )
+from trialboot.features.fleet.rules.board_poll import derive_node_facts, must_list_nodes
+from trialboot.features.fleet.rules.board_settings import SHIPPED, find_missing_settings
 from trialboot.features.fleet.rules.budget import budget_size, find_nodes_at_risk
-from trialboot.features.fleet.rules.cluster_nodes import parse_node_table
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.poll import derive_node_facts, must_list_nodes
-from trialboot.features.fleet.rules.report_evidence import DAY
-from trialboot.features.fleet.rules.settings import SHIPPED, find_missing_settings
+from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.parse_node_objects import parse_node_table
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
-GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
+GO, WAIT, FAILED = BoardAnswer.GO, BoardAnswer.WAIT, BoardAnswer.FAILED
 NOW, YESTERDAY, LONG_AGO = at(600), "2025-12-31T10:00:00Z", "2025-11-01T00:00:00Z"
 OLD = replace(NEW, parts=("kernel 1",))
-PROOFS = [replace(each, boot="b") for each in others(ReportKind.SOUND)]
+PROOFS = [replace(each, boot="b") for each in others(BoardReportKind.SOUND)]
 
 
 def report(kind, node="a", **values):
@@ -51,7 +51,7 @@ def proven(node="a", **values):
 def cluster(*entries, down="", gone="", servers="", count=12, **settings):
     """Return a board with the shipped settings. Each letter of a fact names a node."""
     data = {entry_key(each.node): serialize_entry(each) for each in entries}
-    facts = NodeFacts(
+    facts = NodeObjectFacts(
         down=frozenset(down), gone=frozenset(gone), servers=frozenset(servers), count=count
     )
     return replace(parse_board(SHIPPED | settings | data, "1"), nodes=facts)
@@ -86,7 +86,7 @@ def test_invalid_budget_is_reported_and_counts_as_one(text):
 def test_missing_settings_are_recommended_and_invalid_wait_is_a_day():
     assert cluster(servers_wait="soon").rules.servers_wait == DAY
     assert find_missing_settings(cluster(servers_wait="0").rules) == {}
-    command = format_patch_command(find_missing_settings(Rules()))
+    command = format_patch_command(find_missing_settings(BoardSettings()))
     assert command.endswith("""-p '{"data":{"budget":"10%","servers_wait":"1d"}}'""")
 
 
@@ -102,7 +102,7 @@ RISKS = {
     "cordoned for good": ([report(Soaking, boot="", why="cordoned", at=LONG_AGO)], {}, None),
     "stalled": ([report(Stalled, why="w")], {}, "unhealthy"),
     "stalled after days": ([report(Stalled, why="w", days=2)], {}, None),
-    "on its way back": ([report(Failed, unwell=True)], {}, "unhealthy"),
+    "rolling back": ([report(Failed, unwell=True)], {}, "unhealthy"),
     "back": ([report(Failed)], {}, None),
     "proven": ([proven()], {}, None),
     "proven by an old release, just now": ([report(Proven, boot="")], {}, "soaking"),
@@ -143,7 +143,7 @@ def test_each_success_lets_one_more_go_whatever_its_age():
 
 
 def test_no_more_reboots_are_requested_than_the_budget_has_room_for():
-    found = cluster(*PROOFS, report(Requested), report(Trying, "b"))
+    found = cluster(*PROOFS, report(RebootRequested), report(Trying, "b"))
     assert (ask(found).answer, ask(found, calls=True).answer) == (GO, WAIT)
 
 
@@ -257,7 +257,7 @@ def test_nodes_are_listed_only_if_the_answer_depends_on_them():
     askers = (waiting_node(), server, this_node(BLESSED))
     assert [must_list_nodes(found, each, NOW) for each in askers] == [True, True, True]
     assert not must_list_nodes(board(report(Trying)), this_node(BLESSED), NOW)
-    assert not must_list_nodes(board(report(Requested)), waiting_node(), NOW)
+    assert not must_list_nodes(board(report(RebootRequested)), waiting_node(), NOW)
     assert not must_list_nodes(board(report(Trying)), server, NOW)
 
 
@@ -267,7 +267,7 @@ def test_table_of_nodes_shows_who_is_down_or_gone():
     ready = parse_node_table({"columnDefinitions": columns, "rows": [{"cells": c} for c in cells]})
     found = board(*map(proven, ("a", "b", "c", "note.x")), report(Trying, "new"))
     facts = derive_node_facts(found, waiting_node(), ready, NOW)
-    assert facts == NodeFacts(gone={"c"}, down={"b", "new"}, count=2)
+    assert facts == NodeObjectFacts(gone={"c"}, down={"b", "new"}, count=2)
     assert not derive_node_facts(found, waiting_node(second_trial=False), ready, NOW).gone
     assert isinstance(parse_node_table({"kind": "NodeList"}), Unknown)
 

@@ -16,10 +16,10 @@ from tests.unit.features.fleet.rules.nodes import (
 )
 from tests.unit.features.fleet.rules.own_entries import SOUND, TRYING, mine, others, soaking
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
-from trialboot.core.rollout.board import Rules
-from trialboot.core.shared_terms import Phase, ReportKind
+from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.board_entry import build_own_entry, merge_reports_into_entry
-from trialboot.features.fleet.rules.poll import (
+from trialboot.features.fleet.rules.board_poll import (
     PollState,
     build_state_for_next_poll,
     decide_entry_and_permission,
@@ -28,7 +28,7 @@ from trialboot.features.fleet.rules.poll import (
 
 NOW = at(600)
 BOTH = replace(NEW, parts=(FIRMWARE, KERNEL))
-FAILURE = replace(mine(ReportKind.WORSE, 30), why="bad")
+FAILURE = replace(mine(BoardReportKind.WORSE, 30), why="bad")
 FIRMWARE_ONLY = replace(NEW, parts=(FIRMWARE,))
 
 
@@ -59,9 +59,9 @@ def test_failure_keeps_its_first_time_and_reason():
 @pytest.mark.parametrize(
     ("said", "left"),
     [
-        (ReportKind.WORSE, FIRMWARE_ONLY),
-        (ReportKind.REFUSED, FIRMWARE_ONLY),
-        (ReportKind.SOUND, BOTH),
+        (BoardReportKind.WORSE, FIRMWARE_ONLY),
+        (BoardReportKind.REFUSED, FIRMWARE_ONLY),
+        (BoardReportKind.SOUND, BOTH),
     ],
 )
 def test_only_failures_make_way_for_the_armed_candidate(said, left):
@@ -81,25 +81,25 @@ def test_idle_success_owes_no_recheck_once_the_node_has_moved_on():
 
 @pytest.mark.parametrize(("part", "doubts"), [(KERNEL, 0), (FIRMWARE, 1)])
 def test_stalled_soak_that_was_left_becomes_a_failure_of_either_kind(part, doubts):
-    stalled = altered(mine(ReportKind.SOUND, 20, part), soaking=True, boot="b", why="no pods")
+    stalled = altered(mine(BoardReportKind.SOUND, 20, part), soaking=True, boot="b", why="no pods")
     assert entry_after(stalled) == replace(
-        says("me", ReportKind.WORSE, 20, part), why="no pods", doubts=doubts
+        says("me", BoardReportKind.WORSE, 20, part), why="no pods", doubts=doubts
     )
 
 
 def test_entry_keeps_its_four_newest_successes():
     successes = [
-        says("me", ReportKind.SOUND, minute, f"kernel {minute}") for minute in (5, 4, 3, 2, 1)
+        says("me", BoardReportKind.SOUND, minute, f"kernel {minute}") for minute in (5, 4, 3, 2, 1)
     ]
     assert merge_reports_into_entry(*reversed(successes)).all_reports == tuple(successes[:4])
 
 
 def test_report_stays_on_the_board_after_sixteen_proofs():
-    assert entry_after(SOUND, BLESSED, *others(ReportKind.SOUND), claim=CLAIM) == SOUND
+    assert entry_after(SOUND, BLESSED, *others(BoardReportKind.SOUND), claim=CLAIM) == SOUND
 
 
 def test_trial_is_reported_despite_sixteen_proofs_without_load():
-    idle = board(*(replace(each, idle=True) for each in others(ReportKind.SOUND)))
+    idle = board(*(replace(each, idle=True) for each in others(BoardReportKind.SOUND)))
     assert build_own_entry(idle, this_node(trials.TRYING), now=NOW) == TRYING
 
 
@@ -142,7 +142,7 @@ def test_retry_leaves_a_healthy_soak_alone():
 
 
 def test_next_poll_remembers_a_written_soak_as_it_is():
-    found, this = board(soaking(20), rules=Rules(soak=7200)), this_node(BLESSED)
+    found, this = board(soaking(20), rules=BoardSettings(soak=7200)), this_node(BLESSED)
     result = decide_entry_and_permission(found, this, now=at(60))
     assert build_state_for_next_poll(
         found, this, result, boot=BLESSED.boot, now=at(60)

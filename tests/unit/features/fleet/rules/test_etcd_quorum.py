@@ -10,21 +10,30 @@ from tests.unit.features.fleet.rules.answers import GO
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
 from tests.unit.features.fleet.rules.samples import at, board, says
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.rollout.board import Board, BoardMembership, Gate, NodeFacts, Rules
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Phase, ReportKind
-from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.board_entry import ThisNode, build_entry_for_permitted_trial
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.etcd_quorum import (
-    keep_quorum_turn,
-    new_quorum_turn,
-    why_quorum_waits,
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.rollout.board import (
+    Board,
+    BoardMembership,
+    BoardSettings,
+    Gate,
+    NodeObjectFacts,
 )
-from trialboot.features.fleet.rules.poll import (
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind, Phase
+from trialboot.core.trial.state import Trial
+from trialboot.features.fleet.rules.board_entry import (
+    OwnNodeFacts,
+    build_entry_for_permitted_trial,
+)
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
+)
+from trialboot.features.fleet.rules.etcd_quorum import (
+    keep_control_plane_turn,
+    new_control_plane_turn,
+    why_control_plane_node_must_wait,
 )
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
 
@@ -35,16 +44,17 @@ GOING = {
     "flag": replace(WAITING, must_call=True),
     "recall": replace(IDLE, trial=RECALLED),
 }
-HELD = new_quorum_turn("me", BLESSED, at(100))
+HELD = new_control_plane_turn("me", BLESSED, at(100))
 REBOOTED = replace(BLESSED, boot=BootId("next"))
 BUSY = "the control plane node me is being rebooted, or not sound yet"
 
 
 @pytest.mark.parametrize("first", GOING.values(), ids=GOING)
 @pytest.mark.parametrize(
-    "start", [board(), board(*others(ReportKind.SOUND)), board(rules=Rules(gate=Gate.OPEN))]
+    "start",
+    [board(), board(*others(BoardReportKind.SOUND)), board(rules=BoardSettings(gate=Gate.OPEN))],
 )
-def test_second_server_gets_no_yes_and_no_flag(first: ThisNode, start: Board) -> None:
+def test_second_server_gets_no_yes_and_no_flag(first: OwnNodeFacts, start: Board) -> None:
     entry = decide_entry_and_permission(start, first, now=at(100)).entry
     assert entry is not None
     taken = start.with_entry("me", *parse_board({"node.me": serialize_entry(entry)}, "").entries)
@@ -87,25 +97,30 @@ def test_shutdown_reservation_and_rollback_hold_the_turn() -> None:
     )
     entries = [decide_entry_and_permission(board(), each, now=at(50)).entry for each in nodes]
     entries.append(build_entry_for_permitted_trial(board(), WAITING, CLAIM))
-    assert [why_quorum_waits(board().with_entry("me", e), "s2") for e in entries] == [BUSY] * 3
+    assert [
+        why_control_plane_node_must_wait(board().with_entry("me", e), "s2") for e in entries
+    ] == [BUSY] * 3
 
 
 @pytest.mark.parametrize(
     ("nodes", "why"),
     [
-        (NodeFacts(unready=("s2",)), ""),
-        (NodeFacts(unready=("s3",)), "the control plane node s3 is not Ready"),
-        (NodeFacts(servers=frozenset({"me"})), BUSY),
-        (NodeFacts(servers=frozenset({"me"}), gone=frozenset({"me"})), ""),
+        (NodeObjectFacts(unready=("s2",)), ""),
+        (NodeObjectFacts(unready=("s3",)), "the control plane node s3 is not Ready"),
+        (NodeObjectFacts(servers=frozenset({"me"})), BUSY),
+        (NodeObjectFacts(servers=frozenset({"me"}), gone=frozenset({"me"})), ""),
         (
-            NodeFacts(servers=Unknown("no right")),
+            NodeObjectFacts(servers=Unknown("no right")),
             "me is on trial, and may be a control plane node: no right",
         ),
     ],
 )
-def test_node_objects_show_servers_that_took_no_turn(nodes: NodeFacts, why: str) -> None:
+def test_node_objects_show_servers_that_took_no_turn(nodes: NodeObjectFacts, why: str) -> None:
     assert (
-        why_quorum_waits(replace(board(says("me", ReportKind.TRYING)), nodes=nodes), "s2") == why
+        why_control_plane_node_must_wait(
+            replace(board(says("me", BoardReportKind.TRYING)), nodes=nodes), "s2"
+        )
+        == why
     )
 
 
@@ -121,30 +136,33 @@ def test_server_polls_each_minute_with_the_turn_and_at_once_after_a_boot() -> No
 
 
 def test_second_reboot_renews_the_turn_of_the_first() -> None:
-    renewed = keep_quorum_turn(board(HELD), "me", REBOOTED, at(200), is_due=True)
-    assert renewed == new_quorum_turn("me", REBOOTED, at(200))
+    renewed = keep_control_plane_turn(board(HELD), "me", REBOOTED, at(200), is_due=True)
+    assert renewed == new_control_plane_turn("me", REBOOTED, at(200))
 
 
 @pytest.mark.parametrize(("draining", "minutes"), [(False, 3), (True, 60)])
 def test_unused_turn_lasts_longer_during_a_drain(*, draining: bool, minutes: int) -> None:
-    held = new_quorum_turn("me", BLESSED, at(0))
-    found = replace(board(held), nodes=NodeFacts(is_draining=draining))
+    held = new_control_plane_turn("me", BLESSED, at(0))
+    found = replace(board(held), nodes=NodeObjectFacts(is_draining=draining))
     kept = [
-        keep_quorum_turn(found, "me", BLESSED, at(minute), is_due=False)
+        keep_control_plane_turn(found, "me", BLESSED, at(minute), is_due=False)
         for minute in (minutes - 1, minutes)
     ]
     assert kept == [held, None]
 
 
 def test_server_that_waits_for_its_reboot_does_not_write_its_turn_again() -> None:
-    assert keep_quorum_turn(board(HELD), "me", BLESSED, at(200), is_due=True) == HELD
+    assert keep_control_plane_turn(board(HELD), "me", BLESSED, at(200), is_due=True) == HELD
 
 
 @pytest.mark.parametrize("going", ["flag", "recall"])
 def test_turn_of_a_server_that_nobody_reboots_expires_even_with_an_open_gate(going: str) -> None:
-    start, this = board(rules=Rules(gate=Gate.OPEN)), GOING[going]
+    start, this = board(rules=BoardSettings(gate=Gate.OPEN)), GOING[going]
     result = decide_entry_and_permission(start, this, now=at(100))
-    assert [each.said for each in result.entry.all_reports] == [ReportKind.NEXT, ReportKind.TRYING]
+    assert [each.said for each in result.entry.all_reports] == [
+        BoardReportKind.NEXT,
+        BoardReportKind.TRYING,
+    ]
     assert build_state_for_next_poll(
         start, this, result, boot=BLESSED.boot, now=at(100)
     ).has_quorum_turn

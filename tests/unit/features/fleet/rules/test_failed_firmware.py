@@ -9,17 +9,17 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.samples import target
 from tests.unit.core.update.snapshots import BEFORE
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, at, board, says
-from trialboot.core.facts import Unknown
-from trialboot.core.rollout.board import BoardUpdate, NodeFacts, Rules
-from trialboot.core.shared_terms import Answer, Phase, ReportKind
-from trialboot.core.trial.held_back_firmware import resolve_recalls
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import BoardSettings, BoardUpdate, NodeObjectFacts
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
+from trialboot.core.trial.held_back_firmware import expand_recalls_to_firmware_failures
 from trialboot.core.trial.state import Trial
-from trialboot.core.update.facts import Driver
-from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
+from trialboot.core.update.modules_and_devices import ModulesForDevice
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.board_poll import must_list_nodes
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.poll import must_list_nodes
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.fleet.rules.update_identity import (
     compute_hardware_id,
     identify_changed_parts,
@@ -27,8 +27,8 @@ from trialboot.features.fleet.rules.update_identity import (
 
 CPU = "microcode 06-55-07 0x2"
 ALONE, BOTH = (
-    says("a", ReportKind.WORSE, 0, FIRMWARE),
-    says("b", ReportKind.WORSE, 0, FIRMWARE, KERNEL),
+    says("a", BoardReportKind.WORSE, 0, FIRMWARE),
+    says("b", BoardReportKind.WORSE, 0, FIRMWARE, KERNEL),
 )
 
 
@@ -41,7 +41,8 @@ def answer(found, *parts, like="ice", **more):
 def proofs(count, *parts, like="ice"):
     tried = BoardUpdate(parts=parts or (KERNEL,), like=like, loads_firmware=True)
     return [
-        altered(says(f"{like}{n}", ReportKind.SOUND, n), candidate=tried) for n in range(count)
+        altered(says(f"{like}{n}", BoardReportKind.SOUND, n), candidate=tried)
+        for n in range(count)
     ]
 
 
@@ -49,16 +50,16 @@ def proofs(count, *parts, like="ice"):
     ("report", "found"),
     [
         (ALONE, [(True, "")]),
-        (says("a", ReportKind.WORSE, 0, "initrd 1 ab", CPU), [(True, "")]),
+        (says("a", BoardReportKind.WORSE, 0, "initrd 1 ab", CPU), [(True, "")]),
         (BOTH, [(False, "2")]),
         (altered(ALONE, doubts=1), [(False, "")]),
-        (says("a", ReportKind.TRYING, 0, CPU), [(False, "")]),
-        (says("a", ReportKind.TRYING, 599, CPU), []),
+        (says("a", BoardReportKind.TRYING, 0, CPU), [(False, "")]),
+        (says("a", BoardReportKind.TRYING, 599, CPU), []),
         (altered(ALONE, shared=True), []),
         (altered(ALONE, node="me"), []),
         (altered(ALONE, candidate=BoardUpdate(parts=(), like="")), []),
-        (altered(BOTH, said=ReportKind.REFUSED), []),
-        (says("a", ReportKind.WORSE), []),
+        (altered(BOTH, said=BoardReportKind.REFUSED), []),
+        (says("a", BoardReportKind.WORSE), []),
     ],
 )
 def test_failures_and_silences_with_firmware_are_listed(report, found):
@@ -73,14 +74,14 @@ def test_failures_and_silences_with_firmware_are_listed(report, found):
 def test_successes_clear_firmware_for_their_own_kind(report, count, limit, is_cleared):
     entries = (*proofs(count, FIRMWARE), *proofs(1, FIRMWARE, like="b"), *proofs(1, CPU, like="c"))
     idle = altered(*proofs(1, FIRMWARE, like="d"), idle=True)
-    unloaded = says("e", ReportKind.SOUND, 0, FIRMWARE, like="e")
-    found = board(report, idle, unloaded, *entries, rules=Rules(failures=limit))
+    unloaded = says("e", BoardReportKind.SOUND, 0, FIRMWARE, like="e")
+    found = board(report, idle, unloaded, *entries, rules=BoardSettings(failures=limit))
     (failure,) = list_firmware_failures(found, "me", at(600))
     assert failure.works_on == ("b", "ice")[: 1 + is_cleared]
 
 
 def test_node_at_rest_looks_whether_those_who_clear_firmware_are_alive():
-    this, other = ThisNode(node="me", trial=Trial(), claim=None), proofs(1, FIRMWARE, like="b")
+    this, other = OwnNodeFacts(node="me", trial=Trial(), claim=None), proofs(1, FIRMWARE, like="b")
     assert must_list_nodes(board(ALONE, *other), this, at(600))
     assert not must_list_nodes(board(ALONE), this, at(600))
     assert not must_list_nodes(board(BOTH, *other), this, at(600))
@@ -89,63 +90,72 @@ def test_node_at_rest_looks_whether_those_who_clear_firmware_are_alive():
 def test_recalled_microcode_is_left_behind():
     rules = parse_board({"recall": "microcode 06-55-07, 6.12.9"}, "1").rules
     failures = list_firmware_failures(board(rules=rules), "me", at(600))
-    assert [each.parts for each in resolve_recalls(failures, (FIRMWARE, CPU))] == [(CPU,)]
+    assert [
+        each.parts for each in expand_recalls_to_firmware_failures(failures, (FIRMWARE, CPU))
+    ] == [(CPU,)]
 
 
 def test_kernel_is_not_blamed_for_firmware_that_fails_alone():
-    assert answer(board(ALONE, BOTH), KERNEL) is Answer.GO
-    assert answer(board(BOTH), KERNEL) is Answer.FAILED
-    assert answer(board(altered(ALONE, doubts=1), BOTH), KERNEL) is Answer.FAILED
-    assert answer(board(altered(ALONE, unless=(KERNEL,)), BOTH), FIRMWARE, KERNEL) is Answer.FAILED
-    larger = says("a", ReportKind.WORSE, 0, FIRMWARE, CPU)
-    assert answer(board(larger, BOTH), KERNEL) is Answer.FAILED
-    initrd = says("a", ReportKind.WORSE, 0, "initrd 1 ab", CPU)
-    assert answer(board(initrd), "initrd 1 ab") is Answer.FAILED
+    assert answer(board(ALONE, BOTH), KERNEL) is BoardAnswer.GO
+    assert answer(board(BOTH), KERNEL) is BoardAnswer.FAILED
+    assert answer(board(altered(ALONE, doubts=1), BOTH), KERNEL) is BoardAnswer.FAILED
+    assert (
+        answer(board(altered(ALONE, unless=(KERNEL,)), BOTH), FIRMWARE, KERNEL)
+        is BoardAnswer.FAILED
+    )
+    larger = says("a", BoardReportKind.WORSE, 0, FIRMWARE, CPU)
+    assert answer(board(larger, BOTH), KERNEL) is BoardAnswer.FAILED
+    initrd = says("a", BoardReportKind.WORSE, 0, "initrd 1 ab", CPU)
+    assert answer(board(initrd), "initrd 1 ab") is BoardAnswer.FAILED
 
 
 def test_firmware_that_failed_with_a_kernel_is_tried_alone_after_the_next_kernels_soak():
-    later = says("me", ReportKind.SOUND, 9, "kernel 3")
-    assert answer(board(BOTH, later), FIRMWARE) is Answer.GO
-    assert answer(board(BOTH, altered(later, soaking=True)), FIRMWARE) is Answer.WAIT
-    assert answer(board(altered(later, soaking=True)), "kernel 4") is Answer.GO
-    assert answer(board(altered(later, soaking=True, why="cordoned")), FIRMWARE) is Answer.GO
-    assert answer(board(BOTH, later), FIRMWARE, KERNEL) is Answer.FAILED
-    assert answer(board(ALONE, later), FIRMWARE) is Answer.FAILED
-    assert answer(board(altered(BOTH, said=ReportKind.REFUSED), later), FIRMWARE) is Answer.FAILED
+    later = says("me", BoardReportKind.SOUND, 9, "kernel 3")
+    assert answer(board(BOTH, later), FIRMWARE) is BoardAnswer.GO
+    assert answer(board(BOTH, altered(later, soaking=True)), FIRMWARE) is BoardAnswer.WAIT
+    assert answer(board(altered(later, soaking=True)), "kernel 4") is BoardAnswer.GO
+    assert answer(board(altered(later, soaking=True, why="cordoned")), FIRMWARE) is BoardAnswer.GO
+    assert answer(board(BOTH, later), FIRMWARE, KERNEL) is BoardAnswer.FAILED
+    assert answer(board(ALONE, later), FIRMWARE) is BoardAnswer.FAILED
+    assert (
+        answer(board(altered(BOTH, said=BoardReportKind.REFUSED), later), FIRMWARE)
+        is BoardAnswer.FAILED
+    )
     for other in (
         altered(later, at=at(0)),
-        altered(later, said=ReportKind.NEXT),
-        says("c", ReportKind.SOUND, 9),
+        altered(later, said=BoardReportKind.NEXT),
+        says("c", BoardReportKind.SOUND, 9),
     ):
-        assert answer(board(BOTH, other), FIRMWARE) is Answer.FAILED
+        assert answer(board(BOTH, other), FIRMWARE) is BoardAnswer.FAILED
 
 
 def test_own_failure_keeps_its_firmware_while_that_waits_for_its_trial():
     trial = flat_trial(phase=Phase.ARMED, candidate=target("new"))
-    this = ThisNode(node="b", trial=trial, claim=None, wanted=ALONE.candidate)
-    later = says("c", ReportKind.SOUND, 9, "kernel 3")
+    this = OwnNodeFacts(node="b", trial=trial, claim=None, wanted=ALONE.candidate)
+    later = says("c", BoardReportKind.SOUND, 9, "kernel 3")
     assert build_own_entry(board(BOTH, later), this, now=at(600)) == BOTH
     assert build_own_entry(board(BOTH), this, now=at(600)).candidate.parts == (KERNEL,)
 
 
 def test_deleted_node_does_not_hold_back_mended_firmware():
     parts = ("firmware ice 3", KERNEL)
-    gone = NodeFacts(gone=frozenset("ab"))
-    assert answer(board(BOTH), *parts) is Answer.FAILED
-    assert answer(replace(board(BOTH), nodes=gone), *parts) is Answer.GO
-    assert answer(replace(board(BOTH), nodes=gone), FIRMWARE, KERNEL) is Answer.FAILED
-    assert answer(replace(board(ALONE), nodes=gone), FIRMWARE) is Answer.FAILED
+    gone = NodeObjectFacts(gone=frozenset("ab"))
+    assert answer(board(BOTH), *parts) is BoardAnswer.FAILED
+    assert answer(replace(board(BOTH), nodes=gone), *parts) is BoardAnswer.GO
+    assert answer(replace(board(BOTH), nodes=gone), FIRMWARE, KERNEL) is BoardAnswer.FAILED
+    assert answer(replace(board(ALONE), nodes=gone), FIRMWARE) is BoardAnswer.FAILED
 
 
 @pytest.mark.parametrize(
-    ("said", "expected"), [(ReportKind.TRYING, Answer.WAIT), (ReportKind.WORSE, Answer.FAILED)]
+    ("said", "expected"),
+    [(BoardReportKind.TRYING, BoardAnswer.WAIT), (BoardReportKind.WORSE, BoardAnswer.FAILED)],
 )
 def test_microcode_does_not_ride_on_a_proven_kernel(said, expected):
     assert answer(board(*proofs(16), says("a", said, 599, CPU)), KERNEL, CPU) is expected
 
 
 def test_released_nodes_read_their_own_kind_in_a_new_entry():
-    entry = says("a", ReportKind.WORSE, like="ice.xeon")
+    entry = says("a", BoardReportKind.WORSE, like="ice.xeon")
     text = serialize_entry(entry)
     assert json.loads(text)["like"] == "ice"
     assert parse_board({"node.a": text}, "1").entries == (entry,)
@@ -156,28 +166,28 @@ def test_released_nodes_read_their_own_kind_in_a_new_entry():
     [("ice.xeon", "ice", True), ("ice", "ice.xeon", True), ("ice.xeon", "ice.epyc", False)],
 )
 def test_failure_without_known_hardware_counts_for_any(own, failed, counts):
-    found = board(*proofs(3, like=own), says("a", ReportKind.WORSE, like=failed))
-    assert answer(found, KERNEL, like=own) is (Answer.FAILED if counts else Answer.GO)
+    found = board(*proofs(3, like=own), says("a", BoardReportKind.WORSE, like=failed))
+    assert answer(found, KERNEL, like=own) is (BoardAnswer.FAILED if counts else BoardAnswer.GO)
 
 
 @pytest.mark.parametrize("like", ["ice", "ice.epyc"])
 def test_other_or_unknown_hardware_vouches_for_no_second_node(like):
-    found = board(*proofs(16, like=like), says("a", ReportKind.TRYING, 599, like="ice.xeon"))
-    assert answer(found, KERNEL, like="ice.xeon") is Answer.WAIT
+    found = board(*proofs(16, like=like), says("a", BoardReportKind.TRYING, 599, like="ice.xeon"))
+    assert answer(found, KERNEL, like="ice.xeon") is BoardAnswer.WAIT
 
 
 def test_worker_with_other_hardware_still_goes_before_the_control_plane():
-    worker = altered(says("w", ReportKind.NEXT, 599, like="ice.epyc"), volunteers=True)
+    worker = altered(says("w", BoardReportKind.NEXT, 599, like="ice.epyc"), volunteers=True)
     asks = {"like": "ice.xeon", "control_plane": True}
-    assert answer(board(worker), KERNEL, **asks) is Answer.WAIT
-    assert answer(board(worker, *proofs(1, like="ice.epyc")), KERNEL, **asks) is Answer.GO
+    assert answer(board(worker), KERNEL, **asks) is BoardAnswer.WAIT
+    assert answer(board(worker, *proofs(1, like="ice.epyc")), KERNEL, **asks) is BoardAnswer.GO
 
 
 def test_kind_has_processor_disk_controller_and_gpu_but_no_other_card():
     def kind(*cards, processor="xeon"):
         form = "pci:v00001000d0000000{}sv00000000sd00000000bc{}i00"
         return compute_hardware_id(
-            processor, [Driver(alias=form.format(*c), modules=()) for c in cards]
+            processor, [ModulesForDevice(alias=form.format(*c), modules=()) for c in cards]
         )
 
     cards = [(1, "01sc04"), (2, "01sc04"), (3, "03sc02"), (4, "01sc08")]

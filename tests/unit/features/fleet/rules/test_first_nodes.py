@@ -6,20 +6,20 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import waiting_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
-from trialboot.core.rollout.board import Rules
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.poll import (
+from trialboot.features.fleet.rules.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 WORKER = waiting_node("worker", is_control_plane=False)
 MASTER = waiting_node("master", is_control_plane=True)
-OFFER = replace(says("worker", ReportKind.NEXT), volunteers=True)
-NAMED = Rules(first=("canary-*", "master"))
+OFFER = replace(says("worker", BoardReportKind.NEXT), volunteers=True)
+NAMED = BoardSettings(first=("canary-*", "master"))
 
 
 def test_control_plane_waits_for_worker_with_same_change() -> None:
@@ -35,12 +35,12 @@ def test_control_plane_waits_for_worker_with_same_change() -> None:
 @pytest.mark.parametrize(
     "entries",
     [
-        pytest.param((says("worker", ReportKind.NEXT, like="mlx"),), id="another kind"),
+        pytest.param((says("worker", BoardReportKind.NEXT, like="mlx"),), id="another kind"),
         pytest.param(
-            (replace(says("m2", ReportKind.NEXT), control_plane=True),), id="control plane"
+            (replace(says("m2", BoardReportKind.NEXT), control_plane=True),), id="control plane"
         ),
         pytest.param((replace(OFFER, at="2025-12-01T00:00:00Z"),), id="expired"),
-        pytest.param((OFFER, says("w2", ReportKind.SOUND)), id="proven"),
+        pytest.param((OFFER, says("w2", BoardReportKind.SOUND)), id="proven"),
     ],
 )
 def test_control_plane_gets_permission_if_no_similar_worker_offers_to_go_first(
@@ -58,8 +58,10 @@ def test_offer_to_go_first_is_made_once_and_blocks_no_other_worker() -> None:
     ).calls
 
 
-@pytest.mark.parametrize("said", [ReportKind.TRYING, ReportKind.WORSE, ReportKind.SOUND])
-def test_offer_to_go_first_is_withdrawn_once_another_node_has_tried(said: ReportKind) -> None:
+@pytest.mark.parametrize(
+    "said", [BoardReportKind.TRYING, BoardReportKind.WORSE, BoardReportKind.SOUND]
+)
+def test_offer_to_go_first_is_withdrawn_once_another_node_has_tried(said: BoardReportKind) -> None:
     assert (
         decide_entry_and_permission(board(OFFER, says("w2", said)), WORKER, now=at(60)).entry
         is None
@@ -84,7 +86,7 @@ def test_configured_first_nodes_go_first_even_if_control_plane() -> None:
     assert decide_entry_and_permission(
         board(OFFER, rules=NAMED), MASTER, now=at(0)
     ).permission.is_granted
-    proven = board(says("canary-7", ReportKind.SOUND), rules=NAMED)
+    proven = board(says("canary-7", BoardReportKind.SOUND), rules=NAMED)
     assert decide_permission(proven, "worker", NEW, now=at(30)).is_granted
 
 

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from trialboot.core.addresses import LockServer, is_valid_group_name, parse_lock_server
-from trialboot.core.facts import Unknown
+from trialboot.core.address_settings import FleetLockServer, is_valid_group_name, parse_lock_server
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Permission
-from trialboot.core.shared_terms import Answer
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.fleetlock import (
     build_request_body,
     derive_zincati_node_id,
@@ -19,13 +19,13 @@ from trialboot.features.fleet.rules.fleetlock import (
 @pytest.mark.parametrize(
     ("url", "server"),
     [
-        ("https://locks", LockServer(is_secure=True, address="locks", port=443)),
-        ("http://locks/", LockServer(is_secure=False, address="locks", port=80)),
+        ("https://locks", FleetLockServer(is_secure=True, address="locks", port=443)),
+        ("http://locks/", FleetLockServer(is_secure=False, address="locks", port=80)),
         (
             "HTTPS://Locks.example.com:8443/base/",
-            LockServer(is_secure=True, address="locks.example.com", port=8443, path="/base"),
+            FleetLockServer(is_secure=True, address="locks.example.com", port=8443, path="/base"),
         ),
-        ("http://[::1]:3333", LockServer(is_secure=False, address="::1", port=3333)),
+        ("http://[::1]:3333", FleetLockServer(is_secure=False, address="::1", port=3333)),
     ],
 )
 def test_base_url_is_parsed_with_optional_port_path_and_slash(url, server):
@@ -84,7 +84,7 @@ def test_request_body_contains_node_id_and_group():
 
 
 def test_http_200_gives_permission_regardless_of_body():
-    yes = Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
+    yes = Permission(answer=BoardAnswer.GO, why="the FleetLock server gave this node a slot")
     assert parse_permission(200, b"") == parse_permission(200, b"anything") == yes
     assert why_slot_not_released(200, b"") == ""
 
@@ -99,7 +99,9 @@ def test_http_200_gives_permission_regardless_of_body():
     ],
 )
 def test_denial_includes_sanitized_server_message(raw, words):
-    permission = Permission(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
+    permission = Permission(
+        answer=BoardAnswer.WAIT, why=f"the FleetLock server gives no slot: {words}"
+    )
     assert parse_permission(500, raw) == permission
     assert why_slot_not_released(500, raw) == words
 
@@ -108,7 +110,7 @@ def test_denial_includes_sanitized_server_message(raw, words):
     "raw", [b"", b"<html>", b"\xff", b"[1]", b"{}", b'{"value": 1}', b"[" * 100_000]
 )
 def test_http_error_without_fleetlock_body_is_treated_as_server_unavailable(raw):
-    away = Permission(answer=Answer.AWAY, why="no FleetLock server: it answers 502")
+    away = Permission(answer=BoardAnswer.AWAY, why="no FleetLock server: it answers 502")
     assert parse_permission(502, raw) == away
     assert why_slot_not_released(502, raw) == "it answers 502"
     assert parse_permission(308, raw).why.endswith("it answers 308, go elsewhere")

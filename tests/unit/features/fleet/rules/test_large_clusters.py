@@ -7,13 +7,13 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import NOT_SURE, RECALLED, this_node, waiting_node
 from tests.unit.features.fleet.rules.samples import at, board, says
-from trialboot.core.rollout.board import Gate, NodeFacts, Rules
-from trialboot.core.shared_terms import ReportKind
+from trialboot.core.rollout.board import BoardSettings, Gate, NodeObjectFacts
+from trialboot.core.status_enums import BoardReportKind
+from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
+from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.poll_spacing import CLUSTER_RATE, decide_poll_spacing
-from trialboot.features.fleet.rules.pruning import find_obsolete_entries
-from trialboot.features.fleet.rules.report_evidence import DAY
 
-PASSED = says("me", ReportKind.SOUND)
+PASSED = says("me", BoardReportKind.SOUND)
 
 
 @pytest.mark.parametrize("nodes", [200, 2000])
@@ -37,11 +37,11 @@ def test_spacing_spares_small_clusters_and_ends_within_a_day(nodes, received, pa
 @pytest.mark.parametrize(
     ("found", "this"),
     [
-        (board(says("me", ReportKind.NEXT)), waiting_node()),
+        (board(says("me", BoardReportKind.NEXT)), waiting_node()),
         (board(replace(PASSED, idle=True)), waiting_node()),
         (board(replace(PASSED, unwell=True)), waiting_node()),
-        (board(rules=Rules(first=("me",))), waiting_node()),
-        (board(rules=Rules(gate=Gate.OPEN)), waiting_node()),
+        (board(rules=BoardSettings(first=("me",))), waiting_node()),
+        (board(rules=BoardSettings(gate=Gate.OPEN)), waiting_node()),
         (board(), waiting_node(is_control_plane=True)),
         (board(), this_node(RECALLED)),
         (board(), this_node(NOT_SURE)),
@@ -55,16 +55,16 @@ def test_node_that_somebody_waits_for_is_not_spaced(found, this):
     ("entry", "is_obsolete"),
     [
         (PASSED, True),
-        (says("me", ReportKind.NEXT), True),
-        (says("me", ReportKind.SOUND, 0, "return to 1"), True),
-        (says("living", ReportKind.SOUND), False),
-        (says("me", ReportKind.SOUND, 1), False),
-        (says("me", ReportKind.TRYING), False),
+        (says("me", BoardReportKind.NEXT), True),
+        (says("me", BoardReportKind.SOUND, 0, "return to 1"), True),
+        (says("living", BoardReportKind.SOUND), False),
+        (says("me", BoardReportKind.SOUND, 1), False),
+        (says("me", BoardReportKind.TRYING), False),
         (replace(PASSED, unwell=True), False),
         (replace(PASSED, doubted=at(0)), False),
-        (replace(PASSED, earlier=(says("me", ReportKind.WORSE),)), False),
+        (replace(PASSED, earlier=(says("me", BoardReportKind.WORSE),)), False),
     ],
 )
 def test_only_old_harmless_entries_of_deleted_nodes_are_obsolete(entry, is_obsolete):
-    found = replace(board(entry), nodes=NodeFacts(gone=frozenset({"me"})))
+    found = replace(board(entry), nodes=NodeObjectFacts(gone=frozenset({"me"})))
     assert find_obsolete_entries(found, "2026-01-03T00:00:00Z") == ["me"] * is_obsolete

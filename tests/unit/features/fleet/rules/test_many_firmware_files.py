@@ -7,16 +7,16 @@ import pytest
 from tests.unit.core.trial.samples import AT, WORSE, seen
 from tests.unit.core.trial.updates import KERNEL, NIC, after, logged, passes, rolled_back, update
 from tests.unit.features.fleet.rules.samples import at, board, says
-from trialboot.core.board_update import BoardUpdate
-from trialboot.core.rollout.board import ClaimedTurn, NodeFacts, Rules
-from trialboot.core.rollout.entries import Proven, Trying
-from trialboot.core.shared_terms import Answer, ReportKind
-from trialboot.features.fleet.rules.board_entry import ThisNode, build_own_entry
+from trialboot.core.rollout.board import BoardSettings, LastTakenTurn, NodeObjectFacts
+from trialboot.core.rollout.board_entries import Proven, Trying
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
+from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
-from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.trial_report import build_failure_report
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 GPUS = tuple(f"firmware amdgpu/chip{number}.bin 1" for number in range(227))
 NAMED = logged("ice.pkg is bad")
@@ -55,15 +55,17 @@ def held(found):
 def test_suspect_file_stops_each_node_that_has_it(verdict):
     found = board(fail(verdict)[1])
     older_release = BoardUpdate(parts=ALL.parts, like=ALL.like)
-    assert {answer(found, each) for each in (ALL, OTHER, PLAIN, older_release)} == {Answer.FAILED}
-    assert answer(found, ALL, node="a") is Answer.FAILED
+    assert {answer(found, each) for each in (ALL, OTHER, PLAIN, older_release)} == {
+        BoardAnswer.FAILED
+    }
+    assert answer(found, ALL, node="a") is BoardAnswer.FAILED
 
 
 def test_only_the_named_file_is_held_back_and_the_others_arrive():
     trial, report = fail(NAMED)
     assert held(board(report)) == [(NIC,)]
-    assert answer(board(report), REST) is Answer.GO
-    this = ThisNode(node="a", trial=trial, claim=None)
+    assert answer(board(report), REST) is BoardAnswer.GO
+    this = OwnNodeFacts(node="a", trial=trial, claim=None)
     assert build_own_entry(board(report), this, now=at(600)) == report
 
 
@@ -79,30 +81,30 @@ def test_folder_is_named_whole_or_not_at_all():
 
 
 def test_failure_of_one_file_stops_a_node_that_has_it_among_many():
-    assert answer(board(says("a", ReportKind.WORSE, 0, NIC)), ALL) is Answer.FAILED
+    assert answer(board(says("a", BoardReportKind.WORSE, 0, NIC)), ALL) is BoardAnswer.FAILED
 
 
 def test_named_file_is_free_for_good_once_the_failed_node_tries_it_again():
     trial, report = fail(WORSE)
     newer = merged("e", NIC, *(part.replace(" 1", " 2") for part in GPUS))
     wanted = update(*newer.unmerged)
-    this = ThisNode(node="a", trial=after(trial, seen(wanted)), claim=None, wanted=newer)
+    this = OwnNodeFacts(node="a", trial=after(trial, seen(wanted)), claim=None, wanted=newer)
     narrowed = on_board(build_own_entry(board(report), this, now=at(600)))
-    assert answer(board(narrowed), newer) is Answer.GO
-    later = ThisNode(node="a", trial=passes(wanted, trial), claim=None)
+    assert answer(board(narrowed), newer) is BoardAnswer.GO
+    later = OwnNodeFacts(node="a", trial=passes(wanted, trial), claim=None)
     assert build_own_entry(board(narrowed), later, now=at(600)).candidate.parts == ALL.parts
 
 
 def test_deleted_nodes_failure_ends_only_with_another_version_of_the_named_file():
-    found = replace(board(fail(NAMED)[1]), nodes=NodeFacts(gone=frozenset("a")))
-    assert answer(found, OTHER) is Answer.FAILED
+    found = replace(board(fail(NAMED)[1]), nodes=NodeObjectFacts(gone=frozenset("a")))
+    assert answer(found, OTHER) is BoardAnswer.FAILED
 
 
 def test_kernel_is_not_blamed_for_the_same_files_that_fail_alone():
-    with_kernel = says("c", ReportKind.WORSE, 0, *ALL.parts, KERNEL)
+    with_kernel = says("c", BoardReportKind.WORSE, 0, *ALL.parts, KERNEL)
     kernel = BoardUpdate(parts=(KERNEL,), like="ice")
-    assert answer(board(with_kernel), kernel) is Answer.FAILED
-    assert answer(board(with_kernel, fail(NAMED)[1]), kernel) is Answer.GO
+    assert answer(board(with_kernel), kernel) is BoardAnswer.FAILED
+    assert answer(board(with_kernel, fail(NAMED)[1]), kernel) is BoardAnswer.GO
 
 
 def test_success_with_a_merged_part_clears_its_files_for_that_node_group():
@@ -110,12 +112,15 @@ def test_success_with_a_merged_part_clears_its_files_for_that_node_group():
     found = board(fail(NAMED)[1], passed)
     (failure,) = list_firmware_failures(found, "b", at(600))
     assert failure.works_with == (("other", *OTHER.parts),)
-    assert answer(found, OTHER) is Answer.GO
+    assert answer(found, OTHER) is BoardAnswer.GO
 
 
 def test_recall_finds_a_file_among_many():
-    rules = Rules(recall=("firmware ice-2.pkg",))
-    assert [answer(board(rules=rules), x) for x in (ALL, REST)] == [Answer.FAILED, Answer.GO]
+    rules = BoardSettings(recall=("firmware ice-2.pkg",))
+    assert [answer(board(rules=rules), x) for x in (ALL, REST)] == [
+        BoardAnswer.FAILED,
+        BoardAnswer.GO,
+    ]
     trial = passes(update(*ALL.unmerged))
-    claim = ClaimedTurn(fingerprint=trial.known_good.fingerprint, candidate=ALL, at=AT)
+    claim = LastTakenTurn(fingerprint=trial.known_good.fingerprint, candidate=ALL, at=AT)
     assert find_recall_of_known_good(rules, trial, claim).part == rules.recall[0]

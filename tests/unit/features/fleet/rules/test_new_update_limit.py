@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board
-from trialboot.core.rollout.board import Budget, NodeFacts, Rules
-from trialboot.core.rollout.entries import Failed, Proven, Soaking
-from trialboot.core.shared_terms import Answer
+from trialboot.core.rollout.board import BoardSettings, Budget, NodeObjectFacts
+from trialboot.core.rollout.board_entries import Failed, Proven, Soaking
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.board_entry import CROWDED
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.pruning import find_obsolete_entries
+from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
-GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
+GO, WAIT, FAILED = BoardAnswer.GO, BoardAnswer.WAIT, BoardAnswer.FAILED
 NOW, LAST_WEEK = at(600), "2025-12-25T00:00:00Z"
 NEARLY_THREE_HOURS_AGO = at(421)
 GPU = replace(NEW, like="gpu")
@@ -25,8 +25,8 @@ def passed(names, when=NEARLY_THREE_HOURS_AGO, **values):
 
 
 def cluster(entries, gone="", down="", budget=Budget(2), soak=1800.0):  # noqa: B008  it is frozen
-    facts = NodeFacts(gone=frozenset(gone), down=frozenset(down), count=12)
-    return replace(board(*entries, rules=Rules(budget=budget, soak=soak)), nodes=facts)
+    facts = NodeObjectFacts(gone=frozenset(gone), down=frozenset(down), count=12)
+    return replace(board(*entries, rules=BoardSettings(budget=budget, soak=soak)), nodes=facts)
 
 
 OLD, DAY_OLD = passed("z", at(420)), passed("z", LAST_WEEK, days=1)
@@ -94,7 +94,7 @@ def test_next_kernel_starts_anew_although_it_shares_the_firmware():
 
 def test_crowded_board_and_one_without_a_budget_keep_no_such_success():
     found = cluster(DEAD[:1], gone="a")
-    for each in (replace(found, size=CROWDED + 1), replace(found, rules=Rules())):
+    for each in (replace(found, size=CROWDED + 1), replace(found, rules=BoardSettings())):
         assert find_obsolete_entries(each, NOW) == ["a"]
 
 

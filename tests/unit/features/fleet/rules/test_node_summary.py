@@ -13,9 +13,9 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, RECALLED, RECOVERED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Phase
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.node_summary import (
     NodeSummary,

@@ -11,13 +11,14 @@ from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM, SOUND, soaking
 from tests.unit.features.fleet.rules.samples import NEW, at, says
-from trialboot.core.rollout.board import BoardMembership, ClaimedTurn, Permission
-from trialboot.core.rollout.entries import Entry, Soaking
-from trialboot.core.shared_terms import Answer, Phase, ReportKind
+from trialboot.core.rollout.board import BoardMembership, LastTakenTurn, Permission
+from trialboot.core.rollout.board_entries import Entry, Soaking
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
-from trialboot.features.fleet.rules.poll import PollState
+from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SHORTEST,
@@ -28,16 +29,15 @@ from trialboot.features.fleet.rules.poll_times import (
     seconds_until_slot_release,
     why_keep_fleetlock_slot,
 )
-from trialboot.features.fleet.rules.report_evidence import DAY
-from trialboot.features.fleet.rules.soak import boot_digest
-from trialboot.features.fleet.rules.turn_reservation import Reservation
+from trialboot.features.fleet.rules.soak import boot_id_on_board
+from trialboot.features.fleet.rules.turn_reservation import TurnReservation
 
 SEEN = BoardMembership(seen=True, looked_at=at(60))
 IDLE = LocalFleetState(
     trial=trials.STEADY, wanted=None, membership=SEEN, asked=None, last=None, share=0.5
 )
 WAITING = replace(IDLE, trial=trials.WAITING, wanted=NEW, asked=NO)
-FAILED = replace(NO, permission=Permission(answer=Answer.FAILED, why="it failed on worker-1"))
+FAILED = replace(NO, permission=Permission(answer=BoardAnswer.FAILED, why="it failed on worker-1"))
 MINUTE = 60.0
 
 
@@ -91,7 +91,7 @@ def test_waiting_node_polls_every_ten_minutes_but_hourly_if_change_has_failed() 
 
 
 def test_armed_node_without_board_keeps_daily_poll_interval() -> None:
-    off = replace(NO, permission=Permission(answer=Answer.OFF, why="no board"))
+    off = replace(NO, permission=Permission(answer=BoardAnswer.OFF, why="no board"))
     known = replace(WAITING, asked=off, membership=replace(SEEN, seen=False))
     assert seconds_until_next_poll(known, now=at(61)) > DAY / 2
 
@@ -136,7 +136,7 @@ def test_slot_is_released_after_cancelled_reboot() -> None:
 
 
 def test_reserved_slot_is_kept_until_the_reservation_expires() -> None:
-    held = Reservation(fingerprint=CLAIM.fingerprint, boot=trials.HERE, at=at(1), is_held=True)
+    held = TurnReservation(fingerprint=CLAIM.fingerprint, boot=trials.HERE, at=at(1), is_held=True)
     assert until_back(replace(PROVEN, reservation=held)) == SOON
     assert until_back(replace(PROVEN, reservation=replace(held, at=at(0)))) == 0
 
@@ -151,7 +151,7 @@ FAILED_HERE = replace(trials.RECOVERED, judged=trials.SOUND)
 
 
 def why(
-    trial: Trial, claim: ClaimedTurn | None = CLAIM, *, minute: int = 50, uptime: float = 2000.0
+    trial: Trial, claim: LastTakenTurn | None = CLAIM, *, minute: int = 50, uptime: float = 2000.0
 ) -> str:
     return why_keep_fleetlock_slot(trial, claim, now=at(minute), uptime=uptime)
 
@@ -187,13 +187,13 @@ def test_slot_is_kept_without_a_sound_verdict(verdict: Verdict | None) -> None:
 
 
 @pytest.mark.parametrize("running", [None, trials.GOOD])
-def test_slot_is_kept_while_known_good_is_not_running(running: BootTarget | None) -> None:
+def test_slot_is_kept_while_known_good_is_not_running(running: BootSetWithEntry | None) -> None:
     assert why(replace(BLESSED, running=running)) == "what runs is not the known-good"
 
 
 def pause_with(report: Entry, soak: float, now: str) -> float:
     """Return the pause after a poll of a node that has accepted the change."""
-    report = replace(report, boot=boot_digest(BLESSED))
+    report = replace(report, boot=boot_id_on_board(BLESSED))
     last = PollState(boot=BLESSED.boot, entry=report, soak=soak)
     membership = BoardMembership(seen=True, looked_at=now, claim=CLAIM)
     return seconds_until_next_poll(
@@ -222,14 +222,14 @@ def test_polls_thin_out_after_the_end_of_a_soak(
 
 def test_refusal_of_a_rehearsal_and_a_recall_are_news() -> None:
     for known in (
-        replace(IDLE, refused=says("", ReportKind.REFUSED)),
+        replace(IDLE, refused=says("", BoardReportKind.REFUSED)),
         replace(IDLE, trial=RECALLED, asked=GO),
     ):
         assert seconds_until_next_poll(known, now=at(60)) == 0
 
 
 def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
-    entry = replace(SOUND, boot=boot_digest(BLESSED))
+    entry = replace(SOUND, boot=boot_id_on_board(BLESSED))
     known = replace(
         IDLE,
         trial=BLESSED,

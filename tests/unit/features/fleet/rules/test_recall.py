@@ -10,19 +10,26 @@ from tests.unit.core.trial.next_boots import NEXT_BOOT, describe_reboot_obstacle
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
 from tests.unit.features.fleet.rules.samples import KERNEL, NEW, altered, at, board, says
 from trialboot.core.rollout.armed_update import find_fleet_refusal
-from trialboot.core.rollout.board import ENOUGH, BoardMembership, Gate, LastAnswer, Recall, Rules
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Answer, ReportKind
+from trialboot.core.rollout.board import (
+    ENOUGH,
+    BoardMembership,
+    BoardSettings,
+    Gate,
+    LastBoardAnswer,
+    Recall,
+)
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.etcd_quorum import new_quorum_turn
-from trialboot.features.fleet.rules.poll import PollDecision, decide_entry_and_permission
+from trialboot.features.fleet.rules.board_poll import PollDecision, decide_entry_and_permission
+from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
 from trialboot.features.fleet.rules.poll_times import (
     SOON,
     LocalFleetState,
     seconds_until_next_poll,
 )
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good, why_recall_impossible
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 RUNNING = f"kernel {trials.NEW.boot_set.release}"
 BACK = flat_replace(RECALLED, wants_reboot="", running=trials.GOOD)
@@ -44,26 +51,31 @@ def going(node: str) -> Entry:
 
 
 def returned(count: int) -> list[Entry]:
-    return [altered(going(f"back-{number}"), said=ReportKind.SOUND) for number in range(count)]
+    return [
+        altered(going(f"back-{number}"), said=BoardReportKind.SOUND) for number in range(count)
+    ]
 
 
-def asked_of(result: PollDecision) -> LastAnswer:
-    return LastAnswer(at=at(60), permission=result.permission, return_turn=result.return_turn)
+def asked_of(result: PollDecision) -> LastBoardAnswer:
+    return LastBoardAnswer(at=at(60), permission=result.permission, return_turn=result.return_turn)
 
 
 def test_recalled_change_is_not_tried_even_with_an_open_gate() -> None:
     answer = decide_permission(
-        board(rules=Rules(gate=Gate.OPEN, recall=(KERNEL,))), "me", NEW, now=at(0)
+        board(rules=BoardSettings(gate=Gate.OPEN, recall=(KERNEL,))), "me", NEW, now=at(0)
     )
-    assert (answer.answer, answer.why) == (Answer.FAILED, "the operator has recalled kernel 2")
+    assert (answer.answer, answer.why) == (
+        BoardAnswer.FAILED,
+        "the operator has recalled kernel 2",
+    )
     fixed = replace(NEW, parts=("kernel 21 build",))
     assert decide_permission(
-        board(rules=Rules(recall=(KERNEL,))), "me", fixed, now=at(0)
+        board(rules=BoardSettings(recall=(KERNEL,))), "me", fixed, now=at(0)
     ).is_granted
 
 
 def test_recall_matches_known_good_by_kernel_release_or_by_changed_part() -> None:
-    by_kernel, by_part = Rules(recall=(RUNNING,)), Rules(recall=(KERNEL,))
+    by_kernel, by_part = BoardSettings(recall=(RUNNING,)), BoardSettings(recall=(KERNEL,))
     assert find_recall_of_known_good(by_kernel, BLESSED, None) == Recall(
         fingerprint=CLAIM.fingerprint, part=RUNNING
     )
@@ -83,7 +95,7 @@ def test_recall_is_refused_if_previous_known_good_has_same_kernel() -> None:
 
 def test_second_recalled_node_waits_until_first_is_rolled_back_and_sound() -> None:
     first = going("a")
-    assert [each.said for each in first.all_reports] == [ReportKind.NEXT]
+    assert [each.said for each in first.all_reports] == [BoardReportKind.NEXT]
     assert may_go(poll("a", first))
     assert not may_go(poll("b", first))
     assert poll("a", first, trial=replace(BACK, judged=None)).entry == first
@@ -104,7 +116,7 @@ def test_concurrent_rollbacks_are_limited_to_number_of_completed_ones() -> None:
     assert not may_go(poll("c", going("a"), going("b"), *returned(2)))
     last = poll("c", *returned(ENOUGH))
     assert (may_go(last), last.entry) == (True, None)
-    hurry = board(going("a"), rules=Rules(gate=Gate.OPEN))
+    hurry = board(going("a"), rules=BoardSettings(gate=Gate.OPEN))
     assert may_go(decide_entry_and_permission(hurry, this_node(RECALLED), now=at(60)))
 
 
@@ -150,21 +162,21 @@ def test_turn_to_go_back_lasts_until_the_node_is_back_and_sound(trial: Trial) ->
 
 
 def test_return_is_dated_once_and_counts_for_a_week() -> None:
-    back = altered(going("a"), said=ReportKind.SOUND, at=at(90))
+    back = altered(going("a"), said=BoardReportKind.SOUND, at=at(90))
     assert poll("a", going("a"), trial=BACK, now=at(90)).entry == back
     assert poll("a", back, trial=BACK, now="2026-01-08T00:00:00Z").entry == back
     assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
 
 
 @pytest.mark.parametrize(
-    "own", [says("a", ReportKind.NEXT), altered(going("a"), said=ReportKind.SOUND)]
+    "own", [says("a", BoardReportKind.NEXT), altered(going("a"), said=BoardReportKind.SOUND)]
 )
 def test_neither_a_request_nor_an_earlier_return_is_a_turn_to_go_back(own: Entry) -> None:
     assert not may_go(poll("a", own, going("b")))
 
 
 @pytest.mark.parametrize(
-    "other", [says("b", ReportKind.NEXT), new_quorum_turn("b", BLESSED, at(50))]
+    "other", [says("b", BoardReportKind.NEXT), new_control_plane_turn("b", BLESSED, at(50))]
 )
 def test_worker_goes_back_whatever_other_reboots_are_due(other: Entry) -> None:
     assert may_go(poll("a", other))

@@ -18,10 +18,15 @@ from tests.unit.features.fleet.rules.rollout import (
 )
 from tests.unit.features.fleet.rules.samples import says
 from trialboot.core.rollout.board import ENOUGH, BoardUpdate
-from trialboot.core.shared_terms import ReportKind
-from trialboot.features.fleet.rules import board_entry, decision, report_evidence, trial_report
-from trialboot.features.fleet.rules.board_entry import ThisNode
-from trialboot.features.fleet.rules.poll import (
+from trialboot.core.status_enums import BoardReportKind
+from trialboot.features.fleet.rules import (
+    board_entry,
+    evidence_on_update,
+    trial_report,
+    turn_decision,
+)
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
     has_own_entry_changed,
@@ -93,7 +98,9 @@ def test_repeated_poll_is_idempotent_and_leaves_nothing_to_publish(nature: str) 
     for words, number, node in looks:
         seen, name = story.board(words), str(number)
         wanted, claim = story.candidate(number, node.has), story.claim(number, node)
-        member = ThisNode(node=name, trial=node.trial, claim=claim, wanted=wanted, must_call=True)
+        member = OwnNodeFacts(
+            node=name, trial=node.trial, claim=claim, wanted=wanted, must_call=True
+        )
         found = decide_entry_and_permission(seen, member, now=NOW)
         settled = seen.with_entry(name, found.entry)
         assert decide_entry_and_permission(settled, member, now=NOW).entry == found.entry
@@ -108,13 +115,13 @@ def test_earlier_failures_do_not_block_the_next_candidate(more: BoardUpdate) -> 
 
 
 def test_rollout_does_not_stall_just_below_success_threshold() -> None:
-    proven = tuple(says(f"note.{n}", ReportKind.SOUND, like="a") for n in range(ENOUGH - 1))
+    proven = tuple(says(f"note.{n}", BoardReportKind.SOUND, like="a") for n in range(ENOUGH - 1))
     assert not _stuck(Rollout("aa", moody="a", witnesses=proven))
 
 
 # --- a wrong rule is found out ------------------------------------------------------------------
 
-RULES = (decision, report_evidence, board_entry, trial_report, rollout)
+RULES = (turn_decision, evidence_on_update, board_entry, trial_report, rollout)
 MUTANTS = {mutant.name: mutant for module in RULES for mutant in mutants_of(module)}
 BAD_TWICE = {
     "the board takes what was decided by an older one": (
@@ -122,7 +129,7 @@ BAD_TWICE = {
         "node -> node"
     ),
     "nobody waits for a node that tries it": (
-        "decision._holds_turn: return other.is_under_way or "
+        "turn_decision._holds_turn: return other.is_under_way or "
         "_has_requested_reboot_first(asked, other) -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
@@ -141,11 +148,11 @@ STUCK = {
         "claim, now) -> True"
     ),
     "a success counts as trying for ever": (
-        "decision._holds_turn: return not is_confirmed_success(other, "
+        "turn_decision._holds_turn: return not is_confirmed_success(other, "
         "board.rules, asked.now) -> return True"
     ),
     "nobody is ever late enough": (
-        f"decision._start_singly: {_AGE} < asked.late -> {_AGE} >= asked.late"
+        f"turn_decision._start_singly: {_AGE} < asked.late -> {_AGE} >= asked.late"
     ),
 }
 
@@ -164,5 +171,5 @@ def test_rollout_model_catches_mutant_that_stalls_good_candidate(name: str) -> N
 
 def test_rollout_model_catches_mutant_that_deadlocks_failed_nodes() -> None:
     rule = "unless and {*unless} <= {*candidate.parts}"
-    with MUTANTS[f"report_evidence._applies_to: {rule} -> False"].alive():
+    with MUTANTS[f"evidence_on_update._applies_to: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))

@@ -23,26 +23,26 @@ from tests.unit.features.fleet.rules.clusters import (
     soaking,
 )
 from tests.unit.features.fleet.rules.samples import at
-from trialboot.core.rollout.entries import Entry
-from trialboot.core.shared_terms import Phase, ReportKind
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.board_format import parse_board
-from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node
+from trialboot.features.fleet.rules.budget_usage import (
+    count_nodes_long_without_turn,
+    find_next_nodes,
+    find_users_of_budget,
+)
+from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node
 from trialboot.features.fleet.rules.rollout_overview import (
-    ChangeProgress,
     NodeRolloutStatus,
+    UpdateProgress,
     derive_node_statuses,
     find_unmatched_settings,
     summarize_changes,
     with_node_facts,
 )
-from trialboot.features.fleet.rules.rollout_pace import (
-    count_nodes_left_behind,
-    find_next_nodes,
-    find_users_of_budget,
-)
 
 
-def read(sample: Sample) -> tuple[list[NodeRolloutStatus], list[ChangeProgress]]:
+def read(sample: Sample) -> tuple[list[NodeRolloutStatus], list[UpdateProgress]]:
     board = None if sample.board is None else parse_board(sample.board, "1")
     found = derive_node_statuses([*map(parse_node, sample.nodes)], board, NOW)
     return found, summarize_changes(found, board, NOW)
@@ -91,7 +91,7 @@ def test_waiting_node_shows_end_time_only_for_time_based_waits(name: str, until:
 
 def test_node_configured_to_go_late_is_shown_with_end_of_its_delay() -> None:
     late = node("w2", replace(ARMED, late=7200, since=at(30)))
-    proven = Sample([node("w1", BLESSED), late], data(report("w1", ReportKind.SOUND, 10)))
+    proven = Sample([node("w1", BLESSED), late], data(report("w1", BoardReportKind.SOUND, 10)))
     assert read(proven)[0][1].until == at(130)
     assert standing(late).until == at(150)
 
@@ -102,14 +102,15 @@ def test_soaking_node_counts_as_recalled_at_once() -> None:
 
 def test_node_whose_application_fails_after_its_soak_is_unhealthy() -> None:
     found = standing(
-        node("w1", BLESSED), report("w1", ReportKind.SOUND, 5, unwell=True, why="a/b")
+        node("w1", BLESSED), report("w1", BoardReportKind.SOUND, 5, unwell=True, why="a/b")
     )
     assert (found.stage, found.why) == ("unhealthy", "a/b")
 
 
 def test_soak_of_cordoned_node_shows_no_end_time() -> None:
     found = standing(
-        node("w1", BLESSED), report("w1", ReportKind.SOUND, 59, soaking=True, why="it is cordoned")
+        node("w1", BLESSED),
+        report("w1", BoardReportKind.SOUND, 59, soaking=True, why="it is cordoned"),
     )
     assert (found.stage, found.why, found.until) == ("soaking", "it is cordoned", "")
 
@@ -122,16 +123,18 @@ def test_node_not_ready_15_minutes_into_trial_is_shown_as_silent(
     minute: int, stage: str, *, ready: bool
 ) -> None:
     gone = node("w1", ARMED, "TrialAhead", ready=ready)
-    assert standing(gone, report("w1", ReportKind.TRYING, minute)).stage == stage
+    assert standing(gone, report("w1", BoardReportKind.TRYING, minute)).stage == stage
 
 
 def test_node_with_reserved_turn_is_shown_as_trying() -> None:
-    found = standing(node("w1", ARMED), report("w1", ReportKind.TRYING, 59))
+    found = standing(node("w1", ARMED), report("w1", BoardReportKind.TRYING, 59))
     assert (found.stage, found.why) == ("trying", "it has its turn")
 
 
 def test_node_is_shown_as_failed_even_if_its_board_entry_still_says_trying() -> None:
-    assert standing(node("w1", RECOVERED), report("w1", ReportKind.TRYING, 55)).stage == "failed"
+    assert (
+        standing(node("w1", RECOVERED), report("w1", BoardReportKind.TRYING, 55)).stage == "failed"
+    )
 
 
 def test_earlier_failure_is_not_attributed_to_running_trial() -> None:
@@ -149,13 +152,15 @@ def test_stage_ignores_board_if_node_goes_alone_or_change_is_unknown_or_unarmed(
 def test_stage_of_node_with_older_trialboot_is_taken_from_its_newest_report() -> None:
     older = node("w1")
     assert standing(older).stage == "steady"
-    assert standing(older, report("w1", ReportKind.NEXT, 5)).stage == "cleared"
-    assert standing(older, report("w1", ReportKind.SOUND, 5)).stage == "steady"
+    assert standing(older, report("w1", BoardReportKind.NEXT, 5)).stage == "cleared"
+    assert standing(older, report("w1", BoardReportKind.SOUND, 5)).stage == "steady"
     assert standing(node("w1", None, "NetworkWorse")).stage == "worse"
 
 
 def test_notes_and_results_of_deleted_nodes_are_not_listed_as_nodes() -> None:
-    board = data(FAILURE) | {"note.staging": data(report("a", ReportKind.TRYING, 5))["node.a"]}
+    board = data(FAILURE) | {
+        "note.staging": data(report("a", BoardReportKind.TRYING, 5))["node.a"]
+    }
     assert [each.node.name for each in read(Sample(WAITERS, board))[0]] == ["w2", "w3"]
 
 
@@ -171,7 +176,7 @@ def test_only_the_last_finished_change_is_listed() -> None:
 
 
 def test_empty_node_object_is_parsed_with_defaults() -> None:
-    assert parse_node({}) == ClusterNode(name="", is_ready=False)
+    assert parse_node({}) == ParsedNodeObject(name="", is_ready=False)
 
 
 def test_retry_annotation_is_parsed_from_node_object() -> None:
@@ -205,7 +210,7 @@ def test_who_uses_the_budget_and_who_is_next(name, users, following, late):
     board = with_node_facts(board, [each.node for each in found])
     assert find_users_of_budget(found, board, NOW) == users
     assert [each.node.name for each in find_next_nodes(found)] == following
-    assert count_nodes_left_behind(found, board, NOW) == late
+    assert count_nodes_long_without_turn(found, board, NOW) == late
 
 
 def test_soaking_node_that_is_not_ready_is_silent_before_its_soak_is_due():

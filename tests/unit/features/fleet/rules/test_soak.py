@@ -15,11 +15,11 @@ from tests.unit.features.fleet.rules.nodes import (
     this_node,
 )
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
-from trialboot.core.facts import BootId
-from trialboot.core.rollout.board import BoardMembership, Permission, Rules
-from trialboot.core.rollout.entries import Entry, Proven
-from trialboot.core.shared_terms import Answer, ReportKind
-from trialboot.core.trial.boot_end import BootEnd, Ending
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.rollout.board import BoardMembership, BoardSettings, Permission
+from trialboot.core.rollout.board_entries import Entry, Proven
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
+from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_entry import (
     build_own_entry,
@@ -27,16 +27,16 @@ from trialboot.features.fleet.rules.board_entry import (
     merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.poll import PollState
+from trialboot.features.fleet.rules.board_poll import PollState
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SOON,
     LocalFleetState,
     seconds_until_next_poll,
 )
-from trialboot.features.fleet.rules.soak import SoakObservation, restart_age_after_reset
-from trialboot.features.fleet.rules.waits import FleetWait
+from trialboot.features.fleet.rules.soak import SoakObservation, reset_success_age_after_crash
+from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 WELL, CORDONED = SoakObservation(), SoakObservation(out_of_service="it is cordoned")
 STUCK = SoakObservation(trouble="pods do not start")
@@ -51,7 +51,7 @@ def poll(
     soak: float = 1800,
 ) -> Entry:
     """Return the first node's entry after a poll, as other nodes read it from the board."""
-    found = board(*filter(None, (before,)), rules=Rules(soak=soak))
+    found = board(*filter(None, (before,)), rules=BoardSettings(soak=soak))
     entry = build_own_entry(found, this_node(trial, observed=seen), now=at(minute))
     assert entry is not None
     return parse_board({"node.me": serialize_entry(entry)}, "1").entries[0]
@@ -73,12 +73,14 @@ def test_next_node_gets_permission_once_soak_is_confirmed() -> None:
 
 def test_unconfirmed_soak_blocks_fleet_and_reason_names_unresponsive_node() -> None:
     answer = next_node(BEGUN, 1400)
-    assert (answer.answer, answer.why[:20]) == (Answer.WAIT, "me is not reporting:")
+    assert (answer.answer, answer.why[:20]) == (BoardAnswer.WAIT, "me is not reporting:")
     assert poll(BEGUN, 60, seen=None) == BEGUN
 
 
 def test_soak_is_serialized_as_trying_until_confirmed_for_backward_compatibility() -> None:
-    beside_failure = merge_reports_into_entry(BEGUN, says("me", ReportKind.WORSE, 0, "kernel 1"))
+    beside_failure = merge_reports_into_entry(
+        BEGUN, says("me", BoardReportKind.WORSE, 0, "kernel 1")
+    )
     assert beside_failure is not None
     assert json.loads(serialize_entry(beside_failure))["is"] == "trying"
     written = json.loads(serialize_entry(CONFIRMED))
@@ -86,7 +88,7 @@ def test_soak_is_serialized_as_trying_until_confirmed_for_backward_compatibility
 
 
 def test_success_from_older_trialboot_permits_next_node_after_soak_time() -> None:
-    old = says("old", ReportKind.SOUND, 20)
+    old = says("old", BoardReportKind.SOUND, 20)
     assert [next_node(old, minute).is_granted for minute in (49, 50)] == [False, True]
 
 
@@ -125,7 +127,7 @@ def test_pod_problems_or_unsure_verdict_delay_soak_confirmation(
 
 def test_worse_verdict_is_a_failure_only_until_soak_is_confirmed() -> None:
     broken = replace(BLESSED, judged=trials.WORSE)
-    assert poll(BEGUN, 600, trial=broken).said is ReportKind.WORSE
+    assert poll(BEGUN, 600, trial=broken).said is BoardReportKind.WORSE
     assert poll(CONFIRMED, 600, WELL, broken) == replace(CONFIRMED, unwell=True)
 
 
@@ -139,7 +141,7 @@ def test_zero_soak_time_confirms_success_without_checks() -> None:
 
 def test_crash_after_confirmed_soak_still_blocks_the_fleet() -> None:
     crashed = poll(CONFIRMED, 600, trial=CRASHED)
-    assert next_node(crashed, 600).answer is Answer.FAILED
+    assert next_node(crashed, 600).answer is BoardAnswer.FAILED
     assert "has crashed once" in crashed.why
     assert poll(crashed, 700, trial=CRASHED) == crashed
     moved_on = this_node(CRASHED, claim=None)
@@ -203,11 +205,11 @@ def test_empty_soaks_let_one_node_go_at_a_time() -> None:
     assert poll(BEGUN, 50, EMPTY) == IDLE
     many = [replace(IDLE, node=str(n), rechecked=True) for n in range(20)]
     assert why_third(*many) == "passed on 20: this node is next"
-    assert why_third(*many, says("a", ReportKind.TRYING, 590)) == "a tries it first"
+    assert why_third(*many, says("a", BoardReportKind.TRYING, 590)) == "a tries it first"
 
 
 def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> None:
-    assert why_third(IDLE, SECOND) == FleetWait.RECHECK.describe("me")
+    assert why_third(IDLE, SECOND) == BoardWaitReason.RECHECK.describe("me")
     assert watch(IDLE, EMPTY, at(74)) == watch(IDLE, CORDONED, at(75)) == IDLE
     rechecked = replace(IDLE, rechecked=True)
     assert watch(IDLE, EMPTY, at(75)) == watch(IDLE, STUCK, "2026-02-01T00:00:00Z") == rechecked
@@ -216,19 +218,21 @@ def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> 
 
 def test_idle_node_soaks_again_when_load_comes() -> None:
     assert poll(IDLE, 70) == replace(BEGUN, at=at(70), since=IDLE.at)
-    assert poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).said is ReportKind.WORSE
+    assert (
+        poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).said is BoardReportKind.WORSE
+    )
 
 
 @pytest.mark.parametrize("entry", [IDLE, CONFIRMED])
 def test_trouble_takes_a_success_back_and_holds_all_until_it_ends(entry: Entry) -> None:
-    back, proofs = poll(entry, 70, STUCK), [says(str(n), ReportKind.SOUND) for n in range(16)]
-    assert why_third(back, *proofs) == FleetWait.STALLED.describe("me", STUCK.trouble)
+    back, proofs = poll(entry, 70, STUCK), [says(str(n), BoardReportKind.SOUND) for n in range(16)]
+    assert why_third(back, *proofs) == BoardWaitReason.STALLED.describe("me", STUCK.trouble)
     assert poll(back, 80) == replace(CONFIRMED, at=at(50), since=entry.at)
 
 
 def test_board_without_budget_keeps_the_released_pace() -> None:
     now = "2026-01-03T01:00:00Z"
-    trying = [replace(says(str(n), ReportKind.TRYING), at=now) for n in range(9)]
+    trying = [replace(says(str(n), BoardReportKind.TRYING), at=now) for n in range(9)]
     aged = replace(CONFIRMED, days=2)
     assert watch(CONFIRMED, WELL, now) == aged
     for seen, trial in ((EMPTY, BLESSED), (WELL, NOT_SURE)):
@@ -243,9 +247,9 @@ def test_board_without_budget_keeps_the_released_pace() -> None:
 
 def test_days_count_from_the_last_reset_also_after_the_watch() -> None:
     end = BootEnd(
-        boot="a", found_in="b", at="2026-01-03T00:00:00Z", release="", how=Ending.UNKNOWN
+        boot="a", found_in="b", at="2026-01-03T00:00:00Z", release="", how=BootEndKind.UNKNOWN
     )
-    reset = restart_age_after_reset(replace(CONFIRMED, days=2), end)
+    reset = reset_success_age_after_crash(replace(CONFIRMED, days=2), end)
     times = ("2026-01-03T23:00:00Z", "2026-01-04T00:00:00Z", "2026-02-01T00:00:00Z")
     assert [reset.days, *(watch(reset, WELL, now).days for now in times)] == [0, 0, 1, 6]
 
@@ -263,11 +267,11 @@ def test_worse_verdict_without_proof_is_an_inconclusive_failure_until_proof_come
     inconclusive = poll(BEGUN, 30, trial=locked_up)
     assert poll(inconclusive, 40, trial=locked_up) == inconclusive
     assert [next_node(inconclusive, minute).answer for minute in (89, 90)] == [
-        Answer.WAIT,
-        Answer.GO,
+        BoardAnswer.WAIT,
+        BoardAnswer.GO,
     ]
     for trial in (replace(BLESSED, judged=trials.WORSE), CRASHED):
-        assert next_node(poll(inconclusive, 40, trial=trial), 600).answer is Answer.FAILED
+        assert next_node(poll(inconclusive, 40, trial=trial), 600).answer is BoardAnswer.FAILED
     strict = this_node(locked_up, second_trial=False)
     assert build_own_entry(board(BEGUN), strict, now=at(30)) == replace(inconclusive, doubts=0)
 
@@ -280,13 +284,13 @@ def test_retry_withdraws_trouble_that_lasts(trial: Trial) -> None:
 
 
 def test_days_in_another_node_group_do_not_widen_this_one() -> None:
-    other = replace(says("a", ReportKind.SOUND, like="mlx"), days=6)
-    assert why_third(other, says("b", ReportKind.TRYING, 590)) == "b tries it first"
+    other = replace(says("a", BoardReportKind.SOUND, like="mlx"), days=6)
+    assert why_third(other, says("b", BoardReportKind.TRYING, 590)) == "b tries it first"
 
 
 def test_trouble_outlasts_a_drain_and_the_next_update() -> None:
     stalled, moved_on = poll(BEGUN, 50, STUCK), this_node(BLESSED, claim=None)
     assert poll(stalled, 60, CORDONED) == stalled
-    failure = replace(says("me", ReportKind.WORSE, 20), why=STUCK.trouble)
+    failure = replace(says("me", BoardReportKind.WORSE, 20), why=STUCK.trouble)
     for before in (stalled, failure):
         assert build_own_entry(board(before), moved_on, now=at(70)) == failure

@@ -18,7 +18,7 @@ from tests.unit.features.fleet.rules.applications import (
 )
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.checks.application_health import learn_usual_application_health
-from trialboot.core.sample.cluster_view import Crash, NodePod, PodContainer
+from trialboot.core.sample.cluster_view import ContainerCrash, NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import (
     add_passed_applications,
@@ -161,7 +161,9 @@ def test_ignored_application_neither_fails_nor_is_missed() -> None:
 
 def crashed(restarts: int, seconds: float = 900) -> Pods:
     return apps(
-        "a", bound_at=at(0), crash=Crash(at=at(45), after_seconds=seconds, restarts=restarts)
+        "a",
+        bound_at=at(0),
+        crash=ContainerCrash(at=at(45), after_seconds=seconds, restarts=restarts),
     )
 
 

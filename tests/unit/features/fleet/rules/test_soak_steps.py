@@ -8,24 +8,24 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, this_node
 from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, soaking
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, altered, at, board
-from trialboot.core.facts import BootId
-from trialboot.core.rollout.board import Rules
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.rollout.board import BoardSettings
 from trialboot.features.fleet.rules.board_entry import build_own_entry, is_soaking
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
-    boot_digest,
+    boot_id_on_board,
     recheck_success,
 )
 
 REBOOTED = replace(BLESSED, boot=BootId("another"))
 WELL, STUCK = SoakObservation(), SoakObservation(trouble="stuck")
 CORDONED = SoakObservation(out_of_service="cordoned")
-BEGUN = replace(soaking(20), boot=boot_digest(BLESSED))
+BEGUN = replace(soaking(20), boot=boot_id_on_board(BLESSED))
 CONFIRMED = altered(BEGUN, soaking=False)
 STALLED = altered(BEGUN, why="stuck")
 NOW = at(100)
-BEGUN_AGAIN = replace(soaking(100), boot=boot_digest(REBOOTED))
+BEGUN_AGAIN = replace(soaking(100), boot=boot_id_on_board(REBOOTED))
 STEPS = {
     "it is confirmed": (BEGUN, BLESSED, WELL, CONFIRMED),
     "a cordon stops it": (BEGUN, BLESSED, CORDONED, replace(soaking(100), why="cordoned")),
@@ -66,7 +66,7 @@ WATCHES = {
 
 @pytest.mark.parametrize(("before", "trial", "seen", "after"), STEPS.values(), ids=STEPS)
 def test_step_of_a_soak(before, trial, seen, after):
-    assert advance_soak(before, trial, seen, Rules(), NOW) == after
+    assert advance_soak(before, trial, seen, BoardSettings(), NOW) == after
 
 
 @pytest.mark.parametrize(("before", "trial", "seen", "after"), WATCHES.values(), ids=WATCHES)
@@ -75,7 +75,7 @@ def test_step_of_a_watch(before, trial, seen, after):
 
 
 def test_soak_of_zero_ends_stall_and_watch():
-    rules = Rules(soak=0)
+    rules = BoardSettings(soak=0)
     assert advance_soak(STALLED, BLESSED, STUCK, rules, NOW) == CONFIRMED
     assert recheck_success(board(rules=rules), CONFIRMED, BLESSED, STUCK, NOW) == CONFIRMED
 

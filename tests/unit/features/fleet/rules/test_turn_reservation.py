@@ -6,15 +6,15 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, waiting_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
-from trialboot.core.facts import BootId
-from trialboot.core.rollout.board import Gate, Rules
-from trialboot.core.shared_terms import IN_VAIN, Phase, ReportKind
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.rollout.board import BoardSettings, Gate
+from trialboot.core.status_enums import IN_VAIN, BoardReportKind, Phase
+from trialboot.features.fleet.rules.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turn_reservation import (
+    count_shutdown_without_board_answer,
     expects_no_fleet_answer_at_shutdown,
     has_reboot_skipped_candidate,
-    increment_unanswered_shutdowns,
     release_reservation,
     renew_reservation,
     reservation_for_this_boot,
@@ -49,16 +49,16 @@ def test_reservation_ends_on_blessing_or_new_candidate_or_retry() -> None:
 def test_other_nodes_wait_until_reserved_turn_ends() -> None:
     entry = decide_entry_and_permission(board(), replace(RESERVED, claim=CLAIM), now=at(10)).entry
     assert entry is not None
-    assert [each.said for each in entry.all_reports] == [ReportKind.TRYING]
+    assert [each.said for each in entry.all_reports] == [BoardReportKind.TRYING]
     assert decide_permission(board(entry), "other", NEW, now=at(50)).why == "me tries it first"
     assert decide_entry_and_permission(board(entry), waiting_node(), now=at(71)).entry is None
 
 
 def test_reserved_turn_is_revoked_only_by_failure_or_closed_gate() -> None:
     boards = (
-        board(says("a", ReportKind.TRYING)),
-        board(says("a", ReportKind.WORSE)),
-        board(rules=Rules(gate=Gate.CLOSED)),
+        board(says("a", BoardReportKind.TRYING)),
+        board(says("a", BoardReportKind.WORSE)),
+        board(rules=BoardSettings(gate=Gate.CLOSED)),
     )
     given = [
         decide_entry_and_permission(each, RESERVED, now=at(20)).permission.is_granted
@@ -82,8 +82,8 @@ def test_reboot_requests_stop_after_two_reservations_lead_to_no_trial() -> None:
 
 
 def test_node_stops_expecting_fleet_answer_at_shutdown_after_unanswered_requests() -> None:
-    once = increment_unanswered_shutdowns(None, WAITING, trials.NEW, at(10))
-    twice = increment_unanswered_shutdowns(once, SECOND, trials.NEW, at(20))
+    once = count_shutdown_without_board_answer(None, WAITING, trials.NEW, at(10))
+    twice = count_shutdown_without_board_answer(once, SECOND, trials.NEW, at(20))
     for control_plane, expected in ((True, [False, True, True]), (False, [False, False, True])):
         found = [
             expects_no_fleet_answer_at_shutdown(each, control_plane=control_plane)
@@ -110,6 +110,6 @@ def test_renewed_reservation_counts_from_now_and_in_this_boot() -> None:
 
 
 def test_unanswered_shutdown_is_no_missed_turn() -> None:
-    assert increment_unanswered_shutdowns(HELD, WAITING, trials.NEW, at(90)) == replace(
+    assert count_shutdown_without_board_answer(HELD, WAITING, trials.NEW, at(90)) == replace(
         HELD, at=at(90), is_held=False, unanswered=1
     )

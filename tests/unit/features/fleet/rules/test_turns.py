@@ -7,28 +7,34 @@ import pytest
 from tests.unit.features.fleet.rules.nodes import BLESSED, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
-from trialboot.core.rollout.board import Rules
-from trialboot.core.rollout.entries import Trying
-from trialboot.core.shared_terms import Answer, ReportKind
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.etcd_quorum import new_quorum_turn
-from trialboot.features.fleet.rules.poll import decide_entry_and_permission
-from trialboot.features.fleet.rules.report_evidence import find_following_trial
+from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.rollout.board_entries import Trying
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
+from trialboot.features.fleet.rules.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
+from trialboot.features.fleet.rules.evidence_on_update import find_next_trial_of_other_node
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
-GO, WAIT, FAILED = Answer.GO, Answer.WAIT, Answer.FAILED
+GO, WAIT, FAILED = BoardAnswer.GO, BoardAnswer.WAIT, BoardAnswer.FAILED
 NOW = at(600)
 BOTH = replace(NEW, parts=(FIRMWARE, KERNEL))
-PROVEN = others(ReportKind.SOUND)
-IDLE = replace(says("a", ReportKind.SOUND, 10), idle=True)
-FOREIGN = says("f", ReportKind.SOUND, like="gpu")
-SERVER_NEXT = replace(says("s", ReportKind.NEXT), control_plane=True)
-OFFER = replace(says("w", ReportKind.NEXT), volunteers=True)
-STALLED = altered(says("s", ReportKind.SOUND), soaking=True, boot="b", why="pods do not start")
-SERVER, CALLS, TOLERANT = {"control_plane": True}, {"calls": True}, {"rules": Rules(failures=2)}
+PROVEN = others(BoardReportKind.SOUND)
+IDLE = replace(says("a", BoardReportKind.SOUND, 10), idle=True)
+FOREIGN = says("f", BoardReportKind.SOUND, like="gpu")
+SERVER_NEXT = replace(says("s", BoardReportKind.NEXT), control_plane=True)
+OFFER = replace(says("w", BoardReportKind.NEXT), volunteers=True)
+STALLED = altered(
+    says("s", BoardReportKind.SOUND), soaking=True, boot="b", why="pods do not start"
+)
+SERVER, CALLS, TOLERANT = (
+    {"control_plane": True},
+    {"calls": True},
+    {"rules": BoardSettings(failures=2)},
+)
 
 
 def trying(count):
-    return [says(f"t{number}", ReportKind.TRYING, 590) for number in range(count)]
+    return [says(f"t{number}", BoardReportKind.TRYING, 590) for number in range(count)]
 
 
 def twice(report):
@@ -39,10 +45,14 @@ def twice(report):
 CASES = {
     "sixteen proofs let all go": ([*PROVEN, *trying(20)], {}, GO),
     "eight nodes with two proofs each do not": ([*map(twice, PROVEN[:8]), *trying(8)], {}, WAIT),
-    "a node holds one turn": ([*PROVEN[:2], twice(says("t", ReportKind.TRYING, 590))], {}, GO),
+    "a node holds one turn": (
+        [*PROVEN[:2], twice(says("t", BoardReportKind.TRYING, 590))],
+        {},
+        GO,
+    ),
     "a node stalls once": ([*PROVEN, twice(STALLED)], TOLERANT, GO),
     "only proofs under load tolerate a failure": (
-        [*(replace(each, idle=True) for each in PROVEN), says("b", ReportKind.WORSE)],
+        [*(replace(each, idle=True) for each in PROVEN), says("b", BoardReportKind.WORSE)],
         TOLERANT,
         FAILED,
     ),
@@ -53,33 +63,36 @@ CASES = {
     ),
     "another pool widens what this one has proven": ([PROVEN[0], FOREIGN, *trying(1)], {}, GO),
     "another pool does not overrule a rehearsal": (
-        [FOREIGN, says("r", ReportKind.REFUSED)],
+        [FOREIGN, says("r", BoardReportKind.REFUSED)],
         {},
         FAILED,
     ),
     "a server yields to a server's request": ([SERVER_NEXT], SERVER | CALLS, WAIT),
     "a worker waits for a server's trial": ([SERVER_NEXT.as_kind(Trying)], {}, WAIT),
     "a second trial yields to no request": (
-        [says("a", ReportKind.NEXT), replace(says("x", ReportKind.WORSE), doubts=1, retries=True)],
+        [
+            says("a", BoardReportKind.NEXT),
+            replace(says("x", BoardReportKind.WORSE), doubts=1, retries=True),
+        ],
         CALLS,
         GO,
     ),
     "a failure says more than a busy server": (
-        [says("a", ReportKind.WORSE), new_quorum_turn("s", BLESSED, NOW)],
+        [says("a", BoardReportKind.WORSE), new_control_plane_turn("s", BLESSED, NOW)],
         SERVER,
         FAILED,
     ),
     "a worker with part of the change is not first": ([OFFER], SERVER | {"wants": BOTH}, GO),
     "a worker with more of it is": ([replace(OFFER, candidate=BOTH)], SERVER, WAIT),
     "also after a proof in another pool": ([OFFER, FOREIGN], SERVER, WAIT),
-    "a proof under load needs no recheck": ([IDLE, says("b", ReportKind.SOUND, 50)], {}, GO),
+    "a proof under load needs no recheck": ([IDLE, says("b", BoardReportKind.SOUND, 50)], {}, GO),
     "firmware that failed with a kernel stays blocked": (
-        [says("a", ReportKind.WORSE, 0, *BOTH.parts)],
+        [says("a", BoardReportKind.WORSE, 0, *BOTH.parts)],
         {"wants": replace(NEW, parts=(FIRMWARE,))},
         FAILED,
     ),
     "half of an exception is none": (
-        [replace(says("a", ReportKind.WORSE), unless=(FIRMWARE, "argument x"))],
+        [replace(says("a", BoardReportKind.WORSE), unless=(FIRMWARE, "argument x"))],
         {"wants": BOTH},
         FAILED,
     ),
@@ -96,12 +109,12 @@ def test_answer(entries, how, expected):
 
 
 def test_idle_node_is_rechecked_after_the_next_soak_of_another_node():
-    own = replace(IDLE, earlier=(says("a", ReportKind.SOUND, 20, *BOTH.parts),))
-    following = says("c", ReportKind.SOUND, 40)
+    own = replace(IDLE, earlier=(says("a", BoardReportKind.SOUND, 20, *BOTH.parts),))
+    following = says("c", BoardReportKind.SOUND, 40)
     found = board(
-        own, says("b", ReportKind.TRYING, 30), says("d", ReportKind.SOUND, 50), following
+        own, says("b", BoardReportKind.TRYING, 30), says("d", BoardReportKind.SOUND, 50), following
     )
-    assert find_following_trial(found, IDLE) == following
+    assert find_next_trial_of_other_node(found, IDLE) == following
 
 
 def test_late_node_counts_its_delay_from_when_it_was_armed():
@@ -117,7 +130,7 @@ def test_late_node_counts_its_delay_from_when_it_was_armed():
 def test_worker_offers_to_go_first_despite_another_pool_and_withdraws_when_blocked():
     worker, old = (
         waiting_node("w", is_control_plane=False),
-        says("w", ReportKind.WORSE, 0, "kernel 1"),
+        says("w", BoardReportKind.WORSE, 0, "kernel 1"),
     )
     entry = decide_entry_and_permission(board(FOREIGN, old), worker, now=NOW).entry
     assert entry.all_reports == (old, replace(OFFER, at=NOW))
@@ -126,7 +139,8 @@ def test_worker_offers_to_go_first_despite_another_pool_and_withdraws_when_block
 
 def test_request_for_a_reboot_stays_while_another_node_tries():
     entry = replace(
-        says("me", ReportKind.WORSE, 0, "kernel 1"), earlier=(says("me", ReportKind.NEXT, 590),)
+        says("me", BoardReportKind.WORSE, 0, "kernel 1"),
+        earlier=(says("me", BoardReportKind.NEXT, 590),),
     )
     assert (
         decide_entry_and_permission(board(entry, *trying(1)), waiting_node(), now=NOW).entry

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, at, board
-from trialboot.core.board_update import BoardUpdate
-from trialboot.core.rollout.board import Budget, NodeFacts, Rules
-from trialboot.core.rollout.entries import Proven, Trying
+from trialboot.core.rollout.board import BoardSettings, Budget, NodeObjectFacts
+from trialboot.core.rollout.board_entries import Proven, Trying
+from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 OLDER = BoardUpdate(parts=(FIRMWARE, KERNEL), like="ice")
 LOADS = replace(OLDER, loads_firmware=True)
@@ -29,7 +29,7 @@ def count_allowed_turns(found, wanted):
     return granted
 
 
-@pytest.mark.parametrize("rules", [Rules(), Rules(budget=Budget(5))])
+@pytest.mark.parametrize("rules", [BoardSettings(), BoardSettings(budget=Budget(5))])
 def test_one_node_loads_the_file_first(rules):
     found = board(*successes(OLDER), rules=rules)
     assert count_allowed_turns(found, LOADS) == 1
@@ -38,13 +38,16 @@ def test_one_node_loads_the_file_first(rules):
 
 
 def test_nodes_do_not_wait_for_a_first_node_that_has_the_file_already():
-    assert count_allowed_turns(board(*successes(OLDER), rules=Rules(first=("w*",))), LOADS) == 1
+    assert (
+        count_allowed_turns(board(*successes(OLDER), rules=BoardSettings(first=("w*",))), LOADS)
+        == 1
+    )
 
 
 @pytest.mark.parametrize(("loaded_at", "goes"), [((), True), ((500,), False), ((1,), True)])
 def test_majority_of_servers_waits_from_the_first_real_load(loaded_at, goes):
     loaded = (x for minute in loaded_at for x in successes(LOADS, 1, minute, "s"))
-    found = board(*successes(OLDER, 2), *loaded, rules=Rules(servers_wait=7200))
-    found = replace(found, nodes=NodeFacts(servers=frozenset({"w0", "s0", "me"}), count=4))
+    found = board(*successes(OLDER, 2), *loaded, rules=BoardSettings(servers_wait=7200))
+    found = replace(found, nodes=NodeObjectFacts(servers=frozenset({"w0", "s0", "me"}), count=4))
     permission = decide_permission(found, "me", LOADS, now=at(600), control_plane=True)
     assert permission.is_granted is goes

@@ -9,13 +9,13 @@ from tests.unit.core.update import snapshots
 from tests.unit.core.update.snapshots import BEFORE, NEXT, TREE, USE
 from tests.unit.features.fleet.rules.samples import make_entry
 from trialboot.core.baseline.baseline import Baseline, BaselineCni
-from trialboot.core.facts import Package, Unknown
-from trialboot.core.file_tree import Tree
+from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.rollout.board import BoardUpdate
-from trialboot.core.shared_terms import ReportKind
-from trialboot.core.update.compare import list_boot_changes
-from trialboot.core.update.facts import Interface, ModuleFile
-from trialboot.core.update.snapshot import BootDetail
+from trialboot.core.status_enums import BoardReportKind
+from trialboot.core.update.compare_boots import list_boot_changes
+from trialboot.core.update.host_snapshot import BootSetDetails
+from trialboot.core.update.modules_and_devices import Interface, ModuleFile
 from trialboot.features.fleet.rules.board_format import (
     MAX_BYTES,
     MAX_OF_A_KIND,
@@ -33,20 +33,24 @@ KERNEL = replace(NEXT, build="#2 SMP Debian 6.2.1-1")
 INITRD = replace(BEFORE, boot_set=replace(BEFORE.boot_set, initrd="rebuilt"))
 
 
-def parts(after: BootDetail, before: BootDetail = BEFORE, *packages: Package) -> tuple[str, ...]:
+def parts(
+    after: BootSetDetails, before: BootSetDetails = BEFORE, *packages: Package
+) -> tuple[str, ...]:
     return identify_changed_parts(before, after, list_boot_changes(before, after, USE), packages)
 
 
-def with_words(words: str, detail: BootDetail = INITRD) -> BootDetail:
+def with_words(words: str, detail: BootSetDetails = INITRD) -> BootSetDetails:
     return replace(detail, boot_set=replace(detail.boot_set, command_line=words))
 
 
-def with_firmware(*files: tuple[str, str]) -> BootDetail:
+def with_firmware(*files: tuple[str, str]) -> BootSetDetails:
     changed = replace(INITRD.boot_set, firmware="other")
-    return replace(INITRD, boot_set=changed, firmware=Tree(files=files))
+    return replace(INITRD, boot_set=changed, firmware=HashedFileTree(files=files))
 
 
-def with_module(detail: BootDetail, path: str, version: str, srcversion: str = "") -> BootDetail:
+def with_module(
+    detail: BootSetDetails, path: str, version: str, srcversion: str = ""
+) -> BootSetDetails:
     file = ModuleFile(name="mlx5_core", path=path, version=version, srcversion=srcversion)
     return replace(detail, modules=replace(detail.modules, used=(file,)))
 
@@ -170,7 +174,7 @@ def test_largest_candidate_is_printable_and_fits_in_board_entry() -> None:
     assert sum(ROOM.values()) <= MAX_PARTS_BYTES
     entry = make_entry(
         node="a",
-        said=ReportKind.SOUND,
+        said=BoardReportKind.SOUND,
         at="2026-01-01T00:00:00Z",
         candidate=BoardUpdate(parts=found, like="b"),
     )

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from tests.unit.core.trial.incident import Node
 from tests.unit.core.trial.samples import GOOD, NEW, SOUND, UNSURE, WORSE
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.trial.events import Event, KeepFailed, SnapshotTaken
-from trialboot.core.trial.policy import Policy
-from trialboot.core.trial.values import BootTarget
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 
 A, B, C, D = map(BootId, ("boot-a", "boot-b", "boot-c", "boot-d"))
@@ -17,16 +17,16 @@ def at(minute: int) -> str:
     return f"2026-01-01T00:{minute:02}:00Z"
 
 
-def played(*steps: BootTarget | Verdict | Policy | Event) -> Node:
+def played(*steps: BootSetWithEntry | Verdict | TrialSettings | Event) -> Node:
     """Play a node, a minute a step: boot sets are booted, verdicts given, and events told."""
     node, boots = Node(), iter((A, B, C, D))
     for minute, now in enumerate(steps, 1):
         match now:
-            case BootTarget():
+            case BootSetWithEntry():
                 node.start(next(boots), now, at(minute))
             case Verdict():
                 node.judge(now, at(minute), 100.0 if node.boot == A else None)
-            case Policy():
+            case TrialSettings():
                 node.policy = now
             case _:
                 node.tell(replace(now, at=at(minute)))
@@ -69,7 +69,7 @@ STORIES = {
     "a candidate goes down before it is proven": ((*ON_TRIAL, GOOD), "a sound, b condemned"),
     "a candidate is booted once more": ((*ON_TRIAL, NEW), "a sound, b cut short, c on trial"),
     "observe mode ends a trial": (
-        (*ON_TRIAL, Policy(armed=False), ARMED[-1]),
+        (*ON_TRIAL, TrialSettings(armed=False), ARMED[-1]),
         "a sound, b cut short",
     ),
 }

@@ -27,18 +27,24 @@ from tests.unit.features.history.rules.stories import (
     at,
     played,
 )
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.shared_terms import Outcome, Phase
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Booted, Event
-from trialboot.core.trial.next_boot import NextBoot
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.values import NO_BOOT, DrillFault, DrillResult, Failure, TimelineEntry
+from trialboot.core.trial.state_types import (
+    NO_BOOT,
+    DrillFault,
+    DrillResult,
+    Failure,
+    TimelineEntry,
+)
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.rules.boots import (
     MAX_BOOTS,
     MAX_CHANGES,
     MAX_VERDICTS,
-    End,
+    BootResult,
     PastBoot,
     RunningBoot,
     merge_histories,
@@ -93,7 +99,11 @@ def test_empty_history_is_backfilled_from_trial_record() -> None:
     node.trial, node.boot, node.next_boot = TRIAL, TRIAL.boot, NEXT_BOOT
     node.remember("2026-12-21T05:00:00Z")
     trial, after = node.history
-    assert (trial.boot, trial.end, after.end) == (BAD_BOOT, End.CONDEMNED, End.RECOVERED)
+    assert (trial.boot, trial.end, after.end) == (
+        BAD_BOOT,
+        BootResult.CONDEMNED,
+        BootResult.RECOVERED,
+    )
     assert trial.verdicts[0].verdict.reasons == TRIAL.condemned[0].reasons
     assert trial.at == "2026-12-21T03:57:13Z"
     assert trial.changes == NEXT_BOOT.changes
@@ -118,7 +128,7 @@ def test_manual_rollback_is_recorded_as_a_failure_but_not_as_a_trial() -> None:
     )
     node.remember(at(5))
     (past,) = node.history
-    assert (past.end, past.why, past.trial) == (End.CONDEMNED, "by hand", False)
+    assert (past.end, past.why, past.trial) == (BootResult.CONDEMNED, "by hand", False)
 
 
 def test_history_is_capped_and_evicted_failure_is_not_added_again() -> None:
@@ -127,7 +137,7 @@ def test_history_is_capped_and_evicted_failure_is_not_added_again() -> None:
         node.start(BootId(f"later-{number}"), GOOD, f"2026-02-01T00:{number:02}:00Z")
         node.judge(SOUND, f"2026-02-01T00:{number:02}:30Z")
     assert len(node.history) == MAX_BOOTS
-    assert {past.end for past in node.history} == {End.SOUND}
+    assert {past.end for past in node.history} == {BootResult.SOUND}
 
 
 def test_repeated_verdicts_are_merged_into_most_detailed_one_and_list_is_capped() -> None:
@@ -189,10 +199,10 @@ NOW = RunningBoot(
 
 
 def test_recorded_outcome_is_kept_if_history_is_updated_without_a_verdict() -> None:
-    past = PastBoot(boot=A, at=at(1), release="6.1-good", end=End.SOUND)
+    past = PastBoot(boot=A, at=at(1), release="6.1-good", end=BootResult.SOUND)
     trial = Trial(boot=A, running=GOOD, story=(TimelineEntry(at=at(2), boot=A, text="seen"),))
     (kept,) = update_history((past,), trial, NOW)
-    assert (kept.end, kept.seconds, kept.story) == (End.SOUND, None, trial.story)
+    assert (kept.end, kept.seconds, kept.story) == (BootResult.SOUND, None, trial.story)
 
 
 def test_drill_result_is_recorded_on_the_boot_after_the_drill() -> None:
@@ -209,26 +219,28 @@ def test_drill_result_is_recorded_on_the_boot_after_the_drill() -> None:
 
 
 def test_merge_appends_only_boots_missing_from_restored_history() -> None:
-    sound = PastBoot(boot=A, at=at(1), release="6.1", end=End.SOUND)
-    failed = replace(sound, boot=B, end=End.CONDEMNED, fingerprint="f", condemned_at=at(2))
+    sound = PastBoot(boot=A, at=at(1), release="6.1", end=BootResult.SOUND)
+    failed = replace(sound, boot=B, end=BootResult.CONDEMNED, fingerprint="f", condemned_at=at(2))
     never_up = replace(failed, boot=NO_BOOT, condemned_at=at(3))
-    older = (replace(sound, end=End.BLESSED), failed, never_up)
+    older = (replace(sound, end=BootResult.BLESSED), failed, never_up)
     new = (replace(never_up, condemned_at=at(4)), replace(sound, boot=C))
     assert merge_histories(older, (sound, replace(failed, boot=NO_BOOT), *new)) == (*older, *new)
 
 
 def test_merged_history_keeps_its_newest_boots() -> None:
     boots = tuple(
-        PastBoot(boot=BootId(f"boot-{number}"), at=at(0), release="6.1", end=End.SOUND)
+        PastBoot(boot=BootId(f"boot-{number}"), at=at(0), release="6.1", end=BootResult.SOUND)
         for number in range(MAX_BOOTS + 1)
     )
     assert merge_histories(boots[:-1], boots[-1:]) == boots[1:]
 
 
-@pytest.mark.parametrize(("has_story", "end"), [(True, End.BLESSED), (False, End.CUT_SHORT)])
-def test_blessing_that_a_downgrade_cut_short_is_restored(has_story: bool, end: End) -> None:
+@pytest.mark.parametrize(
+    ("has_story", "end"), [(True, BootResult.BLESSED), (False, BootResult.CUT_SHORT)]
+)
+def test_blessing_that_a_downgrade_cut_short_is_restored(has_story: bool, end: BootResult) -> None:
     blessed = played(*ON_TRIAL, SOUND).history[-1]
-    lost = replace(blessed, end=End.CUT_SHORT, story=blessed.story if has_story else ())
+    lost = replace(blessed, end=BootResult.CUT_SHORT, story=blessed.story if has_story else ())
     now = RunningBoot(
         at=lost.at, started=lost.at, release="", seconds=0, version="", next_boot=None
     )

@@ -7,13 +7,13 @@ import pytest
 from tests.unit.core.trial.incident import incident
 from tests.unit.features.history.rules.stories import STORIES, played
 from tests.unit.report.states import observed
-from trialboot.core.facts import BootId
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.execution.observe_mode import ArmedOutcome
+from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.core.verdict import Verdict
-from trialboot.features.history.rules.boots import End, PastBoot
+from trialboot.features.history.rules.boots import BootResult, PastBoot
 from trialboot.features.history.rules.past_trial import (
     PastTrial,
     find_trial_for_boot_index,
@@ -23,13 +23,13 @@ from trialboot.features.history.rules.past_trial import (
 )
 
 
-def past(end: End, name: str = "a", **other: object) -> PastBoot:
+def past(end: BootResult, name: str = "a", **other: object) -> PastBoot:
     made = PastBoot(boot=BootId(name), at="2026-01-01T00:00:00Z", release=f"6.1-{name}", end=end)
     return replace(made, **other)
 
 
 def failed(name: str = "b", **other: object) -> PastBoot:
-    return past(End.CONDEMNED, name, **{"trial": True, "condemned_at": "x", **other})
+    return past(BootResult.CONDEMNED, name, **{"trial": True, "condemned_at": "x", **other})
 
 
 WENT_BACK = (
@@ -72,9 +72,12 @@ def test_headline_describes_each_trial_outcome(story: str, sentence: str) -> Non
 @pytest.mark.parametrize(
     ("boot", "sentence"),
     [
-        (past(End.WORSE), "The network of n is worse on 6.1-a; no trial was on."),
-        (past(End.RECOVERED), "6.1-a passed its checks on n after a rollback."),
-        (past(End.STRANDED), "n needs a human: 6.1-a runs, and no working fallback is left."),
+        (past(BootResult.WORSE), "The network of n is worse on 6.1-a; no trial was on."),
+        (past(BootResult.RECOVERED), "6.1-a passed its checks on n after a rollback."),
+        (
+            past(BootResult.STRANDED),
+            "n needs a human: 6.1-a runs, and no working fallback is left.",
+        ),
         (
             failed(boot="", release="6.1-b"),
             "The trial of 6.1-b on n failed, and the node rolled back to the known-good.",
@@ -91,7 +94,7 @@ def test_headline_describes_history_of_a_single_boot(boot: PastBoot, sentence: s
 
 
 def test_trial_lookup_prefers_failed_trial_then_any_trial_then_last_boot() -> None:
-    sound, blessed = past(End.SOUND), past(End.BLESSED, trial=True)
+    sound, blessed = past(BootResult.SOUND), past(BootResult.BLESSED, trial=True)
     assert index_of_last_failure_or_trial((sound, failed(), blessed, sound)) == 1
     assert index_of_last_failure_or_trial((sound, blessed, sound)) == 1
     assert index_of_last_failure_or_trial((sound, sound)) == 1
@@ -112,7 +115,11 @@ def test_rollback_boot_is_grouped_with_the_failed_trial() -> None:
 
 
 def test_boots_after_failed_trial_are_grouped_until_recovery_or_next_trial() -> None:
-    unsure, lost, back = past(End.UNSURE), past(End.STRANDED), past(End.RECOVERED)
+    unsure, lost, back = (
+        past(BootResult.UNSURE),
+        past(BootResult.STRANDED),
+        past(BootResult.RECOVERED),
+    )
     first = failed()
     assert find_trial_for_boot_index((first, unsure, lost, back, back), 0).after == (
         unsure,
@@ -120,8 +127,8 @@ def test_boots_after_failed_trial_are_grouped_until_recovery_or_next_trial() -> 
         back,
     )
     assert find_trial_for_boot_index((first, unsure, failed()), 0).after == (unsure,)
-    assert find_trial_for_boot_index((past(End.BLESSED, trial=True), back), 0) == PastTrial(
-        boot=past(End.BLESSED, trial=True)
+    assert find_trial_for_boot_index((past(BootResult.BLESSED, trial=True), back), 0) == PastTrial(
+        boot=past(BootResult.BLESSED, trial=True)
     )
 
 
@@ -130,35 +137,45 @@ def test_reason_for_boot_outcome_prefers_a_failure_to_a_sound_verdict() -> None:
         Judgement(boot=BootId("a"), at="", verdict=Verdict(outcome=outcome, reasons=reasons))
         for outcome, reasons in ((Outcome.SOUND, ("all passed",)), (Outcome.WORSE, ("a", "b")))
     )
-    assert format_reason_for_boot_outcome(past(End.SOUND)) == ""
-    assert format_reason_for_boot_outcome(past(End.SOUND, verdicts=(sound,))) == "all passed"
+    assert format_reason_for_boot_outcome(past(BootResult.SOUND)) == ""
     assert (
-        format_reason_for_boot_outcome(past(End.SOUND, verdicts=(worse, sound)))
+        format_reason_for_boot_outcome(past(BootResult.SOUND, verdicts=(sound,))) == "all passed"
+    )
+    assert (
+        format_reason_for_boot_outcome(past(BootResult.SOUND, verdicts=(worse, sound)))
         == "a (and 1 more)"
     )
     assert (
-        format_reason_for_boot_outcome(past(End.CONDEMNED, why="by hand", verdicts=(sound,)))
+        format_reason_for_boot_outcome(
+            past(BootResult.CONDEMNED, why="by hand", verdicts=(sound,))
+        )
         == "by hand"
     )
 
 
 def test_rollback_by_hand_is_not_said_to_have_happened_by_itself() -> None:
     boot = failed(why="rolled back by the operator: packet loss", by_operator=True)
-    assert format_trial_headline(PastTrial(boot=boot, after=(past(End.RECOVERED),)), "n1") == (
+    assert format_trial_headline(
+        PastTrial(boot=boot, after=(past(BootResult.RECOVERED),)), "n1"
+    ) == (
         "The operator rolled back 6.1-b on n1, and the node rolled back to 6.1-a, which has "
         "passed its checks."
     )
 
 
-@pytest.mark.parametrize(("first", "index"), [(ArmedOutcome.ROLL_BACK, 0), (ArmedOutcome.KEEP, 1)])
-def test_observed_boots_are_chosen_like_trials(first: ArmedOutcome, index: int) -> None:
-    history = tuple(past(End.SOUND, name) for name in "abc")
-    changed = (observed(first, boot="a"), observed(ArmedOutcome.KEEP, boot="b"))
+@pytest.mark.parametrize(
+    ("first", "index"), [(OutcomeIfArmed.ROLL_BACK, 0), (OutcomeIfArmed.KEEP, 1)]
+)
+def test_observed_boots_are_chosen_like_trials(first: OutcomeIfArmed, index: int) -> None:
+    history = tuple(past(BootResult.SOUND, name) for name in "abc")
+    changed = (observed(first, boot="a"), observed(OutcomeIfArmed.KEEP, boot="b"))
     assert index_of_last_failure_or_trial(history, changed) == index
 
 
 def test_boot_without_recorded_changes_differs_by_its_kernel() -> None:
-    boot = PastBoot(boot=BootId("b"), at="1", release="6.12", end=End.BLESSED, known_good="6.1")
+    boot = PastBoot(
+        boot=BootId("b"), at="1", release="6.12", end=BootResult.BLESSED, known_good="6.1"
+    )
     (change,) = PastTrial(boot=boot).differences.changes
     assert (change.before, change.after) == ("6.1", "6.12")
 

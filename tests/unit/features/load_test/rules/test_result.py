@@ -4,17 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.facts import BootId, Unknown
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.load_test.rules.result import (
     Accepted,
     AcceptedProgram,
-    KeptObject,
-    LoadTest,
-    Manifest,
+    KeptBpfObject,
+    KeptObjectsManifest,
+    KernelFeatureProbe,
+    LoadTestResults,
     ObjectLoadResult,
-    Probe,
     RefusedProgram,
     downgrade_harmless_refusal_to_note,
     find_refusals,
@@ -33,27 +33,29 @@ REFUSED = RefusedProgram(
         *("insns processed 1000001", "processed 1000001 insns"),
     ),
 )
-COMPILED = KeptObject(
+COMPILED = KeptBpfObject(
     name="/var/run/cilium/state/bpf_lxc.o", digest="d1", size=9, shipped=False, control=TOOK
 )
-SHIPPED = KeptObject(
+SHIPPED = KeptBpfObject(
     name="calico-node:/usr/lib/calico/bpf/to_wep_no_log.o", digest="d2", size=9, shipped=True,
     control=TOOK, used=(TAIL,),
 )  # fmt: skip
-KEPT = Manifest(
+KEPT = KeptObjectsManifest(
     boot=BootId("boot before"), release="6.12.57+deb13-amd64", version="#1", seen="x",
     objects=(COMPILED, SHIPPED),
 )  # fmt: skip
 
 
-def tried(result: Accepted | RefusedProgram | Unknown, kept: KeptObject = COMPILED) -> LoadTest:
+def tried(
+    result: Accepted | RefusedProgram | Unknown, kept: KeptBpfObject = COMPILED
+) -> LoadTestResults:
     one = ObjectLoadResult(name=kept.name, digest=kept.digest, result=result)
-    return LoadTest(boot=BOOT, release="6.18.5-cloud", objects=(one,))
+    return LoadTestResults(boot=BOOT, release="6.18.5-cloud", objects=(one,))
 
 
 @pytest.mark.parametrize("kept", [COMPILED, SHIPPED])
 def test_check_fails_conclusively_if_previously_accepted_program_is_refused(
-    kept: KeptObject,
+    kept: KeptBpfObject,
 ) -> None:
     check = judge_load_test(KEPT, tried(REFUSED, kept), BOOT)
     assert (check.name, check.answer, check.conclusive) == ("load", CheckAnswer.FAIL, True)
@@ -82,7 +84,7 @@ def test_check_fails_conclusively_if_previously_accepted_program_is_refused(
     ],
 )
 def test_check_passes_with_a_note_if_program_refusal_is_inconclusive(
-    kept: KeptObject, result: RefusedProgram, release: str, why: str
+    kept: KeptBpfObject, result: RefusedProgram, release: str, why: str
 ) -> None:
     original = SHIPPED if kept.shipped else COMPILED
     found = replace(tried(result, original), release=release)
@@ -128,7 +130,7 @@ def test_high_verifier_instruction_count_is_a_note_and_not_a_failure(
 
 
 def test_probe_accepted_only_by_previous_kernel_adds_a_note() -> None:
-    took = Probe(name="bpf_set_retval", result=Accepted())
+    took = KernelFeatureProbe(name="bpf_set_retval", result=Accepted())
     no = RefusedProgram(program="probe", error="EINVAL", log=("R1 is not a scalar",))
     found = replace(tried(TOOK), probes=(replace(took, result=no),))
     (note,) = judge_load_test(replace(KEPT, probes=(took,)), found, BOOT).notes
@@ -140,10 +142,12 @@ def test_probe_accepted_only_by_previous_kernel_adds_a_note() -> None:
 
 
 def test_manifest_and_load_test_records_round_trip() -> None:
-    whole = replace(KEPT, probes=(Probe(name="a", result=Unknown("b")),), left_out=("c",))
-    assert parse_record(Manifest, to_json_value(whole)) == whole
+    whole = replace(
+        KEPT, probes=(KernelFeatureProbe(name="a", result=Unknown("b")),), left_out=("c",)
+    )
+    assert parse_record(KeptObjectsManifest, to_json_value(whole)) == whole
     found = tried(REFUSED)
-    assert parse_record(LoadTest, to_json_value(found)) == found
+    assert parse_record(LoadTestResults, to_json_value(found)) == found
 
 
 # --- what was not tried -------------------------------------------------------------------------
@@ -151,23 +155,25 @@ def test_manifest_and_load_test_records_round_trip() -> None:
 CLOSED = Unknown("libbpf cannot open it")
 
 
-def manifest(*controls: Accepted | RefusedProgram | Unknown, boot: BootId = KEPT.boot) -> Manifest:
+def manifest(
+    *controls: Accepted | RefusedProgram | Unknown, boot: BootId = KEPT.boot
+) -> KeptObjectsManifest:
     kept = tuple(
-        KeptObject(name=f"/run/o{n}.o", digest=f"{n}", size=1, shipped=False, control=control)
+        KeptBpfObject(name=f"/run/o{n}.o", digest=f"{n}", size=1, shipped=False, control=control)
         for n, control in enumerate(controls)
     )
-    return Manifest(boot=boot, release="6.1", version="", seen="", objects=kept)
+    return KeptObjectsManifest(boot=boot, release="6.1", version="", seen="", objects=kept)
 
 
-def ran(*results: Accepted | RefusedProgram | Unknown, boot: BootId = BOOT) -> LoadTest:
+def ran(*results: Accepted | RefusedProgram | Unknown, boot: BootId = BOOT) -> LoadTestResults:
     tried = (
         ObjectLoadResult(name=f"/run/o{n}.o", digest=f"{n}", result=r)
         for n, r in enumerate(results)
     )
-    return LoadTest(boot=boot, release="6.12", objects=tuple(tried))
+    return LoadTestResults(boot=boot, release="6.12", objects=tuple(tried))
 
 
-SAME = LoadTest(
+SAME = LoadTestResults(
     boot=BOOT, release="6.1", not_needed="the kernel is the one that they were tried on"
 )
 NOT_RUN = "load test: not tested: it did not run in this boot"
@@ -192,7 +198,10 @@ NONE_KEPT = "load test: no compiled programs of a CNI are kept"
     ],
 )
 def test_check_reports_number_and_names_of_untried_objects(
-    kept: Manifest | Unknown | None, test: LoadTest | None, idle: str, untried: tuple[str, ...]
+    kept: KeptObjectsManifest | Unknown | None,
+    test: LoadTestResults | None,
+    idle: str,
+    untried: tuple[str, ...],
 ) -> None:
     check = judge_load_test(kept, test, BOOT)
     assert (check.answer, check.idle, check.untried) == (CheckAnswer.PASS, idle, untried)

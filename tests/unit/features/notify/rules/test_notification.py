@@ -31,17 +31,17 @@ from tests.unit.core.trial.samples import (
     seen,
 )
 from tests.unit.features.notify.rules.verdicts import SOUND, UNSURE, WORSE
-from trialboot.core.facts import BootId
-from trialboot.core.shared_terms import Phase
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, PinKnownGood, Reboot
 from trialboot.core.trial.events import FALLBACK, Blessed, RolledBack
-from trialboot.core.trial.machine.step import step
 from trialboot.core.trial.state import Decision
-from trialboot.core.trial.values import Drill, DrillFault
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.state_types import Drill, DrillFault
 from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import (
     NotifiedEvent,
-    NotifiedState,
+    StateBehindNotifications,
     format_notification_line,
     must_still_keep_or_pin_boot_set,
     notification_to_json,
@@ -100,7 +100,9 @@ TOLD = {
 def test_each_decision_produces_expected_event_and_text(text):
     before, event, name = TOLD[text]
     after = step(before, event, ARMED).trial
-    (told,) = derive_notifications(NotifiedState(trial=before), NotifiedState(trial=after), AT)
+    (told,) = derive_notifications(
+        StateBehindNotifications(trial=before), StateBehindNotifications(trial=after), AT
+    )
     assert (told.event, told.text) == (name, text)
 
 
@@ -121,7 +123,12 @@ def test_each_decision_produces_expected_event_and_text(text):
 )
 def test_repeated_or_uneventful_step_produces_no_notification(before, event, policy):
     after = step(before, event, policy).trial
-    assert derive_notifications(NotifiedState(trial=before), NotifiedState(trial=after), AT) == ()
+    assert (
+        derive_notifications(
+            StateBehindNotifications(trial=before), StateBehindNotifications(trial=after), AT
+        )
+        == ()
+    )
 
 
 def test_blessed_event_is_not_sent_if_boot_set_cannot_be_saved_to_boot_store():
@@ -131,7 +138,9 @@ def test_blessed_event_is_not_sent_if_boot_set_cannot_be_saved_to_boot_store():
     assert not must_still_keep_or_pin_boot_set(after)
     assert after.trial.phase is Phase.STEADY
     assert (
-        derive_notifications(NotifiedState(trial=TRYING), NotifiedState(trial=after.trial), AT)
+        derive_notifications(
+            StateBehindNotifications(trial=TRYING), StateBehindNotifications(trial=after.trial), AT
+        )
         == ()
     )
 
@@ -152,7 +161,9 @@ def test_rollback_to_damaged_known_good_sends_failed_and_stranded_events():
     """One call of the boot store lies between the verdict and this end; nobody asks before it."""
     condemned = step(TRYING, judged(WORSE), ARMED).trial
     after = step(condemned, UNKEPT, ARMED).trial
-    found = derive_notifications(NotifiedState(trial=TRYING), NotifiedState(trial=after), AT)
+    found = derive_notifications(
+        StateBehindNotifications(trial=TRYING), StateBehindNotifications(trial=after), AT
+    )
     assert [each.event for each in found] == [NotifiedEvent.TRIAL_FAILED, NotifiedEvent.STRANDED]
     assert found[0].text.startswith(
         "6.1-new has failed, and the node cannot roll back to 6.1-good: verdict"
@@ -161,8 +172,8 @@ def test_rollback_to_damaged_known_good_sends_failed_and_stranded_events():
 
 def test_damaged_known_good_triggers_only_one_notification():
     whole, damaged = (
-        NotifiedState(trial=STEADY),
-        NotifiedState(trial=STEADY, damage=("vmlinuz differs", "more")),
+        StateBehindNotifications(trial=STEADY),
+        StateBehindNotifications(trial=STEADY, damage=("vmlinuz differs", "more")),
     )
     (told,) = derive_notifications(whole, damaged, AT)
     assert told.text == "the known-good 6.1-good is damaged on disk: vmlinuz differs"
@@ -182,9 +193,11 @@ def tell_all(*states):
 
 
 def test_resolved_event_is_sent_once_all_problems_are_gone():
-    well = NotifiedState(trial=replace(STEADY, judged=SOUND))
-    worse = NotifiedState(trial=replace(STEADY, judged=WORSE), damage=("vmlinuz differs",))
-    rebooted = NotifiedState(trial=replace(STEADY, judged=None))
+    well = StateBehindNotifications(trial=replace(STEADY, judged=SOUND))
+    worse = StateBehindNotifications(
+        trial=replace(STEADY, judged=WORSE), damage=("vmlinuz differs",)
+    )
+    rebooted = StateBehindNotifications(trial=replace(STEADY, judged=None))
     bad = ["known-good-damaged", "network-worse"]
     damaged = replace(well, damage=worse.damage)
     assert tell_all(well, worse, damaged, well, well) == [*bad, "resolved"]
@@ -198,15 +211,16 @@ def test_resolved_event_is_sent_once_all_problems_are_gone():
 
 def test_recovered_event_is_not_followed_by_resolved_event():
     going, back = (
-        NotifiedState(trial=replace(trial, judged=WORSE)) for trial in (TRYING, FORGOTTEN)
+        StateBehindNotifications(trial=replace(trial, judged=WORSE))
+        for trial in (TRYING, FORGOTTEN)
     )
-    recovered = NotifiedState(trial=replace(PROVEN, judged=SOUND))
+    recovered = StateBehindNotifications(trial=replace(PROVEN, judged=SOUND))
     assert tell_all(going, back, recovered, recovered) == ["trial-failed", "recovered"]
 
 
 def test_worse_verdict_during_network_drill_produces_no_notification():
     drill = Drill(failure=DrillFault.NETWORK, at=AT, boot=BootId("before"), cut_off=HERE)
-    cut_off = NotifiedState(trial=flat_replace(STEADY, drill=drill))
+    cut_off = StateBehindNotifications(trial=flat_replace(STEADY, drill=drill))
     worse = replace(cut_off, trial=replace(cut_off.trial, judged=WORSE))
     assert derive_notifications(cut_off, worse, AT) == ()
 
@@ -214,21 +228,25 @@ def test_worse_verdict_during_network_drill_produces_no_notification():
 def test_unknown_boot_sets_get_generic_text_and_null_fields():
     bare = flat_trial(phase=Phase.CONDEMNED)
     (failed,) = derive_notifications(
-        NotifiedState(trial=flat_trial(phase=Phase.ARMED)), NotifiedState(trial=bare), AT
+        StateBehindNotifications(trial=flat_trial(phase=Phase.ARMED)),
+        StateBehindNotifications(trial=bare),
+        AT,
     )
     assert failed.text == (
         "a boot set has failed, and there is no known-good to roll back to: the trial ended"
     )
     assert failed.reasons == ()
-    after = NotifiedState(trial=flat_replace(bare, phase=Phase.RECOVERED))
-    (recovered,) = derive_notifications(NotifiedState(trial=bare), after, AT)
+    after = StateBehindNotifications(trial=flat_replace(bare, phase=Phase.RECOVERED))
+    (recovered,) = derive_notifications(StateBehindNotifications(trial=bare), after, AT)
     assert recovered.text.startswith("the node has recovered on the known-good, after")
     assert notification_to_json(recovered, "node7")["kernel"] is None
     assert notification_to_json(recovered, "node7")["candidate"] is None
 
 
 def test_notification_json_contains_all_fields():
-    (told,) = derive_notifications(NotifiedState(trial=FORGOTTEN), NotifiedState(trial=PROVEN), AT)
+    (told,) = derive_notifications(
+        StateBehindNotifications(trial=FORGOTTEN), StateBehindNotifications(trial=PROVEN), AT
+    )
     line = "node7: the node has recovered on 6.1-good, after 6.1-new failed: no eBPF"
     assert notification_to_json(told, "node7") == {
         "format": 1,
@@ -245,13 +263,17 @@ def test_notification_json_contains_all_fields():
 
 def test_failure_without_verdict_uses_its_summary_as_only_reason():
     never = replace(PROVEN, condemned=(replace(FAILED, reasons=()),))
-    (told,) = derive_notifications(NotifiedState(trial=FORGOTTEN), NotifiedState(trial=never), AT)
+    (told,) = derive_notifications(
+        StateBehindNotifications(trial=FORGOTTEN), StateBehindNotifications(trial=never), AT
+    )
     assert told.reasons == ("no eBPF",)
 
 
 def test_notification_line_has_no_newlines_or_control_characters():
     (told,) = derive_notifications(
-        NotifiedState(trial=STEADY), NotifiedState(trial=STEADY, damage=("a\n\x1b[0m",)), AT
+        StateBehindNotifications(trial=STEADY),
+        StateBehindNotifications(trial=STEADY, damage=("a\n\x1b[0m",)),
+        AT,
     )
     assert (
         format_notification_line(told, "node7")

@@ -1,6 +1,6 @@
 """Verdicts for the tests of notifications."""
 
-from trialboot.core.shared_terms import Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Verdict
 
 SOUND, WORSE, UNSURE = (

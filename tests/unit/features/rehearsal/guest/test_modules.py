@@ -3,8 +3,13 @@
 from pathlib import Path
 
 from tests.fakes.folder import folder_host
-from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
-from trialboot.features.rehearsal.guest.files import InitramfsBuilder
+from trialboot.core.formats.cpio_archive import (
+    HEADER,
+    CpioMember,
+    decode_member_name,
+    parse_member_header,
+)
+from trialboot.features.rehearsal.guest.initramfs_files import InitramfsBuilder
 from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
 
 DEPENDENCIES = """\

@@ -1,6 +1,6 @@
 """What is made again of a node's network, and which modules are loaded for it."""
 
-from trialboot.core.facts import Unknown
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.features.rehearsal.rules.network_needs import (
     build_network_test_steps,
     find_nft_tables_not_from_iptables,

@@ -7,41 +7,45 @@ import pytest
 from tests.unit.report import shown
 from tests.unit.report.states import NEW, next_boot, state, trial
 from trialboot.cli.rehearse import rehearsal_exit_code, render_rehearsal_screen
-from trialboot.core.facts import Unknown
-from trialboot.core.shared_terms import Phase
-from trialboot.core.update.compare import list_objections
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import Phase
+from trialboot.core.update.compare_boots import list_failed_pre_checks
 from trialboot.features.load_test.rules.result import (
     Accepted,
-    LoadTest,
-    Manifest,
-    Probe,
+    KeptObjectsManifest,
+    KernelFeatureProbe,
+    LoadTestResults,
     RefusedProgram,
 )
-from trialboot.features.rehearsal.rules.guest import Report
 from trialboot.features.rehearsal.rules.result import (
-    LostFeature,
-    Rehearsal,
+    NewlyMissingFeature,
+    RehearsalResult,
     add_guest_results_to_rehearsal,
     list_rehearsal_failures_as_changes,
 )
+from trialboot.features.rehearsal.rules.virtual_machine import GuestResults
 from trialboot.report.login_notice import build_login_notice_lines
 
 NAME = "bpf_set_retval as Cilium asks for it"
 REFUSED = RefusedProgram(
     program="probe", error="EINVAL", log=("R1 is not a scalar", "processed 1 insns")
 )
-EMPTY = Rehearsal(fingerprint="f", release="7.2", programs="x", at="2026-12-31T15:38:18Z")
-FOUND = replace(EMPTY, taken=2, probes=(LostFeature(name=NAME, why="EINVAL: R1 is not a scalar"),))
+EMPTY = RehearsalResult(fingerprint="f", release="7.2", programs="x", at="2026-12-31T15:38:18Z")
+FOUND = replace(
+    EMPTY, taken=2, probes=(NewlyMissingFeature(name=NAME, why="EINVAL: R1 is not a scalar"),)
+)
 
 
 def guest(result):
-    probes = (Probe(name=NAME, result=result),)
-    return Report(nonce="", test=LoadTest(boot="g", release="7.2", probes=probes))
+    probes = (KernelFeatureProbe(name=NAME, result=result),)
+    return GuestResults(nonce="", test=LoadTestResults(boot="g", release="7.2", probes=probes))
 
 
 def kept(result):
     probes = guest(result).test.probes
-    return Manifest(boot="b", release="6.12", version="", seen="x", objects=(), probes=probes)
+    return KeptObjectsManifest(
+        boot="b", release="6.12", version="", seen="x", objects=(), probes=probes
+    )
 
 
 @pytest.mark.parametrize(
@@ -61,7 +65,7 @@ def test_probe_counts_if_only_the_running_kernel_accepts_it(manifest, result, co
 
 def test_refused_probe_is_a_caution_on_each_screen_and_stops_nothing():
     rows = list_rehearsal_failures_as_changes(FOUND)
-    assert not list_objections(rows)
+    assert not list_failed_pre_checks(rows)
     seen = next_boot(*rows, cni="Cilium v1.20.1")
     armed = state(trial(Phase.ARMED, candidate=NEW), next_boot=seen)
     for lines in (shown.following(armed), shown.why(armed), shown.status(armed)):

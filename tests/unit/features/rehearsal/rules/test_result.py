@@ -6,38 +6,30 @@ from dataclasses import replace
 
 import pytest
 
+from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.facts import BootId, Unknown
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.shared_terms import Risk
+from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.update.change_summary import summarize_changes
-from trialboot.core.update.compare import list_objections
+from trialboot.core.update.compare_boots import list_failed_pre_checks
 from trialboot.features.load_test.rules.result import (
     Accepted,
     AcceptedProgram,
-    KeptObject,
-    LoadTest,
-    Manifest,
+    KeptBpfObject,
+    KeptObjectsManifest,
+    LoadTestResults,
     ObjectLoadResult,
 )
 from trialboot.features.load_test.rules.result import RefusedProgram as RefusedByVerifier
-from trialboot.features.rehearsal.rules.guest import (
-    Guest,
-    Report,
-    StepResult,
-    build_qemu_command,
-    find_failure_line_in_console,
-    parse_guest_report,
-)
 from trialboot.features.rehearsal.rules.initrd_check import (
     InitrdTestResult,
     kernel_args_for_root_disk,
     parse_initrd_test_result,
 )
 from trialboot.features.rehearsal.rules.result import (
-    LostFeature,
-    LostProgram,
-    Rehearsal,
+    NewlyMissingFeature,
+    NewlyRefusedProgram,
+    RehearsalResult,
     add_guest_results_to_rehearsal,
     has_guest_passed_all_tests,
     is_rehearsal_due,
@@ -48,6 +40,14 @@ from trialboot.features.rehearsal.rules.result import (
     why_rehearsal_must_wait,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
+from trialboot.features.rehearsal.rules.virtual_machine import (
+    GuestResults,
+    StepResult,
+    VirtualMachineBoot,
+    build_qemu_command,
+    find_failure_line_in_console,
+    parse_guest_report,
+)
 
 BOOT = BootId("b" * 32)
 LOG = ("R1 is not a scalar",)
@@ -55,26 +55,26 @@ NO = RefusedByVerifier(program="cil_sock", error="EINVAL", log=LOG)
 YES = Accepted(programs=(AcceptedProgram(name="cil_sock", tag="t", verified_instructions=1),))
 
 
-def _kept(name: str = "sock", *, shipped: bool = False) -> KeptObject:
+def _kept(name: str = "sock", *, shipped: bool = False) -> KeptBpfObject:
     used = YES.programs if shipped else ()
-    return KeptObject(
+    return KeptBpfObject(
         name=f"{name}.o", digest=name, size=1, shipped=shipped, control=YES, used=used
     )
 
 
-def _manifest(*kept: KeptObject) -> Manifest:
-    return Manifest(boot=BOOT, release="6.12", version="", seen="cni-1", objects=kept)
+def _manifest(*kept: KeptBpfObject) -> KeptObjectsManifest:
+    return KeptObjectsManifest(boot=BOOT, release="6.12", version="", seen="cni-1", objects=kept)
 
 
 def _report(
     *results: Accepted | RefusedByVerifier | Unknown, steps: Sequence[StepResult] = ()
-) -> Report:
+) -> GuestResults:
     tried = (ObjectLoadResult(name="sock.o", digest="sock", result=result) for result in results)
-    test = LoadTest(boot=BOOT, release="7.2", objects=tuple(tried))
-    return Report(nonce="n", test=test, steps=tuple(steps))
+    test = LoadTestResults(boot=BOOT, release="7.2", objects=tuple(tried))
+    return GuestResults(nonce="n", test=test, steps=tuple(steps))
 
 
-FOUND = Rehearsal(
+FOUND = RehearsalResult(
     fingerprint=Fingerprint("f" * 64), release="7.2", programs="cni-1", at="2026-01-01T12:00:00Z"
 )
 
@@ -102,7 +102,7 @@ def test_all_objects_and_steps_are_accepted_if_first_guest_run_passes() -> None:
     ],
 )
 def test_refusal_is_reported_only_if_repeatable_and_absent_on_running_kernel(
-    again: Report, control: Report, *, refused: bool
+    again: GuestResults, control: GuestResults, *, refused: bool
 ) -> None:
     found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), _report(NO), again, control)
     assert bool(found.refused) is refused
@@ -141,13 +141,13 @@ def test_failed_network_step_is_a_caution_only_if_it_works_on_running_kernel() -
         _report(steps=[StepResult(name="netkit"), both]),
     )
     found = add_guest_results_to_rehearsal(FOUND, None, refuses, refuses, control)
-    assert found.lost == (LostFeature(name="netkit", why="Unknown device type"),)
+    assert found.lost == (NewlyMissingFeature(name="netkit", why="Unknown device type"),)
     assert summarize_rehearsal(found) == (
         "Rehearsed: 7.2 refused 1 network feature. 1 network feature could not be tried: wg."
     )
     (row,) = list_rehearsal_failures_as_changes(found)
-    assert (row.risk, row.why) == (Risk.CAUTION, "Unknown device type")
-    assert list_objections([row]) == ()
+    assert (row.risk, row.why) == (ChangeRisk.CAUTION, "Unknown device type")
+    assert list_failed_pre_checks([row]) == ()
 
 
 def test_refusal_gives_unknown_result_if_running_kernel_cannot_be_compared() -> None:
@@ -167,14 +167,16 @@ def test_refusal_of_unused_program_is_ignored() -> None:
 # --- what it means for the next boot ------------------------------------------------------------
 
 
-def _refused(*, shipped: bool) -> Rehearsal:
-    refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=shipped)
+def _refused(*, shipped: bool) -> RehearsalResult:
+    refused = NewlyRefusedProgram(
+        name="sock.o", program="cil_sock", why="EINVAL: no", shipped=shipped
+    )
     return replace(FOUND, refused=(refused,))
 
 
 def test_refusal_of_shipped_program_is_objection_even_if_other_node_passed() -> None:
     rows = list_rehearsal_failures_as_changes(_refused(shipped=True), proven="node-b")
-    assert list_objections(rows) == (
+    assert list_failed_pre_checks(rows) == (
         "in a rehearsal its kernel refused the CNI's program cil_sock of sock.o (EINVAL: no)",
     )
     assert summarize_changes(rows).endswith("its kernel refuses 1 program of the CNI.")
@@ -182,17 +184,17 @@ def test_refusal_of_shipped_program_is_objection_even_if_other_node_passed() -> 
 
 def test_refusal_of_locally_compiled_program_is_caution_if_other_node_passed() -> None:
     found = _refused(shipped=False)
-    (objection,) = list_objections(list_rehearsal_failures_as_changes(found))
+    (objection,) = list_failed_pre_checks(list_rehearsal_failures_as_changes(found))
     assert "compiles it on this node" in objection
     (row,) = list_rehearsal_failures_as_changes(found, proven="node-b")
-    assert (row.risk, list_objections([row])) == (Risk.CAUTION, ())
+    assert (row.risk, list_failed_pre_checks([row])) == (ChangeRisk.CAUTION, ())
     assert "node-b keeps its network with this update" in row.why
 
 
 def test_initrd_unpack_failure_is_an_objection() -> None:
     found = replace(FOUND, initrd="ZSTD-compressed data is truncated", taken=1)
     rows = list_rehearsal_failures_as_changes(found)
-    assert list_objections(rows) == (
+    assert list_failed_pre_checks(rows) == (
         "in a rehearsal its kernel could not use its initrd: ZSTD-compressed data is truncated",
     )
     assert summarize_changes(rows).endswith("its kernel cannot use its initrd.")
@@ -203,7 +205,7 @@ def test_initrd_unpack_failure_is_an_objection() -> None:
 
 
 def test_summary_counts_accepted_objects_and_refused_programs() -> None:
-    program = LostProgram(name="bpf_sock.o", program="connect", why="EINVAL", shipped=True)
+    program = NewlyRefusedProgram(name="bpf_sock.o", program="connect", why="EINVAL", shipped=True)
     assert summarize_rehearsal(replace(FOUND, taken=6, refused=(program,))) == (
         "Rehearsed: 7.2 accepted 6 eBPF objects, but refused 1 eBPF program."
     )
@@ -234,7 +236,7 @@ def test_summary_mentions_untried_objects() -> None:
     ],
 )
 def test_rehearsal_is_due_again_after_cni_change_or_an_hour_after_unknown_result(
-    known: Rehearsal | None, programs: str, now: str, *, due: bool
+    known: RehearsalResult | None, programs: str, now: str, *, due: bool
 ) -> None:
     assert is_rehearsal_due(known, programs, now) is due
 
@@ -277,7 +279,7 @@ def test_console_summary_prefers_panic_message_over_last_line() -> None:
 
 
 def test_qemu_uses_kvm_and_host_cpu_unless_guest_is_emulated() -> None:
-    guest = Guest(kernel="/boot/vmlinuz", initrd="/guest.cpio", words="rdinit=/none")
+    guest = VirtualMachineBoot(kernel="/boot/vmlinuz", initrd="/guest.cpio", words="rdinit=/none")
     emulated, native = (
         " ".join(build_qemu_command(g, "/f")) for g in (guest, replace(guest, native=True))
     )
@@ -321,7 +323,7 @@ UDEV = {"ID_FS_TYPE": "ext4", "ID_FS_UUID": "1-2", "ID_FS_LABEL": "cloudimg"}
 def test_root_disk_of_guest_has_same_uuid_label_and_driver_as_on_host(root: str) -> None:
     disk = RootDisk(root=root, uuid="1-2", label="cloudimg", driver="nvme")
     assert choose_root_disk(f"quiet root={root} ro", UDEV, frozenset({"nvme"})) == disk
-    guest = Guest(
+    guest = VirtualMachineBoot(
         kernel="k", initrd="i", words=kernel_args_for_root_disk(disk), disk="d", driver="nvme"
     )
     command = " ".join(build_qemu_command(guest, "/f"))

@@ -1,0 +1,206 @@
+"""Implements the commands that work without the daemon: verify, contract, run, next --now."""
+
+import os
+import socket
+from collections.abc import Mapping
+from typing import Final
+
+from trialboot.cli.daemon_client import require_root
+from trialboot.cli.terminal import (
+    open_progress_line,
+    print_json,
+    print_lines,
+    print_message_to_stderr,
+    print_screen,
+)
+from trialboot.cli.verdict_screen import (
+    describe_unmatched_patterns,
+    format_baseline_lines,
+    render_verdict_screen,
+)
+from trialboot.config import Mode, read_config, read_config_ignoring_errors
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.accepted_losses import ignore_patterns_for_losses
+from trialboot.core.checks.network.pings import baseline_lines_for_pings
+from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.sample.network_facts import empty_if_unknown
+from trialboot.core.status_enums import FleetRefusal, Outcome
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.state import Trial
+from trialboot.core.verdict import Verdict
+from trialboot.features.fleet.stored_board_answers import read_fleet_refusal
+from trialboot.features.load_test.verdict import (
+    add_notes_on_bpf_verifier_limit,
+    verify_with_load_test,
+)
+from trialboot.features.rehearsal.snapshot_with_rehearsal import take_snapshot_and_read_next_boot
+from trialboot.host import record_repair, records
+from trialboot.host.files import lock_for_update
+from trialboot.host.host import Host
+from trialboot.readers.ebpf_objects import read_bpf_objects
+from trialboot.records import accepted_loss_records, trial_records
+from trialboot.records.baseline_records import BASELINES
+from trialboot.report import state_json as report
+from trialboot.report.common_screen_rows import format_mm_ss
+from trialboot.report.metrics import render_metrics_page
+from trialboot.report.metrics_server import serve_metrics_forever
+from trialboot.report.next_screen import build_next_boot_screen
+from trialboot.report.state_file import to_json_without_type_tags
+from trialboot.report.state_json_types import StateJson
+from trialboot.verification import baseline_store, proof
+from trialboot.verification.baseline_amendments import read_amendments_file
+from trialboot.verification.judge_samples import SampleWithoutVerdict
+
+OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
+    Outcome.SOUND: 0,
+    Outcome.WORSE: 1,
+    Outcome.UNSURE: 2,
+}
+UNKNOWN_BASELINE: Final = 2
+
+
+def verify_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
+    """Verify this boot now, and store nothing. Raises `TrialbootError`."""
+    judgement = _judge_running_boot(host)
+    if as_json:
+        print_json(to_json_without_type_tags(judgement))
+    else:
+        print_screen(render_verdict_screen(judgement.verdict, verbose=verbose))
+    return OUTCOME_CODES[judgement.verdict.outcome]
+
+
+def _judge_running_boot(host: Host) -> Judgement:
+    config = read_config(host)
+    if os.geteuid() != 0:  # waiting for the deadline would not help
+        why = "only root may read what the checks need: run «trialboot verify»"
+        verdict = Verdict(outcome=Outcome.UNSURE, reasons=(why,))
+        return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict)
+    with open_progress_line() as show:
+
+        def report(pending: SampleWithoutVerdict) -> None:
+            show(
+                f"{format_mm_ss(pending.sample.at)} of {format_mm_ss(pending.deadline)}",
+                pending.waiting_summary,
+            )
+
+        judgement, _ = verify_with_load_test(host, config, report)
+    return add_notes_on_bpf_verifier_limit(judgement, read_bpf_objects(host))
+
+
+def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
+    """Print this node's baseline, with the operator's amendments; or forget it."""
+    if forget:
+        return _forget_baseline(host)
+    newest = baseline_store.load_newest_baseline(host)
+    reached = proof.load_reached_targets(host)
+    if as_json:
+        known = None if isinstance(newest, Unknown) else newest
+        why = newest.why if isinstance(newest, Unknown) else ""
+        pings = [line for _, line in baseline_lines_for_pings(empty_if_unknown(reached or ()))]
+        print_json({"why": why, "contract": to_json_without_type_tags(known), "reach": pings})
+    else:
+        written = read_amendments_file(host)
+        accepted = ignore_patterns_for_losses(
+            one.subject for one in accepted_loss_records.load_accepted_losses(host)
+        )
+        print_lines(format_baseline_lines(newest, written, reached, accepted))
+        for warning in describe_unmatched_patterns(newest, written):
+            print_message_to_stderr(warning)
+    return UNKNOWN_BASELINE if isinstance(newest, Unknown) else 0
+
+
+def _forget_baseline(host: Host) -> int:
+    """Move the baseline aside, for example if this node's network has changed on purpose.
+
+    The record of which targets answered this node's packets is forgotten with it.
+    """
+    require_root()
+    if not (kept := baseline_store.load_baselines(host)):
+        raise HostError("nothing was learned yet: there is nothing to forget")
+    aside = f"{BASELINES}.forgotten"
+    if isinstance(kept, Unknown):
+        aside = BASELINES.set_aside(host)
+    else:
+        records.save(host, aside, kept)
+    # An empty record shows that this is intended: a missing one would be restored from its copy.
+    with lock_for_update(host.path(BASELINES)):
+        BASELINES.save(host, ())
+    record_repair.delete_note_about_lost_record(host, BASELINES)
+    proof.clear_reached_targets(host)
+    print_message_to_stderr(
+        f"set aside as {aside}; the next sound verdict outside a trial learns a new baseline"
+    )
+    return 0
+
+
+def run_command(host: Host, *, port: int, once: bool) -> int:
+    """Do the work of daemon and workers once in this process, and change nothing.
+
+    Then serve the metrics at `port` until interrupted, unless `once` is set.
+    """
+    require_root()
+    print_message_to_stderr("observe mode: nothing of this host is changed")
+    next_boot = None
+    try:
+        next_boot = take_snapshot_and_read_next_boot(host, Trial())
+    except TrialbootError as error:
+        print_message_to_stderr(f"what the next boot changes is not known: {error}")
+    print_screen(
+        build_next_boot_screen(
+            _build_state_from_next_boot(host, Mode.OBSERVE, Trial(), next_boot)
+        ).to_blocks()
+    )
+    judgement = _judge_running_boot(host)
+    print_lines(["", "verdict on this boot:"])
+    print_screen(render_verdict_screen(judgement.verdict))
+    trial = Trial(boot=judgement.boot, judged=judgement.verdict)
+    state = _build_state_from_next_boot(host, Mode.OBSERVE, trial, next_boot)
+    if not once:
+        try:
+            listener = socket.create_server(("127.0.0.1", port))
+        except OSError as error:
+            raise HostError(f"{error.strerror}; choose another --port") from error
+        chosen = listener.getsockname()[1]  # by the system, for port 0
+        print_message_to_stderr(f"metrics at http://127.0.0.1:{chosen}/metrics (end with Ctrl-C)")
+        serve_metrics_forever(listener, lambda: render_metrics_page(state, host.now().timestamp()))
+    return 0
+
+
+def compute_state_without_daemon(host: Host) -> StateJson:
+    """Return the state as it is now, read in this process. Nothing is stored."""
+    trial = trial_records.read_trial(host)
+    next_boot = take_snapshot_and_read_next_boot(host, trial)
+    config = read_config(host)
+    # A FleetLock server is only asked at shutdown.
+    no_permission = None if config.fleet.lock else read_fleet_refusal(host, trial)
+    return _build_state_from_next_boot(host, str(config.mode), trial, next_boot, no_permission)
+
+
+def _build_state_from_next_boot(
+    host: Host,
+    mode: str,
+    trial: Trial,
+    next_boot: NextBoot | None,
+    no_permission: FleetRefusal | None = None,
+) -> StateJson:
+    """Return the state with this next-boot summary, as if no package manager ran."""
+    return report.build_state_json(
+        report.StateFileInputs(
+            at=host.timestamp(),
+            mode=mode,
+            trial=trial,
+            next_boot=next_boot,
+            against_reboot=reboot_obstacles(
+                trial,
+                next_boot,
+                package_run="",
+                unfinished=False,
+                stale=False,
+                no_permission=no_permission,
+                without_change=read_config_ignoring_errors(host).may_reboot.without_change,
+            ),
+            no_permission=no_permission,
+        )
+    )

@@ -1,0 +1,142 @@
+"""Implements the operator's requests to the daemon: retry, allow, hold and so on.
+
+Commands that may do harm announce what they will do, and ask for confirmation. A request that the
+daemon would refuse is refused before that.
+"""
+
+import json
+from datetime import datetime, timedelta, timezone
+
+from trialboot.cli.daemon_client import call_daemon, raise_if_daemon_refuses
+from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
+from trialboot.core.errors import HostError
+from trialboot.core.status_enums import Phase
+from trialboot.core.timestamp import to_timestamp
+from trialboot.host.host import Host
+from trialboot.report import state_file
+from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.state_json_types import BootSetJson
+from trialboot.report.why_boot_failed import failure_reasons, is_change_to_blame
+
+
+def retry_command(host: Host) -> int:
+    """Ask the daemon to allow another trial of failed boot sets."""
+    state = add_missing_state_keys(json.loads(call_daemon(host, "Status")))
+    call_daemon(host, "Retry")
+    if state["condemned"]:
+        for failed in state["condemned"]:
+            what = "has failed" if is_change_to_blame(failed) else "did not pass"
+            cause = failure_reasons(failed)[0]
+            print_message_to_stderr(
+                f"may be tried again: {failed['release']}, which {what} here: {cause}"
+            )
+        print_message_to_stderr("«trialboot next» shows the next boot")
+    elif state["report_only"] or state["phase"] in {Phase.RECOVERED, Phase.STRANDED}:
+        print_message_to_stderr(
+            "trialboot starts afresh on this host; «trialboot status» shows what follows"
+        )
+    elif state["probation"] and state["probation"]["abrupt_ends"]:
+        print_message_to_stderr("the crashes and resets on probation no longer count")
+    else:
+        print_message_to_stderr("nothing has failed here: there is nothing to retry")
+    return 0
+
+
+def allow_command(host: Host) -> int:
+    """Ask the daemon to try the boot set that a pre-check refuses."""
+    refused = state_file.read_state(host)["refused"]
+    if not refused:
+        raise HostError("no pre-check has refused the update: there is nothing to allow")
+    if refused["obstacles"]:
+        raise HostError(f"this host cannot try it, whatever is allowed: {refused['obstacles'][0]}")
+    call_daemon(host, "Allow")
+    print_message_to_stderr(
+        "what a pre-check refused is tried anyway; «trialboot next» shows what follows"
+    )
+    return 0
+
+
+def hold_command(host: Host, *, reason: str, until: timedelta | datetime | None, yes: bool) -> int:
+    """Ask the daemon to try no change until `release`, or until a time."""
+    end = hold_end_timestamp(host, until) if until else ""
+    ends = f"until {end}" if end else "until «trialboot release»"
+    announcement = f"No update will be tried on this host {ends}; it boots what it boots now."
+    _confirm_and_send_request(host, "hold", reason, end, announcement=announcement, yes=yes)
+    print_message_to_stderr(f"held {ends}; «trialboot next» shows what the next boot does")
+    return 0
+
+
+def hold_end_timestamp(host: Host, end: timedelta | datetime) -> str:
+    """Return when a hold ends, in UTC. Raises `HostError` if that time has passed."""
+    try:
+        time = (host.now() + end if isinstance(end, timedelta) else end).astimezone(timezone.utc)
+    except (OverflowError, ValueError) as error:
+        raise HostError(
+            "--until: the time is out of range; a hold without it never ends"
+        ) from error
+    if time <= host.now():
+        raise HostError(f"--until: {end:%Y-%m-%dT%H:%M} has passed")
+    return to_timestamp(time)
+
+
+def release_command(host: Host, *, yes: bool) -> int:
+    """Ask the daemon to try changes again."""
+    announcement = "Updates will be tried again: the next boot may be a trial."
+    _confirm_and_send_request(host, "release", announcement=announcement, yes=yes)
+    print_message_to_stderr("released; «trialboot next» shows what the next boot does")
+    return 0
+
+
+def go_alone_command(host: Host, *, reason: str, yes: bool) -> int:
+    """Ask the daemon to try the armed candidate without the fleet's permission."""
+    state = state_file.read_state(host)
+    if state["phase"] != Phase.ARMED:
+        raise HostError("no update waits for a reboot here: there is nothing to try")
+    new = _kernel_release(state["candidate"])
+    held_back = state["next"] and state["next"]["held_back"]
+    although = f", although {held_back}" if held_back else ""
+    announcement = f"The next reboot will try {new} on this host{although}."
+    _confirm_and_send_request(host, "go-alone", reason, announcement=announcement, yes=yes)
+    print_message_to_stderr(f"the next reboot tries {new}; «trialboot why» shows how it went")
+    return 0
+
+
+def roll_back_command(host: Host, *, reason: str, yes: bool) -> int:
+    """Mark the running boot set as failed, and reboot into the one before it."""
+    state = state_file.read_state(host)
+    running = _kernel_release(state["running"])
+    before = state["known_good"] if state["phase"] == Phase.TRIAL else state["previous"]
+    target = _kernel_release(before) if before else "the boot set before it"
+    announcement = f"{running} will count as failed, and this host reboots into {target} now."
+    _confirm_and_send_request(host, "roll-back", reason, announcement=announcement, yes=yes)
+    print_message_to_stderr(
+        f"rolling back to {target}; «trialboot why» shows the timeline after the reboot"
+    )
+    return 0
+
+
+def bless_command(host: Host, *, reason: str, yes: bool) -> int:
+    """Make the running boot set the known-good, whatever the verdict."""
+    state = state_file.read_state(host)
+    running, verdict = _kernel_release(state["running"]), state["verdict"]
+    judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
+    announcement = f"{running} will be the known-good by your decision; {judged}."
+    _confirm_and_send_request(host, "bless", reason, announcement=announcement, yes=yes)
+    print_message_to_stderr(
+        f"{running} is made the known-good; «trialboot status» shows when it is kept"
+    )
+    return 0
+
+
+def _confirm_and_send_request(
+    host: Host, command: str, *arguments: str, announcement: str, yes: bool
+) -> None:
+    """Ask the daemon to carry out a command, once the operator agrees to what it will do."""
+    raise_if_daemon_refuses(host, command, *arguments)
+    print_message_to_stderr(announcement)
+    require_confirmation(yes=yes)
+    call_daemon(host, command.title().replace("-", ""), *arguments)  # «go-alone» becomes GoAlone
+
+
+def _kernel_release(boot_set: BootSetJson | None) -> str:
+    return str(boot_set["release"]) if boot_set else "what runs"

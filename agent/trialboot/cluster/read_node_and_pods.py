@@ -1,0 +1,397 @@
+"""Reads this node's Node object and pods from the API server, and the two Services that pods need.
+
+Each kubelet may read these. A poll sends three requests, or four on a node without applications.
+The first one of a boot sends three more, for the addresses of the Services.
+"""
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from hashlib import sha256
+from ipaddress import ip_address
+from typing import Final
+
+from trialboot.cluster.api import (
+    ApiClient,
+    Body,
+    TooLargeError,
+    dict_or_empty,
+    dicts_or_empty,
+    raise_for_status,
+)
+from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
+from trialboot.core.safe_text import escape_to_single_line, shorten_text
+from trialboot.core.sample.cluster_view import (
+    ClusterView,
+    ContainerCrash,
+    NodePod,
+    PodContainer,
+    Service,
+    ServiceEndpoint,
+)
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
+from trialboot.core.trial.desired_node_state import CONTROL_PLANE_ROLES
+
+_STATIC: Final = "kubernetes.io/config.mirror"
+"""The annotation of a static pod. Its value is the hash of the pod's file."""
+_API_SERVICE: Final = "/api/v1/namespaces/default/{}/kubernetes"
+_DNS_SERVICE: Final = "/api/v1/namespaces/kube-system/{}/{}"
+_DNS_SERVICES: Final = "/api/v1/namespaces/kube-system/services?labelSelector=k8s-app%3Dkube-dns"
+"""kubeadm, k3s, RKE2, k0s, MicroK8s and the clouds all give their DNS Service this label."""
+_STORAGE: Final = frozenset({"persistentVolumeClaim", "ephemeral", "csi", "nfs", "iscsi", "fc"})
+"""The sources of volumes that need a driver or a server."""
+_GATE: Final = re.compile(r"\btrialboot\W+(?:kured|may-reboot)\b")
+_TEMPLATE_HASHES: Final = (
+    "controller-revision-hash",
+    "pod-template-hash",
+    "rollouts-pod-template-hash",
+    "strimzi.io/revision",
+)
+"""The labels and annotations in which controllers name the template of a pod."""
+_INJECTED: Final = ("istio-", "linkerd-", "kuma-", "consul-", "vault-agent", "daprd")
+"""How the names of containers begin that admission webhooks add to a pod."""
+_SHORT_RUN: Final = 600.0
+"""Seconds of running after which the kubelet no longer takes a container for a crash loop."""
+_PROPER_RUN: Final = 300.0
+"""Seconds after which a container that ends has at least started well."""
+_EPOCH: Final = "1970-01-01T00:00:00Z"
+"""The start of a container that the runtime could not start."""
+_DNS_PORT: Final = 53
+_MULTIPLES: Final = {
+    "": 1,
+    "k": 10**3,
+    "M": 10**6,
+    "G": 10**9,
+    "Ki": 2**10,
+    "Mi": 2**20,
+    "Gi": 2**30,
+}
+_TEXT_CAP: Final = 300
+
+
+def read_cluster_view(
+    api: ApiClient, name: str, boot: str, before: ClusterView | None
+) -> ClusterView:
+    """Poll the API server. `before` is this boot's last result. Raises `ClusterError`."""
+    view = read_node_and_pods(api, name, boot, with_failed_tasks=False)
+    if not view.is_of_this_boot:
+        return view
+    return replace(
+        view,
+        api_service=(before and before.api_service) or _read_api_server_service(api),
+        dns_service=_read_dns_service(api, before.dns_service if before else None),
+    )
+
+
+def read_node_and_pods(
+    api: ApiClient, name: str, boot: str, *, with_failed_tasks: bool = True
+) -> ClusterView:
+    """Return the view without the Services. Raises `ClusterError`."""
+    view = parse_node(api.get(f"/api/v1/nodes/{name}"), boot)
+    if not view.is_of_this_boot:
+        return view
+    # The policy leaves out the pods of Jobs, of which thousands may have ended.
+    pages = read_pod_pages(api, f"spec.nodeName={name},spec.restartPolicy=Always")
+    pods = tuple(pod for page in pages for pod in parse_pods_that_should_run(page, name))
+    if view.is_cordoned or not all(pod.workload for pod in pods):
+        return replace(view, pods=pods)
+    return replace(view, pods=pods, tasks=_read_tasks(api, name, with_failed=with_failed_tasks))
+
+
+def _read_tasks(api: ApiClient, name: str, *, with_failed: bool) -> tuple[NodePod, ...]:
+    """Read the pods that never restart. If too many have failed, read only those that run."""
+    own = f"spec.nodeName={name},spec.restartPolicy!=Always"
+    if with_failed:
+        with suppress(TooLargeError):
+            return parse_never_restarting_pods(
+                read_pod_list(api, f"{own},status.phase!=Succeeded"), name
+            )
+    pages = read_pod_pages(api, f"{own},status.phase=Running")
+    return tuple(pod for page in pages for pod in parse_never_restarting_pods(page, name))
+
+
+def has_control_plane_role(api: ApiClient, name: str) -> bool | None:
+    """Return whether a Node has the role of the control plane; None if there is no such Node."""
+    node = _fetch_object_or_empty(api, f"/api/v1/nodes/{name}")
+    labels = dict_or_empty(dict_or_empty(node.get("metadata")).get("labels"))
+    return not CONTROL_PLANE_ROLES.isdisjoint(labels) if node else None
+
+
+def _fetch_object_or_empty(api: ApiClient, path: str) -> Body:
+    """Return an object; an empty one if it does not exist, or if this node may not read it."""
+    answer = api.request("GET", path)
+    return {} if answer.status in {403, 404} else raise_for_status(answer).body
+
+
+def _read_api_server_service(api: ApiClient) -> Service | None:
+    service = parse_service(_fetch_object_or_empty(api, _API_SERVICE.format("services")))
+    return service and with_ready_endpoints(
+        service, _fetch_object_or_empty(api, _API_SERVICE.format("endpoints"))
+    )
+
+
+def _read_dns_service(api: ApiClient, before: Service | None) -> Service | None:
+    """Read the DNS Service's endpoints, and the Service itself only if it may be another one."""
+    if before:
+        now = _read_dns_backends(api, before)
+        if now and now.version == before.version:
+            return now
+    listed = dicts_or_empty(_fetch_object_or_empty(api, _DNS_SERVICES).get("items"))
+    services = [service for item in listed if (service := parse_service(item, _DNS_PORT))]
+    return _read_dns_backends(api, services[0]) if services else None
+
+
+def _read_dns_backends(api: ApiClient, service: Service) -> Service | None:
+    """Return the Service with its backends; None if its Endpoints are gone or may not be read."""
+    endpoints = _fetch_object_or_empty(api, _DNS_SERVICE.format("endpoints", service.name))
+    return with_ready_endpoints(service, endpoints) if endpoints else None
+
+
+# --- parsing ------------------------------------------------------------------------------------
+
+
+def parse_node(node: Body, boot: str) -> ClusterView:
+    """Return what a Node object says: whether it is Ready, and its extended resources."""
+    status = dict_or_empty(node.get("status"))
+    ready = _find_condition(status, "Ready")
+    unready = _to_short_line(ready.get("message") or ready.get("reason") or "no reason is given")
+    unready = "" if ready.get("status") == "True" else unready
+    if dict_or_empty(status.get("nodeInfo")).get("bootID") != boot:
+        return ClusterView(is_of_this_boot=False, unready=unready)
+    resources = tuple(sorted(_parse_extended_resources(dict_or_empty(status.get("allocatable")))))
+    is_cordoned = dict_or_empty(node.get("spec")).get("unschedulable") is True
+    return ClusterView(
+        is_of_this_boot=True, unready=unready, is_cordoned=is_cordoned, resources=resources
+    )
+
+
+def _parse_extended_resources(allocatable: Body) -> Iterator[tuple[str, int]]:
+    """Yield the resources with a domain, except those whose amount follows the node's load."""
+    for name, amount in allocatable.items():
+        domain, slash, _ = name.partition("/")
+        digits = str(amount).rstrip("kKMGi")
+        multiple = _MULTIPLES.get(str(amount).removeprefix(digits))
+        is_extended = slash and not domain.endswith("kubernetes.io")
+        if is_extended and multiple and digits.isascii() and digits.isdecimal():
+            yield _to_short_line(name), int(digits[:18]) * multiple
+
+
+def parse_pods_that_should_run(listed: Body, node: str) -> tuple[NodePod, ...]:
+    """Return the pods of a list that are meant to run."""
+    return tuple(
+        _parse_pod(pod, node)
+        for pod in dicts_or_empty(listed.get("items"))
+        if _should_pod_be_running(pod)
+    )
+
+
+def parse_never_restarting_pods(listed: Body, node: str) -> tuple[NodePod, ...]:
+    """Return the pods that never restart, such as CI runners and virtual machines.
+
+    Most have an owner of their own, so they are named after its kind. Jobs often fail, and their
+    pods stay, so only those that are ready are returned.
+    """
+    tasks = []
+    for pod in dicts_or_empty(listed.get("items")):
+        metadata, task = dict_or_empty(pod.get("metadata")), _parse_pod(pod, node)
+        kind = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), {}).get("kind", "Pod")
+        is_over = dict_or_empty(pod.get("status")).get("phase") == "Succeeded"
+        is_left_out = is_over or metadata.get("deletionTimestamp") or task.workload
+        if not (_is_restarted(pod) or is_left_out) and (task.is_ready or kind != "Job"):
+            name = _to_short_line(f"{metadata.get('namespace')}/{kind}")
+            tasks.append(replace(task, application=name))
+    return tuple(tasks)
+
+
+def _is_restarted(pod: Body) -> bool:
+    return bool(dict_or_empty(pod.get("spec")).get("restartPolicy", "Always") == "Always")
+
+
+def _should_pod_be_running(pod: Body) -> bool:
+    """Return False for a pod that is being deleted, or that is not started again after a reboot.
+
+    A DaemonSet's pod that has ended still counts until its controller has replaced it.
+    """
+    metadata = dict_or_empty(pod.get("metadata"))
+    if metadata.get("deletionTimestamp"):
+        return False
+    is_over = dict_or_empty(pod.get("status")).get("phase") in ("Succeeded", "Failed")
+    return _is_restarted(pod) and (not is_over or bool(_workload_name(metadata, "")))
+
+
+def _parse_pod(pod: Body, node: str) -> NodePod:
+    metadata, spec, status = (
+        dict_or_empty(pod.get(part)) for part in ("metadata", "spec", "status")
+    )
+    static = dict_or_empty(metadata.get("annotations")).get(_STATIC)
+    labels = dict_or_empty(metadata.get("labels"))
+    workload = _workload_name(metadata, node)
+    release = labels.get("app.kubernetes.io/instance")
+    containers = list(_parse_containers(spec, status))
+    exits = [end for one, end in containers if end and one.is_lasting]
+    loops = (end.at for end in exits if end.after_seconds < _SHORT_RUN and end.restarts > 1)
+    return NodePod(
+        uid=_to_short_line(static or metadata.get("uid")),
+        name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
+        workload=workload,
+        revision=_hash_revision(metadata, spec, is_application=not workload),
+        is_ready=_find_condition(status, "Ready").get("status") == "True",
+        is_shut_down=status.get("phase") in ("Failed", "Succeeded")
+        and status.get("reason") in ("NodeShutdown", "Terminated", "Shutdown"),
+        in_host_network=spec.get("hostNetwork") is True,
+        containers=tuple(one for one, _ in containers),
+        application=_pod_owner_name(metadata),
+        has_volumes=any(_STORAGE.intersection(one) for one in dicts_or_empty(spec.get("volumes"))),
+        bound_at=parse_rfc3339_time(str(status.get("startTime"))),
+        release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
+        restarted_at=max(loops, default=NEVER),
+        crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
+        ran_until=max(
+            map(_find_end_of_proper_run, dicts_or_empty(status.get("containerStatuses"))),
+            default=NEVER,
+        ),
+        is_dns=labels.get("k8s-app") == "kube-dns",
+    )
+
+
+def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:
+    """Return a hash of what a pod runs.
+
+    An application's pod may get newer sidecars whenever a drain creates it again. So its template
+    alone counts, or without one the images that were not injected.
+    """
+    marks = dict_or_empty(metadata.get("annotations")) | dict_or_empty(metadata.get("labels"))
+    template = next(filter(None, map(marks.get, (_STATIC, *_TEMPLATE_HASHES))), None)
+    images = [
+        one.get("image")
+        for key in ("initContainers", "containers")
+        for one in dicts_or_empty(spec.get(key))
+        if not (is_application and (template or str(one.get("name")).startswith(_INJECTED)))
+    ]
+    return sha256(repr((template, images)).encode(errors="replace")).hexdigest()[:16]
+
+
+def _parse_containers(
+    spec: Body, status: Body
+) -> Iterator[tuple[PodContainer, ContainerCrash | None]]:
+    """Yield each container, init containers first, with the end of its last run if abnormal."""
+    inits = {str(one.get("name")): one for one in dicts_or_empty(spec.get("initContainers"))}
+    for one in dicts_or_empty(status.get("initContainerStatuses")):
+        declared = inits.get(str(one.get("name")), {})
+        init = _parse_container_status(one, is_lasting=declared.get("restartPolicy") == "Always")
+        yield replace(init, is_gate=_container_waits_for_trialboot(declared)), _parse_crash(one)
+    for one in dicts_or_empty(status.get("containerStatuses")):
+        yield _parse_container_status(one, is_lasting=True), _parse_crash(one)
+
+
+def _parse_last_run(status: Body) -> tuple[Body, Timestamp, float]:
+    """Return how and when a container's last run ended, and its seconds. A boot's end is none."""
+    ended = dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
+    began, at = (parse_rfc3339_time(str(ended.get(key))) for key in ("startedAt", "finishedAt"))
+    if not at or ended.get("reason") in ("Unknown", "ContainerStatusUnknown"):
+        return {}, NEVER, 0.0
+    return ended, at, seconds_between(began, at) if began > _EPOCH else 0.0
+
+
+def _find_end_of_proper_run(status: Body) -> Timestamp:
+    _, at, seconds = _parse_last_run(status)
+    return at if seconds >= _PROPER_RUN else NEVER
+
+
+def _parse_crash(status: Body) -> ContainerCrash | None:
+    """Return how a container's last run ended; None if it succeeded."""
+    (ended, at, seconds), restarts = _parse_last_run(status), status.get("restartCount")
+    if not at or (ended.get("exitCode") == 0 and ended.get("reason") != "OOMKilled"):
+        return None
+    return ContainerCrash(
+        at=at, after_seconds=seconds, restarts=restarts if isinstance(restarts, int) else 0
+    )
+
+
+def _container_waits_for_trialboot(container: Body) -> bool:
+    """Return whether a container's command waits for trialboot, directly or in a shell."""
+    return bool(_GATE.search(f"{container.get('command')} {container.get('args')}"))
+
+
+def _pod_owner_name(metadata: Body) -> str:
+    """Return the name of a pod's owner. The ReplicaSets of one Deployment count as one."""
+    owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), metadata)
+    labels = dict_or_empty(metadata.get("labels"))
+    template = labels.get("pod-template-hash") or labels.get("rollouts-pod-template-hash")
+    return _to_short_line(
+        f"{metadata.get('namespace')}/{owner.get('name')}".removesuffix(f"-{template}")
+    )
+
+
+def _workload_name(metadata: Body, node: str) -> str:
+    """Return the name of a pod that stays the same when the pod is created again."""
+    namespace = metadata.get("namespace")
+    if _STATIC in dict_or_empty(metadata.get("annotations")):
+        return _to_short_line(
+            f"static {namespace}/{metadata.get('name')}".removesuffix(f"-{node}")
+        )
+    owners = dicts_or_empty(metadata.get("ownerReferences"))
+    names = [owner.get("name") for owner in owners if owner.get("kind") == "DaemonSet"]
+    return _to_short_line(f"daemonset {namespace}/{names[0]}") if names else ""
+
+
+def _parse_container_status(status: Body, *, is_lasting: bool) -> PodContainer:
+    state = dict_or_empty(status.get("state"))
+    ended = dict_or_empty(state.get("terminated"))
+    down = dict_or_empty(state.get("waiting")) or (
+        ended if is_lasting or ended.get("exitCode") else {}
+    )
+    last = ended or dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
+    # The message of a back-off only says how long it lasts.
+    is_backoff = down.get("reason") == "CrashLoopBackOff"
+    return PodContainer(
+        name=_to_short_line(status.get("name")),
+        identity=_to_short_line(status.get("containerID")).rpartition("/")[2],
+        is_lasting=is_lasting,
+        trouble=_to_short_line(down.get("reason")),
+        last_end=_to_short_line(last.get("reason")),
+        message=_to_short_line((last if is_backoff else down).get("message")),
+    )
+
+
+def parse_service(service: Body, wanted_port: int = 0) -> Service | None:
+    """Return a Service with the wanted port, or with its first one; None if it has no address."""
+    spec = dict_or_empty(service.get("spec"))
+    ports = [port.get("port") for port in dicts_or_empty(spec.get("ports"))]
+    usable = [port for port in ports if isinstance(port, int) and wanted_port in (0, port)]
+    address = _parse_ip_or_empty(spec.get("clusterIP"))
+    name = str(dict_or_empty(service.get("metadata")).get("name"))
+    is_name = name.isascii() and name.replace("-", "").isalnum()  # it becomes part of a URL
+    if not (address and usable and is_name):
+        return None
+    return Service(name=name, address=address, port=usable[0])
+
+
+def with_ready_endpoints(service: Service, endpoints: Body) -> Service:
+    """Return a Service with the ready addresses of its Endpoints."""
+    backends = {
+        ServiceEndpoint(address=address, node=_to_short_line(one.get("nodeName")))
+        for subset in dicts_or_empty(endpoints.get("subsets"))
+        for one in dicts_or_empty(subset.get("addresses"))
+        if (address := _parse_ip_or_empty(one.get("ip")))
+    }
+    version = _to_short_line(dict_or_empty(endpoints.get("metadata")).get("uid"))
+    return replace(service, backends=tuple(sorted(backends)), version=version)
+
+
+def _parse_ip_or_empty(value: object) -> str:
+    try:
+        return str(ip_address(str(value)))
+    except ValueError:
+        return ""
+
+
+def _find_condition(status: Body, kind: str) -> Body:
+    conditions = dicts_or_empty(status.get("conditions"))
+    return next((condition for condition in conditions if condition.get("type") == kind), {})
+
+
+def _to_short_line(value: object) -> str:
+    """Return a value as a short line. Its end is kept, where Go's errors have their cause."""
+    return shorten_text(escape_to_single_line(str(value or "")), _TEXT_CAP, end=_TEXT_CAP * 2 // 3)

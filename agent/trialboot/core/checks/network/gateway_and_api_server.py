@@ -1,0 +1,191 @@
+"""Checks whether anything answers in this boot: the default gateway, and the API server.
+
+A silent gateway is the node's own fault if it answered before. A silent API server may be down
+itself. If it answered just before the reboot, the node goes back and compares; otherwise
+the verdict is unsure.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.check_table import CheckName, ForWhichFailures, traits_of
+from trialboot.core.checks.network.baseline_comparison import (
+    ComparisonContext,
+    build_comparison_context,
+)
+from trialboot.core.checks.network.pings import (
+    OTHER_NODES,
+    PingGroup,
+    baseline_names_of_ping_groups,
+    is_ping_failure_possibly_external,
+)
+from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.status_enums import Outcome
+from trialboot.core.verdict import (
+    BrokenItemFinding,
+    Check,
+    CheckAnswer,
+    Verdict,
+    make_check,
+    names_of_broken_items,
+)
+
+_NODE_LINK_KINDS: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"})
+"""Kinds of links that no CNI makes to connect nodes or pods."""
+_OWN_PATHS: Final = frozenset(baseline_names_of_ping_groups(PingGroup.PODS, PingGroup.API))
+"""Pings whose other end is known to be up, so that only this node can have lost them."""
+
+
+def check_gateways(case: ComparisonContext) -> Check:
+    """Check that the default gateways that answered before still answer.
+
+    A gateway that has not been asked in this boot is ignored.
+    """
+    now = case.now.gateways
+    if isinstance(now, Unknown):
+        undecided = [f"gateways: {now.why}"] if case.baseline.gateways else []
+        return make_check(CheckName.GATEWAY, undecided=undecided)
+    silent = {(one.family, one.link): one for one in now if not one.answers}
+    failed = []
+    for expected in case.baseline.gateways:
+        lost = silent.get((expected.family, expected.link))
+        if expected.answers and lost:
+            names = " and ".join(lost.addresses)
+            words = f"gateway {names} does not answer on {expected.link}, it did before"
+            failed.append(BrokenItemFinding(expected.subject, words))
+    return make_check(CheckName.GATEWAY, failed)
+
+
+def check_api_server(
+    server: ApiServerContact | Unknown | None, *, answered_before: bool = False
+) -> Check:
+    """Check that the API server has answered in this boot; `server` is None if it is not asked.
+
+    `answered_before` means that it answered during the shutdown for this trial.
+    """
+    if isinstance(server, Unknown):
+        why = f"it is not known whether the API server has answered in this boot: {server.why}"
+        return make_check(CheckName.CLUSTER, undecided=[why])
+    if server is None or server.answered:
+        return make_check(CheckName.CLUSTER)
+    if answered_before:
+        words = f"{_describe_silent_api_server(server)}, it did just before the reboot"
+        return make_check(CheckName.CLUSTER, [BrokenItemFinding(CheckName.CLUSTER, words)])
+    return make_check(CheckName.CLUSTER, undecided=[_describe_silent_api_server(server)])
+
+
+def _describe_silent_api_server(server: ApiServerContact) -> str:
+    return f"the API server {server.address} has not answered in this boot"
+
+
+def excuse_control_plane_outage(
+    verdict: Verdict,
+    server: ApiServerContact | Unknown | None,
+    baseline: Baseline,
+    seen: NodeSample,
+) -> Verdict:
+    """Turn `worse` into `unsure` if everything that is missing depends on the control plane.
+
+    An agent that cannot reach its API server, or the etcd next to it, creates no device, route or
+    program. That says nothing about the kernel, unless the kernel refused the agent something, or
+    the API server runs on this node. Other nodes that do not answer may be down like the server.
+    """
+    if verdict.outcome is not Outcome.WORSE or not isinstance(server, ApiServerContact):
+        return verdict
+    if server.answered or server.is_own:
+        return verdict
+    if not names_of_broken_items(verdict.checks) <= _subjects_needing_api_server(baseline, seen):
+        return verdict
+    why = f"{_describe_silent_api_server(server)}; what is missing may wait for it"
+    return replace(
+        verdict, outcome=Outcome.UNSURE, reasons=(why, *verdict.reasons), in_doubt=False
+    )
+
+
+def mark_if_cause_may_be_external(
+    verdict: Verdict,
+    server: ApiServerContact | Unknown | None,
+    baseline: Baseline,
+    seen: NodeSample,
+) -> Verdict:
+    """Mark a worse verdict if all that is broken may have its cause outside this node."""
+    if verdict.outcome is not Outcome.WORSE:
+        return verdict
+    return replace(
+        verdict, elsewhere=not list_faults_local_to_node(verdict.checks, server, baseline, seen)
+    )
+
+
+def list_faults_local_to_node(
+    checks: Sequence[Check],
+    server: ApiServerContact | Unknown | None,
+    baseline: Baseline,
+    seen: NodeSample,
+) -> set[str]:
+    """Return the broken subjects whose cause cannot lie outside this node."""
+    remote = (mount for mount in baseline.mounts if mount.is_remote)
+    outside = {*(one.subject for one in (*baseline.workloads, *remote)), *OTHER_NODES}
+    if isinstance(server, ApiServerContact) and not server.answered:
+        outside |= {CheckName.CLUSTER, *_subjects_needing_api_server(baseline, seen)}
+    clear = {subject for check in checks for subject in check.clear}
+    # An array that runs has lost a disk, and the node works without that.
+    outside = (outside - clear) | clear.intersection(raid.subject for raid in baseline.raids)
+    never, sometimes = (
+        names_of_broken_items(check for check in checks if traits_of(check.name).elsewhere is when)
+        for when in (ForWhichFailures.NEVER, ForWhichFailures.SOMETIMES)
+    )
+    return never | {x for x in sometimes - outside if not is_ping_failure_possibly_external(x)}
+
+
+def mark_ping_loss_as_clear_failure(
+    slow: Sequence[Check], others: Sequence[Check], absent: Collection[str] = OTHER_NODES
+) -> tuple[Check, ...]:
+    """Return the slow checks, with lost packets marked as clear if nothing else explains them.
+
+    `absent` are the groups whose members may all be down themselves.
+    """
+    is_in_place = all(
+        check.answer is CheckAnswer.PASS or (check.waits and not check.is_runtime_only)
+        for check in others
+    )
+    return tuple(
+        replace(
+            check,
+            clear=tuple(one for one in check.broken if one not in absent),
+            is_proof=not _OWN_PATHS.isdisjoint(check.broken),
+        )
+        if is_in_place and check.name == CheckName.PROOF and check.answer is CheckAnswer.FAIL
+        else check
+        for check in slow
+    )
+
+
+def _subjects_needing_api_server(baseline: Baseline, seen: NodeSample) -> set[str]:
+    """Return the subjects that may be broken only because the control plane is away."""
+    if any(agent.refusals or agent.unit for agent in empty_if_unknown(seen.cni.agents)):
+        return set()
+    renamed = build_comparison_context(
+        baseline, seen.network
+    ).baseline  # devices may have new names
+    return {*items_created_by_cni_agents(renamed), *OTHER_NODES}
+
+
+def items_created_by_cni_agents(baseline: Baseline) -> Iterator[str]:
+    """Yield the subjects of all that the CNI's agents create once they reach the cluster."""
+    yield from (f"agent: {name}" for name in baseline.cni.agents)
+    for part in (
+        baseline.roles, baseline.pod_roles, baseline.remote_routes, baseline.pod_routes,
+        baseline.pod_rules, baseline.neighbours, baseline.tunnels, baseline.pod_ports,
+        baseline.policies,
+    ):  # fmt: skip
+        yield from (item.subject for item in part)
+    masters = {link.master for link in baseline.links}
+    links = (link for link in baseline.links if link.kind not in _NODE_LINK_KINDS)
+    made = {link.name for link in links if link.name not in masters}
+    yield from (link.subject for link in baseline.links if link.name in made)
+    yield from (route.subject for route in baseline.routes if route.link in made)
+    subnets = {route.destination for route in baseline.routes if route.link in made}
+    yield from (x.subject for x in baseline.rules if x.mark or x.source in subnets)

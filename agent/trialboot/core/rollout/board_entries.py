@@ -1,0 +1,334 @@
+"""Defines the kinds of reports that a node writes on the rollout board.
+
+On the board and on disk all kinds share one flat form, `StoredEntry`, which every release reads.
+"""
+
+from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
+
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar, Final, TypeVar
+
+from trialboot.core.record_codec import field_names_by_stored_key
+from trialboot.core.status_enums import BoardReportKind
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.update_on_board import BoardUpdate
+
+ANY: Final = BoardUpdate(parts=(), like="")
+"""The candidate of an entry that names no parts. It matches any candidate of any node."""
+QUORUM: Final = BoardUpdate(parts=("reboot of a control plane node",), like="")
+RETURN: Final = "return to "
+"""Reports on reboots that try nothing have the candidate `QUORUM`, or a part that begins so."""
+CONTROL: Final = BoardUpdate(parts=("control group",), like="")
+"""The candidate of an `ApplicationComparisonReport`, which concerns no update of its author."""
+REBOOT: Final = BoardUpdate(parts=("reboot without an update",), like="")
+"""The candidate of `Rebooting` and `Broken`."""
+_Kind = TypeVar("_Kind", bound="Entry | StoredEntry")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StoredEntry:
+    """The flat form of a report. The kinds below say what each field means."""
+
+    STORED_AS: ClassVar[str] = "Entry"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
+        | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
+        | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
+    )
+
+    node: str
+    said: BoardReportKind
+    at: Timestamp
+    candidate: BoardUpdate
+    why: str = ""
+    boot_set: str = ""
+    unless: tuple[str, ...] = ()
+    shared: bool = False
+    soaking: bool = False
+    boot: str = ""
+    volunteers: bool = False
+    control_plane: bool = False
+    doubts: int = 0
+    retries: bool = False
+    local: bool = False
+    idle: bool = False
+    rechecked: bool = False
+    vacant: bool = False
+    days: int = 0
+    doubted: Timestamp = NEVER
+    unwell: bool = False
+    relapsed: bool = False
+    depends_on: tuple[str, ...] = ()
+    contents: tuple[str, ...] = ()
+    since: Timestamp = NEVER
+    failing: tuple[str, ...] = ()
+    blamed: tuple[str, ...] = ()
+    worked: tuple[str, ...] = ()
+    broken: tuple[str, ...] = ()
+    serves: bool = False
+    earlier: tuple[Entry, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Entry:
+    """What all kinds of reports have. A node's first report carries its earlier ones."""
+
+    STORED_FORM: ClassVar[type] = StoredEntry
+    said: ClassVar[BoardReportKind]
+    is_under_way: ClassVar[bool] = False
+    """The node is being rebooted or judged, and has no result yet."""
+
+    node: str
+    at: Timestamp
+    candidate: BoardUpdate
+    why: str = ""
+    boot_set: str = ""
+    """The first digits of the candidate's fingerprint, which is specific to that node."""
+    earlier: tuple[Entry, ...] = ()
+    """The node's reports on other candidates that are still valid."""
+
+    @property
+    def all_reports(self) -> tuple[Entry, ...]:
+        """All reports of the node as a flat tuple."""
+        return (replace(self, earlier=()), *self.earlier) if self.earlier else (self,)
+
+    def as_kind(self, kind: type[_Kind], **changes: Any) -> _Kind:
+        """Return a report of another kind, with the values that both kinds have."""
+        return _copy_fields(self, kind, changes)
+
+    def to_stored_form(self) -> StoredEntry:
+        """Return the flat form."""
+        return self.as_kind(StoredEntry)
+
+    @staticmethod
+    def from_stored_form(stored: StoredEntry) -> Entry:
+        """Return the report that a flat form stands for."""
+        return _copy_fields(stored, _find_kind(stored), {})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RebootRequested(Entry):
+    """The node has asked for the reboot that tries the change."""
+
+    said = BoardReportKind.NEXT
+
+    volunteers: bool = False
+    """It has not asked, but is a worker that is ready to go before the control plane."""
+    control_plane: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trying(Entry):
+    """The node has permission, and no result. `why` is a fault whose cause is not known yet."""
+
+    said = BoardReportKind.TRYING
+    is_under_way = True
+
+    doubts: int = 0
+    """1 in a second trial."""
+    doubted: Timestamp = NEVER
+    """When the node's first trial failed inconclusively. Releases up to 0.5.0 omit it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Undecided(Entry):
+    """The known-good has the trial's fault too, and the node will not repeat the trial."""
+
+    said = BoardReportKind.TRYING
+    shared: ClassVar[bool] = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Passed(Entry):
+    """What all reports on a change that has passed its trial have. The soak starts `at`."""
+
+    said = BoardReportKind.SOUND
+
+    boot: str = ""
+    """A digest of the boot in which the soak runs; empty while it has not begun."""
+    days: int = 0
+    """The whole days for which the node has seen the change work, since its last reset."""
+    doubted: Timestamp = NEVER
+    """As in `Trying`."""
+    since: Timestamp = NEVER
+    """Since when the update has run without a reset; empty if that is `at`."""
+    failing: tuple[str, ...] = ()
+    """The digests of the applications that fail here. Nodes without the update report on them."""
+    blamed: tuple[str, ...] = ()
+    """Those of them that count against the update."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Soaking(Passed):
+    """The soak is not confirmed. `why` is what keeps it from beginning.
+
+    On the board this is written as `trying`, so that releases up to 0.3.0 wait too.
+    """
+
+    soaking: ClassVar[bool] = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stalled(Soaking):
+    """The node is in service, and does not do its work. That began one soak after `at`."""
+
+    relapsed: bool = False
+    """It had done its work on the change before."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Proven(Passed):
+    """The node has confirmed its soak."""
+
+    idle: bool = False
+    """The soak has seen no application work, or not the node's usual work."""
+    vacant: bool = False
+    """For `idle`: the node has had no application for long, so none is expected."""
+    rechecked: bool = False
+    """For `idle`: the next node's drain has brought none either."""
+    unwell: bool = False
+    """Its last verdict is worse, or `why` names applications that the update may have broken."""
+
+    @property
+    def lacks_usual_work(self) -> bool:
+        """Whether the node usually has applications, and its soak has not seen them."""
+        return self.idle and not self.vacant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rejected(Entry):
+    """What the reports against a change have."""
+
+    unless: tuple[str, ...] = ()
+    """It does not apply to a candidate with all of these parts, like the one now armed there."""
+    depends_on: tuple[str, ...] = ()
+    """What the failed checks depended on besides the boot set, such as the CNI's image."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RehearsalFailed(Rejected):
+    """A rehearsal has refused the change."""
+
+    said = BoardReportKind.REFUSED
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failed(Rejected):
+    """The change has failed on the node."""
+
+    said = BoardReportKind.WORSE
+
+    doubts: int = 0
+    """How often it failed without proof; 0 with proof. Releases up to 0.4.0 ignore this."""
+    retries: bool = False
+    """After one inconclusive failure: this node will run the second trial itself."""
+    local: bool = False
+    """The failure is about a DaemonSet or a resource, which other node groups may lack."""
+    shared: bool = False
+    """The node's known-good had the same fault."""
+    serves: bool = False
+    """For `shared`: the node is back in service. Releases up to 0.7.0 do not say that."""
+    unwell: bool = False
+    """The node is not back from the change yet."""
+    blamed: tuple[str, ...] = ()
+    """As in `Passed`, if the soak has failed."""
+    contents: tuple[str, ...] = ()
+    """Digests of the suspect firmware as drivers get it, if some of it is compressed or linked.
+
+    Beside a merged part and named files they also say that those files are all the suspects.
+    """
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ControlPlaneTurn(Entry):
+    """The node holds the control plane's turn."""
+
+    said = BoardReportKind.TRYING
+    is_under_way = True
+    control_plane: ClassVar[bool] = True
+
+    boot: str = ""
+    """A digest of the boot in which it took the turn."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RollbackRequested(Entry):
+    """The node has asked for a reboot into its previous known-good."""
+
+    said = BoardReportKind.NEXT
+
+    unwell: bool = False
+    """It does not do its work until then."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RollbackFinished(Entry):
+    """The node is sound after that reboot."""
+
+    said = BoardReportKind.SOUND
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApplicationComparisonReport(Entry):
+    """How applications that fail on other nodes have fared here, without those nodes' update.
+
+    Releases up to 0.6.0 read it as an offer to try an update that no node has, and so ignore it.
+    """
+
+    said = BoardReportKind.NEXT
+    volunteers: ClassVar[bool] = True
+
+    worked: tuple[str, ...] = ()
+    broken: tuple[str, ...] = ()
+    """Each value is the digest of an application, followed by that of the update."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rebooting(Entry):
+    """The node has begun a reboot that is no trial, and has no verdict on its next boot yet.
+
+    Releases up to 0.7.0 ignore it, as they do an `ApplicationComparisonReport`.
+    """
+
+    said = BoardReportKind.NEXT
+    volunteers: ClassVar[bool] = True
+
+    boot: str = ""
+    """A digest of the boot that it has ended."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Broken(Entry):
+    """A boot has broken the node, and no update is to blame.
+
+    Releases up to 0.7.0 read it as an unhealthy node, which counts against their budget too.
+    """
+
+    said = BoardReportKind.WORSE
+    unwell: ClassVar[bool] = True
+
+
+def _find_kind(stored: StoredEntry) -> type[Entry]:
+    is_return = any(part.startswith(RETURN) for part in stored.candidate.parts)
+    kinds: dict[BoardReportKind, type[Entry]] = {
+        BoardReportKind.NEXT: RollbackRequested if is_return else RebootRequested,
+        BoardReportKind.TRYING: Undecided if stored.shared else Trying,
+        BoardReportKind.SOUND: RollbackFinished if is_return else Proven,
+        BoardReportKind.WORSE: Failed,
+        BoardReportKind.REFUSED: RehearsalFailed,
+    }
+    if stored.soaking:
+        return Stalled if stored.boot and stored.why else Soaking
+    if stored.candidate == REBOOT:
+        return Broken if stored.said is BoardReportKind.WORSE else Rebooting
+    if stored.candidate == CONTROL:
+        return ApplicationComparisonReport
+    return ControlPlaneTurn if stored.candidate == QUORUM else kinds[stored.said]
+
+
+def _copy_fields(source: object, kind: type[_Kind], changes: dict[str, Any]) -> _Kind:
+    make: Any = kind
+    names = field_names_by_stored_key(make)
+    values = {name: getattr(source, name) for name in names if hasattr(source, name)}
+    copy: _Kind = make(**(values | changes))
+    return copy

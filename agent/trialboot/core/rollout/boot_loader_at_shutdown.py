@@ -1,0 +1,114 @@
+"""Decides what a shutdown corrects in the boot loader, and what it records for the next boot.
+
+Whether the reboot tries the candidate is decided in `turn_at_shutdown.py`.
+"""
+
+from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
+from trialboot.core.boot_set import BootSet
+from trialboot.core.menus.menu import (
+    Menu,
+    MenuEntry,
+    resolve_next_boot_entry,
+    resolve_one_shot_entry_id,
+    without_one_shot,
+)
+from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
+from trialboot.core.trial.queries.boot_marker_evidence import (
+    PredictedBoot,
+    count_missed_default_boots,
+)
+from trialboot.core.trial.state import (
+    Decision,
+    Trial,
+    desired_loader_state,
+    one_shot_for_probation,
+)
+from trialboot.core.trial.state_types import BootSetWithEntry
+
+
+def is_unreadable_loader_an_error(decision: Decision, *, asks: bool, waits: bool) -> bool:
+    """Return whether an unreadable boot loader is an error: a candidate needs permission."""
+    return armed_candidate_if_pinned(decision) is not None and (asks or waits)
+
+
+def why_default_may_boot_something_else(menu: Menu, good: BootSet | None) -> str:
+    """Return why this kept boot set may not boot after the one-shot; empty if it does."""
+    return why_reset_may_not_boot_known_good(without_one_shot(menu), "", good)
+
+
+def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> bool:
+    """Return whether our entry must become the default again. Never if the mode is unknown.
+
+    A package or a person may have changed the default since the last snapshot, to an entry that
+    has not proven itself and would boot again after each panic.
+    """
+    is_ours = armed is True and trial.pinned and trial.known_good is not None
+    return is_ours and bool(
+        why_default_may_boot_something_else(menu, desired_loader_state(trial).default)
+    )
+
+
+def find_probation_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
+    """Return the entry that the one-shot of a probation boots; None if it is not set."""
+    guard = one_shot_for_probation(trial)
+    return (
+        _find_entry(menu, guard.entry)
+        if guard and resolve_one_shot_entry_id(menu) == guard.entry
+        else None
+    )
+
+
+def does_probation_one_shot_load_known_good(trial: Trial, loads: BootSet | Unknown) -> bool:
+    """Return whether that entry still loads the known-good.
+
+    If not, the one-shot would boot a change that is not armed: without a trial or permission.
+    """
+    guard = one_shot_for_probation(trial)
+    return guard is not None and loads == guard.boot_set
+
+
+def candidate_entry_if_permitted(
+    menu: Menu, candidate: BootSetWithEntry, answer: LastBoardAnswer | None
+) -> MenuEntry | Unknown:
+    """Return the candidate's entry if this reboot has permission; only then is it hashed."""
+    entry = _find_entry(menu, candidate.entry)
+    if entry is None:
+        return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
+    return entry if answer and answer.permission.is_granted else Unknown("not looked at")
+
+
+def _find_entry(menu: Menu, name: EntryId) -> MenuEntry | None:
+    return next((entry for entry in menu.entries if entry.id == name), None)
+
+
+def should_keep_expected_boot_record(
+    trial: Trial, boot: BootId, before: PredictedBoot | None
+) -> bool:
+    """Return whether the prediction that led to this boot stays on disk.
+
+    It stays until the trial knows what runs, because it shows whether an armed candidate was
+    started.
+    """
+    return (
+        before is not None
+        and _running_entry_id(trial, boot) is None
+        and trial.phase is Phase.ARMED
+    )
+
+
+def predict_next_entry(
+    menu: Menu, trial: Trial, boot: BootId, before: PredictedBoot | None
+) -> PredictedBoot | None:
+    """Return which entry should boot next; None if that is not known."""
+    following = resolve_next_boot_entry(menu)
+    if isinstance(following, Unknown):
+        return None
+    missed = count_missed_default_boots(before, _running_entry_id(trial, boot))
+    return PredictedBoot(boot=boot, entry=following.entry.id, once=bool(menu.once), missed=missed)
+
+
+def _running_entry_id(trial: Trial, boot: BootId) -> EntryId | None:
+    return trial.running.entry if trial.running and trial.boot == boot else None

@@ -1,0 +1,141 @@
+"""Decides whether this reboot tries the candidate, or the candidate waits for a later one.
+
+On a node that asks the fleet, the candidate waits until a reboot has permission. Until then the
+boot loader has no one-shot for it, so any reset boots the known-good. On every node the candidate
+also waits if the next boot is needed for other work, such as an offline update.
+"""
+
+from dataclasses import dataclass
+
+from trialboot.core.basic_host_facts import EntryId, Unknown
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.status_enums import Phase
+from trialboot.core.trial.actions import PIN_ACTIONS
+from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.trial.state_types import BootSetWithEntry
+
+
+class OneShotAction(TextEnum):
+    """What becomes of the boot loader's one-shot when the machine goes down."""
+
+    STAY = "stay"
+    """Leave the one-shot as it is."""
+    TAKE = "take"
+    """Set the one-shot for the candidate, which stops waiting."""
+    TAKE_BACK = "take back"
+    """Delete the candidate's one-shot, so that it waits."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ShutdownFacts:
+    """The facts that decide whether this reboot tries the candidate."""
+
+    armed: bool | Unknown
+    """The operator's mode."""
+    asks: bool
+    """This node asks others before it tries a candidate."""
+    waits: bool
+    """See `is_awaiting_permission`."""
+    decision: Decision
+    answer: LastBoardAnswer | None
+    """The fleet's answer for this very reboot; None if there was none."""
+    once: EntryId | Unknown | None
+    """The entry that the boot loader boots once; None without a one-shot."""
+    against_default: str
+    """Why a reset may not boot the known-good; empty if it does."""
+    loads: Fingerprint | Unknown
+    """What the update's entry would load now: packages may have changed its files."""
+    needed_by: str = ""
+    """The other work that needs the next boot, such as `an offline update`; or empty."""
+    learned: bool = True
+    """The trial has seen the boot that is ending. If not, the candidate may be running."""
+
+
+@dataclass(frozen=True, slots=True)
+class ShutdownDecision:
+    """What to do with the one-shot, and the message for the console, which may be empty."""
+
+    move: OneShotAction
+    words: str = ""
+
+
+def is_one_shot_for_candidate(trial: Trial, once: EntryId) -> bool:
+    """Return whether a one-shot is for the armed candidate, or the one that it replaced."""
+    armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
+    return any(target is not None and target.entry == once for target in armed)
+
+
+def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
+    """Decide what this reboot does with the candidate, given the fleet, a hold and other work."""
+    candidate, once = armed_candidate_if_pinned(now.decision), now.once
+    needed = now.needed_by if now.armed is True and now.learned else ""
+    # A hold disarms the candidate at the next snapshot, but this reboot may come first.
+    held = "the operator holds it" if now.decision.trial.hold else ""
+    has_say = bool(now.asks or held)
+    # A candidate that neither waits nor has a one-shot was already booted: the trial must see
+    # that.
+    if candidate is None or not (now.waits or needed or (has_say and once is not None)):
+        return ShutdownDecision(OneShotAction.STAY)
+    new = candidate.boot_set.release
+    if isinstance(once, Unknown):
+        return ShutdownDecision(
+            OneShotAction.STAY, f"what the next boot is cannot be read: {once.why}"
+        )
+    if once is not None and not is_one_shot_for_candidate(now.decision.trial, once):
+        return ShutdownDecision(
+            OneShotAction.STAY,
+            f"the next boot is «{once}», as somebody has set it, and {new} waits",
+        )
+    why = (
+        f"{needed} needs this boot" if needed else held or _why_candidate_must_wait(now, candidate)
+    )
+    if not why:
+        return ShutdownDecision(
+            OneShotAction.TAKE, f"this reboot tries {new}: {_reason_given_by_fleet(now.answer)}"
+        )
+    words = f"{new} waits: {why}"
+    if not now.against_default and (good := now.decision.trial.known_good):
+        # Without an answer this may be a power-off rather than a reboot.
+        head = "this reboot boots" if now.answer else "the next boot is"
+        words = f"{head} the known-good {good.release}, and {words}"
+    # The other work may have replaced the one-shot. The candidate must wait in that case too.
+    return ShutdownDecision(
+        OneShotAction.TAKE_BACK if once is not None or needed else OneShotAction.STAY, words
+    )
+
+
+def _why_candidate_must_wait(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
+    """Return why this reboot must not try the candidate, or an empty string."""
+    if isinstance(now.armed, Unknown):
+        return now.armed.why
+    if not now.armed:
+        return "trialboot is not armed"
+    if any(isinstance(action, PIN_ACTIONS) for action in now.decision.todo):
+        return "the boot loader is not set as decided yet"
+    return (
+        _why_not_permitted(now, candidate)
+        or now.against_default
+        or _why_candidate_files_may_differ(now, candidate)
+    )
+
+
+def _why_not_permitted(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
+    if now.answer is None:
+        return "nobody has given permission for it"
+    if now.answer.fingerprint != candidate.boot_set.fingerprint:
+        return "permission was asked for another one"
+    return "" if now.answer.permission.is_granted else _reason_given_by_fleet(now.answer)
+
+
+def _why_candidate_files_may_differ(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
+    if isinstance(now.loads, Unknown):
+        return f"whether its files are still the same is not known: {now.loads.why}"
+    is_same = now.loads == candidate.boot_set.fingerprint
+    return "" if is_same else "its files have changed since it was armed"
+
+
+def _reason_given_by_fleet(answer: LastBoardAnswer | None) -> str:
+    return answer.permission.why if answer else ""

@@ -1,1 +1,0 @@
-"""The state machine: what each event changes in a trial. It begins in `step.py`."""

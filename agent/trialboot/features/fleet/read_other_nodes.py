@@ -1,0 +1,71 @@
+"""Reads what a decision needs of other nodes' Node objects. The right to do so is optional."""
+
+import http.client
+from dataclasses import replace
+from urllib.parse import quote
+
+from trialboot.cluster.api import AS_TABLE, ApiClient, dicts_or_empty, raise_for_status
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import ClusterAwayError
+from trialboot.core.rollout.board import Board, NodeObjectFacts
+from trialboot.core.trial.desired_node_state import (
+    CONTROL_PLANE_ROLES,
+    would_half_of_nodes_stay_in_service,
+)
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_poll import derive_node_facts, must_list_nodes
+from trialboot.features.fleet.rules.etcd_quorum import is_control_plane_turn
+from trialboot.features.fleet.rules.parse_node_objects import parse_node, parse_node_table
+
+
+def read_node_facts(api: ApiClient, board: Board, this: OwnNodeFacts) -> NodeObjectFacts:
+    """Return the facts for a node's next decision. Raises `ClusterError`."""
+    now = api.server_time()
+    listed = _list_nodes(api) if must_list_nodes(board, this, now) else None
+    facts = derive_node_facts(board, this, listed, now) if listed else NodeObjectFacts()
+    ready = _read_control_plane(api) if this.is_control_plane else {}
+    has_turn = any(map(is_control_plane_turn, board.reports_by(this.node)))
+    is_draining = has_turn and _is_cordoned(api, this.node)
+    if isinstance(ready, Unknown):
+        return replace(facts, servers=ready, is_draining=is_draining)
+    unready = tuple(sorted(name for name in ready if not ready[name]))
+    return replace(facts, servers=frozenset(ready), unready=unready, is_draining=is_draining)
+
+
+def _read_control_plane(api: ApiClient) -> dict[str, bool] | Unknown:
+    """Return whether each control plane node is Ready. One selector cannot name several roles."""
+    ready: dict[str, bool] = {}
+    for role in sorted(CONTROL_PLANE_ROLES):
+        answer = api.request("GET", f"/api/v1/nodes?labelSelector={quote(role, safe='')}")
+        if answer.status == http.client.FORBIDDEN:
+            return Unknown("nodes have no right to list Nodes")
+        nodes = map(parse_node, dicts_or_empty(raise_for_status(answer).body.get("items")))
+        ready |= {node.name: node.is_ready for node in nodes}
+    return ready
+
+
+def _is_cordoned(api: ApiClient, name: str) -> bool:
+    answer = api.request("GET", f"/api/v1/nodes/{name}")
+    is_there = answer.status != http.client.NOT_FOUND
+    return is_there and parse_node(raise_for_status(answer).body).is_cordoned
+
+
+def would_enough_nodes_stay_in_service(api: ApiClient, node: str) -> bool:
+    """Return whether enough nodes stay in service without one; true if they cannot be seen."""
+    in_service = _list_nodes(api, in_service=True)
+    return in_service is None or would_half_of_nodes_stay_in_service(in_service, node)
+
+
+def _list_nodes(api: ApiClient, *, in_service: bool = False) -> dict[str, bool] | None:
+    """Return `parse_node_table` for all Nodes; None without the right to list them.
+
+    This is the table of «kubectl get nodes», from the server's cache: a row is a small fraction
+    of a Node.
+    """
+    answer = api.request("GET", f"/api/v1/nodes?{AS_TABLE}&resourceVersion=0")
+    if answer.status == http.client.FORBIDDEN:
+        return None
+    ready = parse_node_table(raise_for_status(answer).body, in_service=in_service)
+    if isinstance(ready, Unknown):
+        raise ClusterAwayError(ready.why)
+    return ready

@@ -1,0 +1,361 @@
+"""Decides what a poll of the board means for this node: its entry, and whether it has permission.
+
+Between two polls, `has_own_entry_changed` returns whether this node has anything new to report.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import ClassVar, Final
+
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import (
+    Board,
+    BoardSettings,
+    BoardUpdate,
+    LastTakenTurn,
+    NodeObjectFacts,
+    Permission,
+)
+from trialboot.core.rollout.board_entries import (
+    Entry,
+    Passed,
+    Proven,
+    RebootRequested,
+    RollbackRequested,
+)
+from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
+from trialboot.features.fleet.rules.application_comparison import (
+    build_comparison_report,
+    is_comparison_report,
+)
+from trialboot.features.fleet.rules.board_entry import (
+    OwnNodeFacts,
+    build_own_entry,
+    merge_reports_into_entry,
+)
+from trialboot.features.fleet.rules.board_format import NOTE
+from trialboot.features.fleet.rules.broken_nodes import (
+    build_boot_report,
+    is_broken,
+    is_report_on_boot_without_trial,
+)
+from trialboot.features.fleet.rules.budget import OVERDUE, is_reboot_overdue, why_reboot_waits
+from trialboot.features.fleet.rules.etcd_quorum import (
+    is_control_plane_turn,
+    keep_control_plane_turn,
+    new_control_plane_turn,
+    why_control_plane_node_must_wait,
+)
+from trialboot.features.fleet.rules.evidence_on_update import gather_evidence
+from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.recall import (
+    decide_non_trial_reboot_permission,
+    is_report_on_non_trial_reboot,
+)
+from trialboot.features.fleet.rules.turn_decision import (
+    decide_permission,
+    find_worker_waiting_for_same_update,
+)
+
+CONTROL_PLANE: Final = "control plane"
+WORKER: Final = "worker"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PollDecision:
+    """What follows from the board."""
+
+    entry: Entry | None
+    """This node's entry. It is written before anything else is done."""
+    permission: Permission
+    calls: bool = False
+    """As in `PollState`."""
+    return_turn: Permission | None = None
+    quorum_waits: str = ""
+    reboot_waits: str = ""
+    """`return_turn`, `quorum_waits` and `reboot_waits` are as in `LastBoardAnswer`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PollState:
+    """The state that one poll stores for the next. The answer is in `LastBoardAnswer`."""
+
+    STORED_AS: ClassVar[str] = "Looked"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn"})
+
+    boot: BootId
+    entry: Entry | None = None
+    """This node's reports, including those not written because enough others had made them."""
+    soak: float = BoardSettings().soak
+    """As in `BoardSettings`."""
+    calls: bool = False
+    """This node needs a reboot that nothing else requests. Valid for this boot only."""
+    role: str = ""
+    """`CONTROL_PLANE` or `WORKER`; empty if it was not read in this boot."""
+    has_quorum_turn: bool = False
+    """This node holds the control plane's turn."""
+
+    @property
+    def is_control_plane(self) -> bool | None:
+        """Whether this is a control plane node; None if its role was not read."""
+        return self.role == CONTROL_PLANE if self.role else None
+
+
+def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
+    """Return the trial, without `running` and verdict if the trial has not seen this boot yet."""
+    return trial if trial.boot == boot else replace(trial, running=None, judged=None, passed=())
+
+
+def must_list_nodes(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether an answer depends on which Nodes are there and Ready.
+
+    At rest that is rare: only living nodes can clear firmware that has failed, or be broken.
+    """
+    others = board.reports_by_others(this.node)
+    if isinstance(this.wanted, BoardUpdate):
+        return any(not isinstance(each, RebootRequested) for each in others)
+    if any(e.is_proven and e.works_on for e in list_firmware_failures(board, this.node, now)):
+        return True
+    return any(is_broken(each) or is_reboot_overdue(each, now) for each in others)
+
+
+def derive_node_facts(
+    board: Board, this: OwnNodeFacts, ready: Mapping[str, bool], now: Timestamp
+) -> NodeObjectFacts:
+    """Return what a list of Nodes says about the board's authors. It may lack the newest Nodes.
+
+    To a worker that repeats no trial (`boot.second_trial`), a deleted node stays silent.
+    """
+    others = [e for e in board.entries if e.node != this.node and not e.node.startswith(NOTE)]
+    gone = frozenset(
+        entry.node
+        for entry in (others if this.second_trial or this.is_control_plane else ())
+        if entry.node not in ready and seconds_between(entry.at, now) >= OVERDUE
+    )
+    down = frozenset(entry.node for entry in others if not ready.get(entry.node)) - gone
+    return NodeObjectFacts(gone=gone, down=down, count=len(ready))
+
+
+def decide_entry_and_permission(
+    board: Board, this: OwnNodeFacts, *, now: Timestamp
+) -> PollDecision:
+    """Return the entry that a node must write, and whether a reboot would try its candidate."""
+    result = _decide_candidate_permission(board, this, now)
+    turn, report = decide_non_trial_reboot_permission(
+        _with_own_failures(board, this, result.entry),
+        this.node,
+        this.trial,
+        now,
+        control_plane=bool(this.is_control_plane),
+    )
+    entry = (
+        _with_report_replaced(result.entry, report, is_report_on_non_trial_reboot)
+        if report
+        else result.entry
+    )
+    if answers := build_comparison_report(board, this, now):
+        entry = _with_report_replaced(entry, answers, is_comparison_report)
+    if this.is_undrainable:  # no other node must wait for its reboot
+        entry = _with_report_replaced(
+            entry, None, lambda e: isinstance(e, RebootRequested | RollbackRequested)
+        )
+    result = replace(result, entry=entry, return_turn=turn)
+    result = replace(result, reboot_waits=_why_reboot_waits(board, this, result, now))
+    return _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
+
+
+def _why_reboot_waits(
+    board: Board, this: OwnNodeFacts, result: PollDecision, now: Timestamp
+) -> str:
+    """Return why broken nodes keep this node from a reboot, unless it has a turn already."""
+    turn = result.return_turn or (result.permission if candidate_if_armed(this.trial) else None)
+    if (turn and turn.is_granted) or is_exempt_from_permission(this.trial) or this.trial.broken:
+        return ""
+    return why_reboot_waits(board.with_entry(this.node, result.entry), this.node, now)
+
+
+def build_entry_for_plain_reboot(
+    board: Board, node: str, trial: Trial, now: Timestamp
+) -> Entry | None:
+    """Return a node's entry while it goes down for a reboot that is no trial."""
+    report = build_boot_report(board, node, trial, now, goes_down=True)
+    return _with_report_replaced(
+        board.entry_for_node(node), report, is_report_on_boot_without_trial
+    )
+
+
+def _with_own_failures(board: Board, this: OwnNodeFacts, entry: Entry | None) -> Board:
+    """Return the board with a node's new reports, but its turn for a rollback as it was."""
+    if not this.trial.wants_reboot:
+        return board
+    turn = next(filter(is_report_on_non_trial_reboot, board.reports_by(this.node)), None)
+    entry = _with_report_replaced(entry, turn, is_report_on_non_trial_reboot)
+    return board.with_entry(this.node, entry)
+
+
+def _with_quorum_turn(
+    result: PollDecision, board: Board, this: OwnNodeFacts, now: Timestamp
+) -> PollDecision:
+    """Add the control plane's turn to the entry of a node that takes or keeps it."""
+    why = why_control_plane_node_must_wait(board, this.node)
+    returns = result.return_turn is not None and result.return_turn.is_granted
+    is_due = result.calls or returns or bool(this.reserved)
+    turn = (
+        new_control_plane_turn(this.node, this.trial, now)
+        if this.leaves and not why
+        else keep_control_plane_turn(board, this.node, this.trial, now, is_due=is_due)
+    )
+    entry = _with_report_replaced(result.entry, turn, is_control_plane_turn)
+    return replace(result, entry=entry, quorum_waits=why)
+
+
+def _decide_candidate_permission(board: Board, this: OwnNodeFacts, now: Timestamp) -> PollDecision:
+    node, wanted, entry = this.node, this.wanted, build_own_entry(board, this, now=now)
+    if candidate_if_armed(this.trial) is None:
+        return PollDecision(
+            entry=entry, permission=Permission(answer=BoardAnswer.GO, why="no change waits here")
+        )
+    if isinstance(wanted, Unknown):
+        return PollDecision(
+            entry=entry, permission=Permission(answer=BoardAnswer.WAIT, why=wanted.why)
+        )
+    settled = board.with_entry(node, entry)  # withdrawn reports must not block this node
+    may = partial(
+        decide_permission,
+        settled,
+        node,
+        wanted,
+        now=now,
+        late=this.late,
+        since=this.since,
+        control_plane=bool(this.is_control_plane),
+        reserved=bool(this.reserved),
+    )
+    permission = may()
+    if permission.is_granted and this.in_vain:
+        permission = Permission(answer=BoardAnswer.WAIT, why=this.in_vain)
+    result = PollDecision(entry=entry, permission=permission)
+    # Nothing rebooted this node in time, so other nodes may request their reboots first.
+    had_its_turn = _find_reboot_request(board.entry_for_node(node)) != _find_reboot_request(entry)
+    can_call = this.must_call and permission.is_granted and not had_its_turn
+    if can_call and (turn := may(calls=True)).is_granted:
+        return _with_reboot_request(result, this, wanted, now, claims=turn.claims)
+    return _update_offer_to_go_first(result, settled, this, wanted, now)
+
+
+def _is_reboot_request(report: Entry) -> bool:
+    return isinstance(report, RebootRequested)
+
+
+def _find_reboot_request(entry: Entry | None) -> Entry | None:
+    """Return the reboot request in a node's entry; None if there is none."""
+    reports = entry.all_reports if entry else ()
+    return next(
+        (each for each in reports if isinstance(each, RebootRequested) and not each.volunteers),
+        None,
+    )
+
+
+def _with_report_replaced(
+    entry: Entry | None, report: Entry | None, replaces: Callable[[Entry], bool]
+) -> Entry | None:
+    """Return an entry without the reports that `replaces` selects, and with a new one if given."""
+    rest = [each for each in entry.all_reports if not replaces(each)] if entry else []
+    return merge_reports_into_entry(report, *rest) if report else merge_reports_into_entry(*rest)
+
+
+def _with_reboot_request(
+    result: PollDecision, this: OwnNodeFacts, wanted: BoardUpdate, now: Timestamp, *, claims: bool
+) -> PollDecision:
+    """Return the result for a node that requests its reboot. Other nodes see that, and wait."""
+    entry = result.entry
+    if entry and entry.is_under_way:  # the reboot has begun
+        return result
+    if not claims and not this.is_control_plane:  # the control plane's turn ends with the request
+        return replace(result, calls=True)
+    before = _find_reboot_request(entry)
+    called = RebootRequested(
+        node=this.node,
+        at=before.at if before else now,
+        candidate=wanted,
+        control_plane=bool(this.is_control_plane),
+    )
+    return replace(
+        result, entry=_with_report_replaced(entry, called, _is_reboot_request), calls=True
+    )
+
+
+def _update_offer_to_go_first(
+    result: PollDecision, board: Board, this: OwnNodeFacts, wanted: BoardUpdate, now: Timestamp
+) -> PollDecision:
+    """Report one worker of each node group as able to go first, so the control plane waits."""
+    entry, node = result.entry, this.node
+    if _find_reboot_request(entry):
+        return result
+    proven = gather_evidence(board, node, wanted, now).proven
+    own = find_worker_waiting_for_same_update(entry.all_reports if entry else (), wanted, now)
+    is_ready = result.permission.claims and this.is_control_plane is False
+    is_leaving = entry is not None and entry.is_under_way
+    is_needed = not proven and not find_worker_waiting_for_same_update(
+        board.reports_by_others(node), wanted, now
+    )
+    report = None
+    if is_ready and is_needed and not is_leaving:
+        report = own or RebootRequested(node=node, at=now, candidate=wanted, volunteers=True)
+    elif entry is None or not any(map(_is_reboot_request, entry.all_reports)):
+        return result
+    return replace(result, entry=_with_report_replaced(entry, report, _is_reboot_request))
+
+
+def build_state_for_next_poll(
+    board: Board, this: OwnNodeFacts, result: PollDecision, *, boot: BootId, now: Timestamp
+) -> PollState:
+    """Return the state to store for the next poll, once this poll's entry is written."""
+    role = {True: CONTROL_PLANE, False: WORKER, None: ""}[this.is_control_plane]
+    soak = board.rules.soak
+    last = PollState(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
+    entry, claim = (
+        _build_entry_ignoring_other_nodes(last, replace(this, observed=None), now),
+        this.claim,
+    )
+    written = result.entry.all_reports if result.entry else ()
+    if entry and claim:
+        entry = merge_reports_into_entry(
+            *(_backdate_unreported_success(claim, each, written) for each in entry.all_reports)
+        )
+    return replace(last, entry=entry, has_quorum_turn=any(map(is_control_plane_turn, written)))
+
+
+def _backdate_unreported_success(
+    claim: LastTakenTurn, said: Entry, written: Sequence[Entry]
+) -> Entry:
+    """Date a success that is not on the board from its permission: nobody waits for it."""
+    is_new = isinstance(said, Passed) and said not in written
+    return said.as_kind(Proven, at=claim.at) if is_new else said
+
+
+# --- between two polls --------------------------------------------------------------------------
+
+
+def has_own_entry_changed(last: PollState | None, this: OwnNodeFacts, *, now: Timestamp) -> bool:
+    """Return whether a node's entry has changed since its last poll.
+
+    A `trying` entry without a reason does not count, because the node wrote it before the reboot.
+    """
+    last = last or PollState(boot=this.trial.boot)
+    entry = _build_entry_ignoring_other_nodes(last, this, now)
+    return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
+
+
+def _build_entry_ignoring_other_nodes(
+    last: PollState, this: OwnNodeFacts, now: Timestamp
+) -> Entry | None:
+    """Return the entry that a node would write if no other node had one."""
+    entries = (last.entry,) if last.entry else ()
+    board = Board(rules=BoardSettings(soak=last.soak), entries=entries, version="")
+    node = last.entry.node if last.entry else ""
+    return build_own_entry(board, replace(this, node=node), now=now)

@@ -1,0 +1,229 @@
+"""Holds all that the two fleet workers decide between reading the board and writing it."""
+
+from dataclasses import dataclass, replace
+
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
+from trialboot.core.rollout.board_entries import Entry, Passed
+from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.application_comparison import (
+    compare_with_nodes_without_update,
+    is_last_update_long_settled,
+)
+from trialboot.features.fleet.rules.bad_soak import (
+    why_bad_soak_rolls_back,
+    why_idle_node_rolls_back_too,
+    why_reset_in_soak_rolls_back,
+)
+from trialboot.features.fleet.rules.board_entry import (
+    OwnNodeFacts,
+    build_entry_for_permitted_trial,
+    build_own_entry,
+    is_soaking,
+)
+from trialboot.features.fleet.rules.board_poll import (
+    PollState,
+    build_state_for_next_poll,
+    decide_entry_and_permission,
+)
+from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.poll_times import LocalFleetState
+from trialboot.features.fleet.rules.recall import find_recall_of_known_good
+from trialboot.features.fleet.rules.turn_decision import grant_by_operator_override
+from trialboot.features.fleet.rules.turn_reservation import (
+    RESERVED,
+    TurnReservation,
+    count_shutdown_without_board_answer,
+    expects_no_fleet_answer_at_shutdown,
+    is_second_trial_armed,
+    reservation_time_if_still_valid,
+    update_reservation,
+    why_stop_requesting_reboots,
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PollResult:
+    """What one poll writes on the board, and then stores."""
+
+    entry: Entry | None
+    asked: LastBoardAnswer
+    looked: PollState
+    reservation: TurnReservation | None
+
+
+def collect_own_node_facts(
+    node: str,
+    known: LocalFleetState,
+    clock: Timestamp,
+    *,
+    wanted: BoardUpdate | Unknown,
+    is_control_plane: bool | None,
+    late: float = 0.0,
+    second_trial: bool = True,
+) -> OwnNodeFacts:
+    """Return what a node's records mean for the board. `clock` is its own time."""
+    return OwnNodeFacts(
+        node=node,
+        trial=known.trial,
+        claim=known.membership.claim,
+        wanted=wanted,
+        refused=known.refused,
+        since=known.trial.armed_at,
+        late=late,
+        second_trial=second_trial,
+        is_control_plane=is_control_plane,
+        reserved=reservation_time_if_still_valid(known.reservation, clock),
+        in_vain=why_stop_requesting_reboots(known.reservation),
+        last=known.last.entry if known.last else None,
+    )
+
+
+def must_request_reboot(
+    this: OwnNodeFacts, held: TurnReservation | None, *, was_missed: bool
+) -> bool:
+    """Return whether a candidate needs a reboot that no package will ask for."""
+    is_futile = expects_no_fleet_answer_at_shutdown(
+        held, control_plane=bool(this.is_control_plane)
+    )
+    return not is_futile and (was_missed or is_second_trial_armed(this.trial))
+
+
+def must_reserve_turn(
+    this: OwnNodeFacts, held: TurnReservation | None, *, was_missed: bool, is_armed: bool
+) -> bool:
+    """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
+    if candidate_if_armed(this.trial):
+        return bool(this.is_control_plane or held or was_missed)
+    return bool(this.is_control_plane) and is_armed
+
+
+def must_read_pods_for_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a poll needs this node's pods, because it soaks or watches a change."""
+    after = board.with_entry(this.node, build_own_entry(board, this, now=now))
+    return is_soaking(after, this.node, this.claim, now)
+
+
+def has_soaked(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether this node has run its last update in service for the time of a soak."""
+    last = _list_successes(board, this.node, this.claim)
+    return any(e.boot and seconds_between(e.at, now) >= board.rules.soak for e in last)
+
+
+def is_soak_new(board: Board, node: str, claim: LastTakenTurn | None) -> bool:
+    """Return whether a node has yet to report that its last trial has passed."""
+    return not _list_successes(board, node, claim)
+
+
+def _list_successes(board: Board, node: str, claim: LastTakenTurn | None) -> list[Passed]:
+    own = (each for each in board.reports_by(node) if isinstance(each, Passed))
+    return [each for each in own if claim and each.candidate == claim.candidate]
+
+
+def decide_poll(
+    board: Board,
+    this: OwnNodeFacts,
+    held: TurnReservation | None,
+    *,
+    renews: bool,
+    boot: BootId,
+    clock: Timestamp,
+    now: Timestamp,
+) -> PollResult:
+    """Decide a poll. With `renews` it reserves the turn. `now` is the API server's time."""
+    trial, armed = this.trial, candidate_if_armed(this.trial)
+    interrupted = why_reset_in_soak_rolls_back(
+        board, this.node, trial, this.reset, second_trial=this.second_trial
+    )
+    if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
+        this = replace(this, observed=None)
+    elif this.claim and this.observed:
+        seen = compare_with_nodes_without_update(
+            board,
+            this.claim.candidate,
+            this.observed,
+            is_past_stale=is_last_update_long_settled(board, this, now),
+        )
+        this = replace(this, observed=seen)
+    found = decide_entry_and_permission(board, this, now=now)
+    if renews or this.reserved:
+        reserved = clock if renews else this.reserved
+        is_given = armed and found.permission.is_granted
+        this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
+        found = decide_entry_and_permission(board, this, now=now)
+    settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
+    has_turn = renews and this.is_control_plane and not found.quorum_waits
+    recall = (
+        find_recall_of_known_good(board.rules, trial, this.claim)
+        or interrupted
+        or why_bad_soak_rolls_back(settled, this.node, trial, now, second_trial=this.second_trial)
+        or why_idle_node_rolls_back_too(settled, this.node, trial, this.observed, now)
+    )
+    asked = LastBoardAnswer(
+        at=clock,
+        permission=found.permission,
+        fingerprint=armed.boot_set.fingerprint if armed else None,
+        candidate=subject,
+        entries=reports_for_change_parts(settled, subject.parts) if subject else (),
+        soak=board.rules.soak,
+        mistakes=board.unread,
+        recall=recall,
+        return_turn=found.return_turn,
+        reserved_at=clock if has_turn else this.reserved,
+        control_plane=bool(this.is_control_plane),
+        quorum_waits=found.quorum_waits,
+        reboot_waits=found.reboot_waits,
+    )
+    return PollResult(
+        entry=found.entry,
+        asked=asked,
+        looked=build_state_for_next_poll(settled, this, found, boot=boot, now=now),
+        reservation=update_reservation(held, trial, this.reserved),
+    )
+
+
+def _select_subject(this: OwnNodeFacts) -> BoardUpdate | None:
+    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
+    if candidate_if_armed(this.trial) is None:
+        last = this.refused or this.claim
+        return last.candidate if last else None
+    return this.wanted if isinstance(this.wanted, BoardUpdate) else None
+
+
+def decide_shutdown(
+    board: Board, this: OwnNodeFacts, claim: LastTakenTurn
+) -> tuple[Permission, Entry | None]:
+    """Return the answer for a reboot at the claim's time, and the entry to write before it."""
+    permission = decide_entry_and_permission(board, this, now=claim.at).permission
+    permission = apply_go_alone(this.trial, permission)
+    if permission.claims or (this.is_control_plane and permission.is_granted):
+        return permission, build_entry_for_permitted_trial(board, this, claim)
+    return permission, board.entry_for_node(this.node)
+
+
+def decide_shutdown_without_board(
+    known: LocalFleetState,
+    armed: BootSetWithEntry,
+    why: str,
+    clock: Timestamp,
+    *,
+    is_unreached: bool,
+) -> tuple[Permission, TurnReservation | None]:
+    """Return the answer for a reboot that could not use the board, and its reservation."""
+    held = known.reservation
+    if reservation_time_if_still_valid(held, clock):
+        return RESERVED, held
+    if is_unreached and known.asked and known.asked.permission.is_granted:
+        held = count_shutdown_without_board_answer(held, known.trial, armed, clock)
+    return apply_go_alone(known.trial, Permission(answer=BoardAnswer.AWAY, why=why)), held
+
+
+def apply_go_alone(trial: Trial, permission: Permission) -> Permission:
+    """Return the effective answer: the operator's `go-alone` overrules the fleet."""
+    is_exempt = is_exempt_from_permission(trial)
+    return grant_by_operator_override(permission) if is_exempt else permission

@@ -1,0 +1,24 @@
+"""Reads from a node's reports whether it is unhealthy on an update that has passed its trial."""
+
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.board_entries import Entry, Proven, Soaking, Stalled
+from trialboot.features.fleet.rules.application_comparison import compare_with_nodes_without_update
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+
+
+def describe_soak_trouble(report: Entry) -> str:
+    """Return what does not work according to a report; empty if it is not about that."""
+    if isinstance(report, Soaking) and report.blamed and not report.why:
+        return "applications fail that have worked without the update"
+    is_unhealthy = isinstance(report, Stalled) or (isinstance(report, Proven) and report.unwell)
+    return report.why if is_unhealthy else ""
+
+
+def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
+    """Return `LastBoardAnswer.soak_trouble`: the trouble with this node's last tried update."""
+    tried = this.claim.candidate if this.claim else None
+    reports = (each for each in board.reports_by(this.node) if each.candidate == tried)
+    trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
+    if trouble and tried and this.observed:  # the board has no names before the soak ends
+        return compare_with_nodes_without_update(board, tried, this.observed).trouble or trouble
+    return trouble

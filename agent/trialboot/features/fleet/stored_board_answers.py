@@ -1,0 +1,107 @@
+"""Reads what this node has stored about its fleet, without any request."""
+
+from typing import Final
+
+from trialboot.core import daemon_paths
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import HostError
+from trialboot.core.remembered_pods import KnownWorkloads
+from trialboot.core.rollout.armed_update import (
+    find_fleet_refusal,
+    wanted_update_as_named_on_board,
+)
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.status_enums import FleetRefusal
+from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board_entry import build_rehearsal_refusal_report
+from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fraction
+from trialboot.features.fleet.rules.turn_reservation import (
+    TurnReservation,
+    reservation_for_this_boot,
+)
+from trialboot.host.host import Host
+from trialboot.host.records import Record
+from trialboot.records import fleet_records, next_and_past_boot_records
+from trialboot.records.workload_records import WORK
+
+LOOKED: Final = Record(f"{daemon_paths.STATE}/looked.json", PollState)
+"""The result of the last poll of the board."""
+RESERVATION: Final = Record(f"{daemon_paths.STATE}/reservation.json", TurnReservation)
+"""This node's turn, taken before a shutdown."""
+
+
+def read_local_fleet_state(
+    host: Host, trial: Trial, next_boot: NextBoot | None
+) -> LocalFleetState:
+    """Return the state that determines when this node polls the board next."""
+    last, work = LOOKED.load(host), WORK.load(host)
+    return LocalFleetState(
+        trial=trial,
+        wanted=wanted_update_as_named_on_board(next_boot) if next_boot else None,
+        refused=build_rehearsal_refusal_report(trial, next_boot),
+        membership=fleet_records.load_fleet_membership(host),
+        asked=read_last_fleet_answer(host),
+        last=last if isinstance(last, PollState) else None,
+        share=jitter_fraction(_read_machine_or_boot_id(host)),
+        reservation=read_reservation(host, trial),
+        has_failing_application=isinstance(work, KnownWorkloads) and work.has_failing_application,
+    )
+
+
+def read_reservation(host: Host, trial: Trial) -> TurnReservation | None:
+    """Return the reservation for the armed candidate; None if there is none."""
+    stored = RESERVATION.load(host)
+    return reservation_for_this_boot(
+        stored if isinstance(stored, TurnReservation) else None, trial
+    )
+
+
+def read_if_node_is_control_plane(host: Host) -> bool | None:
+    """Return whether a poll in this boot found this node in the control plane; None: not read."""
+    last = LOOKED.load(host)
+    is_current = isinstance(last, PollState) and last.boot == host.boot_id()
+    return last.is_control_plane if isinstance(last, PollState) and is_current else None
+
+
+def was_control_plane(host: Host) -> bool:
+    """Return whether the last poll, in any boot, found this node in the control plane."""
+    last = LOOKED.load(host)
+    return isinstance(last, PollState) and bool(last.is_control_plane)
+
+
+def read_last_fleet_answer(host: Host) -> LastBoardAnswer | None:
+    """Return the fleet's last answer in this boot; None if there is none."""
+    asked = fleet_records.LAST_ANSWER.load(host)
+    return asked if isinstance(asked, LastBoardAnswer) else None
+
+
+def read_change_for_armed_candidate(host: Host, armed: BootSetWithEntry) -> BoardUpdate | Unknown:
+    """Return what the armed candidate changes, if the last snapshot was about the same one."""
+    next_boot = next_and_past_boot_records.NEXT_BOOT.load(host)
+    if not isinstance(next_boot, NextBoot):
+        return next_boot or Unknown("what it changes was not read in this boot")
+    wanted = next_boot.wanted
+    is_same = isinstance(wanted, BootSetWithEntry) and wanted.boot_set == armed.boot_set
+    candidate = wanted_update_as_named_on_board(next_boot) if is_same else None
+    return candidate or Unknown("what it changes was not read since it was armed")
+
+
+def read_fleet_refusal(host: Host, trial: Trial) -> FleetRefusal | None:
+    """Return why a reboot would not try the armed candidate; None if it would, or none is armed.
+
+    A FleetLock server gives its answer only to the reboot itself.
+    """
+    return find_fleet_refusal(
+        trial, read_last_fleet_answer(host), seen=fleet_records.load_fleet_membership(host).seen
+    )
+
+
+def _read_machine_or_boot_id(host: Host) -> str:
+    try:
+        return host.read_text("/etc/machine-id")
+    except HostError:  # it only has to differ from node to node
+        return host.read_text("/proc/sys/kernel/random/boot_id")

@@ -1,0 +1,11 @@
+"""Declares the order for the service that sends pings, and its result."""
+
+from typing import Final
+
+from trialboot.core.checks.network.active_proof import ProofResult
+from trialboot.core.checks.network.ping_plan import PingRequest
+from trialboot.core.daemon_paths import RUN
+from trialboot.host.records import Record
+
+PING_ORDER: Final = Record(f"{RUN}/proof.asked.json", PingRequest)
+PROOF: Final = Record(f"{RUN}/proof.json", ProofResult)

@@ -1,0 +1,70 @@
+"""Says what blocks a drain and what frees it, for `status`, the kubectl plugin and an Event.
+
+The kubectl plugin contains this module.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from trialboot.core.drain_blockers import DrainBlocker
+from trialboot.core.safe_text import shorten_text
+
+_LONGEST_EVENT: Final = 1000
+_ALWAYS_ALLOW: Final = """'{"spec":{"unhealthyPodEvictionPolicy":"AlwaysAllow"}}'"""
+_REBOOT: Final = "trialboot may-reboot && systemctl reboot"
+
+
+class DrainRemedy(NamedTuple):
+    """What to do about a blocked drain. The command loses no data and stops no working pod."""
+
+    todo: str
+    command: str
+    is_for_node: bool = False
+    """The command is typed on the node, and not where kubectl is."""
+
+
+def describe_blocker(blocker: DrainBlocker) -> str:
+    """Return what keeps one pod on its node."""
+    pod = f"{blocker.namespace}/{blocker.pod}"
+    if not blocker.budget:
+        return f"the pod {pod} stays: {blocker.why}"
+    health = "" if blocker.is_ready else ", which is not Ready"
+    return f"the disruption budget {blocker.budget} protects {pod}{health}: {blocker.why}"
+
+
+def choose_drain_remedy(blockers: Sequence[DrainBlocker]) -> DrainRemedy:
+    """Return the next step for a drain with at least one blocker."""
+    guarded = {
+        (each.namespace, each.budget)
+        for each in blockers
+        if not (each.is_ready or each.is_replaceable)
+    }
+    for each in blockers:
+        if each.budget and not each.is_ready and (each.namespace, each.budget) not in guarded:
+            return DrainRemedy(
+                "let that budget allow the eviction of pods that are not Ready",
+                f"kubectl -n {each.namespace} patch pdb {each.budget} -p {_ALWAYS_ALLOW}",
+            )
+    first = blockers[0]
+    kubectl = f"kubectl -n {first.namespace} describe"
+    if not first.budget:
+        return DrainRemedy("find out what holds that pod", f"{kubectl} pod {first.pod}")
+    if first.is_among_broken:
+        todo = "reboot without a drain: only broken pods are left, and they keep their data"
+        return DrainRemedy(todo, _REBOOT, is_for_node=True)
+    todo = (
+        "give that application another healthy replica, or move this one"
+        if first.is_ready
+        else "repair that application: an eviction may cost the pod its data or its place"
+    )
+    return DrainRemedy(todo, f"{kubectl} pdb {first.budget}")
+
+
+def describe_blocked_drain(blockers: Sequence[DrainBlocker]) -> str:
+    """Return the message of the Event."""
+    todo, command, is_for_node = choose_drain_remedy(blockers)
+    where = " on the node" if is_for_node else ""
+    # An Event is cut after 1024 characters, and a command must not be.
+    advice = f". To do: {todo}. Run{where}: {command}"
+    what = "the drain is blocked: " + "; ".join(map(describe_blocker, blockers))
+    return shorten_text(what, _LONGEST_EVENT - len(advice)) + advice

@@ -1,0 +1,70 @@
+"""Asks the API server for its view of this node.
+
+A trial asks with each sample, so the service stays while a trial's verification runs.
+"""
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final
+
+from trialboot.config import read_config_ignoring_errors
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError
+from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.host.host import Host
+from trialboot.records.cluster_view_records import (
+    CLUSTER_REFUSAL,
+    CLUSTER_SERVICES,
+    MORE_POLLS,
+    VIEW,
+)
+
+WORKER: Final = "view-cluster"
+_SOCKET_SECONDS: Final = 4.0
+_LONGEST_STAY: Final = 110.0
+"""Seconds after which no further poll begins. The unit's time limit has room for a last one."""
+_CHECK_SECONDS: Final = 0.2
+
+
+def poll_while_verification_asks(host: Host) -> None:
+    """Poll, and again whenever the result is deleted, while more polls are announced."""
+    until = host.monotonic() + _LONGEST_STAY
+    poll_and_store_cluster_view(host)
+    while host.exists(MORE_POLLS) and host.monotonic() < until:
+        if not host.exists(VIEW):
+            poll_and_store_cluster_view(host)
+        host.sleep(_CHECK_SECONDS)
+
+
+def poll_and_store_cluster_view(host: Host) -> None:
+    """Poll the API server once, and store the result. Raises `TrialbootError`.
+
+    No answer is a result too: a failed unit would make systemd call this host degraded.
+    """
+    try:
+        view = _fetch_cluster_view(host)
+    except ClusterError as error:
+        VIEW.save(host, Unknown(str(error)))
+        if not isinstance(error, ClusterAwayError):
+            CLUSTER_REFUSAL.save(host, str(error))
+        return
+    VIEW.save(host, view)
+    with suppress(StoreError):
+        if host.exists(CLUSTER_REFUSAL):
+            CLUSTER_REFUSAL.remove(host)
+        CLUSTER_SERVICES.save(host, replace(view, pods=()))
+
+
+def _fetch_cluster_view(host: Host) -> ClusterView:
+    # Only this service needs TLS and YAML.
+    from trialboot.cluster.api import ApiClient  # noqa: PLC0415
+    from trialboot.cluster.read_node_and_pods import read_cluster_view  # noqa: PLC0415
+    from trialboot.cluster.update_node_object import resolve_node_name  # noqa: PLC0415
+
+    config = read_config_ignoring_errors(host).node
+    kept = CLUSTER_SERVICES.load(host)
+    before = kept if isinstance(kept, ClusterView) else None
+    with ApiClient(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+        return read_cluster_view(
+            api, resolve_node_name(api, config.name or None), host.boot_id(), before
+        )

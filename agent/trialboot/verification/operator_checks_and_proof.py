@@ -1,0 +1,172 @@
+"""Runs the operator's checks and the active proof, once no other check of a sample fails."""
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+
+from trialboot.config import Config, ProveConfig
+from trialboot.core.baseline.baseline import line_matches_any_pattern
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.checks.network.active_proof import (
+    TARGETS,
+    ProofResult,
+    check_active_proof,
+    judge_each_traffic_kind,
+)
+from trialboot.core.checks.network.ping_plan import PingRequest, build_ping_request
+from trialboot.core.checks.network.pings import (
+    PingGroup,
+    baseline_names_of_ping_groups,
+    ping_groups_of_nodes_maybe_down,
+)
+from trialboot.core.checks.network.untried_pings import (
+    describe_untried_ping_groups,
+    is_waiting_for_dns_pods,
+)
+from trialboot.core.checks.operator_checks import combine_operator_checks
+from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
+from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.sample.network_facts import empty_if_unknown
+from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
+from trialboot.host.host import Host
+from trialboot.verification import operator_checks
+from trialboot.verification import proof as proving
+from trialboot.verification.baseline_amendments import read_baseline_amendments
+
+
+class OperatorChecksAndProof:
+    """The operator's checks and the active proof: they run only once no other check fails.
+
+    Checks that wait for pods do not count, because on a drained node no pod may start before the
+    deadline. After any answer but a pass, the slow checks run again with the next sample. They
+    also run once more when the pods have started, because nothing was sent to those pods before.
+    The proof alone is repeated when the cluster's Services change, and as long as it fails.
+    """
+
+    def __init__(
+        self,
+        host: Host,
+        config: Config,
+        before: Verdict | None = None,
+        *,
+        old_faults: Collection[str] = (),
+        on_trial: bool = True,
+    ) -> None:
+        """`before` is the last verdict on this boot. Raises `ConfigError`."""
+        self._host = host
+        self._config = config
+        self._old_faults = old_faults
+        self._on_trial = on_trial
+        self.absent: tuple[str, ...] = ()
+        """The groups of the last pings whose members may all be down themselves."""
+        self._ignore = read_baseline_amendments(host).ignore
+        self._last: tuple[Check, ...] = ()
+        self._order = PingRequest()
+        """The order with which the proof last ran."""
+        self._was_waiting = False
+        """Pods were still expected when the slow checks last ran."""
+        checks = before.checks if before else ()
+        self._silent = {
+            kind
+            for check in checks
+            if check.name == CheckName.PROOF
+            for kind in check.broken
+            if kind in {TARGETS, *baseline_names_of_ping_groups(*PingGroup)}
+            and not line_matches_any_pattern(kind, self._ignore)
+        }
+        """Kinds of traffic that failed in this boot, and have not succeeded since."""
+
+    def run_if_due(
+        self, others: tuple[Check, ...], cluster: ClusterView | Unknown | None = None
+    ) -> tuple[Check, ...]:
+        """Return their last answers; run them first if they are due and have not passed yet."""
+        due = all(
+            check.answer is CheckAnswer.PASS or _is_waiting_for_pods_or_agent(check)
+            for check in others
+        )
+        waiting = any(map(_is_waiting_for_pods_or_agent, others))
+        passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
+        if due and (not passed or (self._was_waiting and not waiting)):
+            operator = combine_operator_checks(
+                operator_checks.run_checks_via_systemd_service(self._host)
+            )
+            self._last, self._was_waiting = (operator, self._run_proof_check(cluster)), waiting
+        elif self._last:
+            operator, proof = self._last
+            is_outdated = due and build_ping_request(cluster, self._ignore) != self._order
+            if is_outdated or proof.answer is CheckAnswer.FAIL:  # an old failure must not last
+                self._last = operator, self._run_proof_check(cluster)
+        return self._last
+
+    def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
+        self._order = build_ping_request(cluster, self._ignore)
+        proof = proving.run_proof_via_systemd_service(self._host, self._config, self._order)
+        before = proving.load_reached_targets(self._host)
+        if isinstance(before, tuple):  # the operator's targets are left out one by one
+            before = tuple(target for target in before if target not in self._old_faults)
+        check = _add_note_if_proof_skipped(
+            check_active_proof(proof, before), proof, self._config.prove
+        )
+        if proof is None:
+            return check
+        if isinstance(cluster, ClusterView) and not self._order.dns:
+            # Its pods were going away. They may be unable to start until this node is uncordoned.
+            self._silent -= set(baseline_names_of_ping_groups(PingGroup.DNS))
+        if isinstance(proof, Unknown):
+            return self._mark_undecided_if_failed_earlier(check, {})
+        check = self._mark_undecided_if_failed_earlier(
+            check, judge_each_traffic_kind(proof, before)
+        )
+        check = mark_items_as_not_tested(check, self._old_faults)
+        self.absent = ping_groups_of_nodes_maybe_down(proof.pings)
+        if not self._on_trial and cluster is not None:
+            check = mark_items_as_not_tested(
+                check, self.absent, "none answers, and none is known to be up"
+            )
+        if not self._config.prove.pings or proof.untried:
+            return check
+        known = empty_if_unknown(before or ())
+        groups = describe_untried_ping_groups(proof.pings, cluster, known, self._ignore)
+        check = replace(check, untried=(*check.untried, *groups))
+        if check.answer is CheckAnswer.PASS and is_waiting_for_dns_pods(
+            cluster, known, self._ignore
+        ):
+            reasons = tuple(line.removeprefix(NOT_TRIED) for line in check.untried)
+            return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, waits=True)
+        return check
+
+    def _mark_undecided_if_failed_earlier(
+        self, check: Check, answers: Mapping[str, CheckAnswer]
+    ) -> Check:
+        """Return the check, undecided if traffic that failed earlier has not succeeded since."""
+        self._silent -= {kind for kind, answer in answers.items() if answer is CheckAnswer.PASS}
+        self._silent |= {kind for kind, answer in answers.items() if answer is CheckAnswer.FAIL}
+        silent = tuple(sorted(self._silent))
+        if not silent or check.answer is CheckAnswer.FAIL:
+            return replace(check, broken=silent)
+        why = (
+            f"failed earlier in this boot, and has not answered since: {kind}" for kind in silent
+        )
+        reasons = (*why, *check.reasons)
+        return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, broken=silent)
+
+
+def _is_waiting_for_pods_or_agent(check: Check) -> bool:
+    """Return whether a check only waits for pods, or for an agent to have run long enough.
+
+    The settling time begins with the first answers of the slow checks, so they do not wait.
+    """
+    return check.waits or (check.may_recover and check.answer is CheckAnswer.NO_VERDICT)
+
+
+def _add_note_if_proof_skipped(
+    check: Check, proof: ProofResult | Unknown | None, asked: ProveConfig
+) -> Check:
+    """Add to the check what the active proof should have sent but did not."""
+    if proof is None:
+        off = "«prove.enabled» is off" if asked.pings else "all of «prove» is off"
+        return replace(check, idle=f"no ping or probe is sent: {off}")
+    if isinstance(proof, ProofResult) and asked.enabled and not proof.pods:
+        why = "the probes from pods, because there is no pod here to connect from"
+        return replace(check, untried=(f"{NOT_TRIED}{why}",))
+    return check  # `check_active_proof` covers the other cases

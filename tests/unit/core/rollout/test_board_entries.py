@@ -1,0 +1,46 @@
+"""Each kind of report is stored in the one flat form that releases read, and comes back."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.features.fleet.rules.samples import NEW, at
+from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.rollout.board_entries import (
+    CONTROL,
+    QUORUM,
+    ApplicationComparisonReport,
+    ControlPlaneTurn,
+    Entry,
+    Failed,
+    Proven,
+    RebootRequested,
+    RehearsalFailed,
+    RollbackFinished,
+    RollbackRequested,
+    Soaking,
+    Stalled,
+    Trying,
+    Undecided,
+)
+
+ABOUT = {"node": "a", "at": at(0), "candidate": NEW}
+BACK = ABOUT | {"candidate": replace(NEW, parts=("return to 6.1",))}
+REPORTS = (
+    *(
+        kind(**ABOUT)
+        for kind in (RebootRequested, Trying, Undecided, Soaking, Proven, RehearsalFailed)
+    ),
+    Stalled(**ABOUT, boot="b", why="w"),
+    Failed(**ABOUT, doubts=1, earlier=(RollbackRequested(**BACK), RollbackFinished(**BACK))),
+    ControlPlaneTurn(**ABOUT | {"candidate": QUORUM}),
+    ApplicationComparisonReport(**ABOUT | {"candidate": CONTROL}, worked=("a",), broken=("b",)),
+)
+
+
+@pytest.mark.parametrize("report", REPORTS)
+def test_report_keeps_its_kind_on_disk(report):
+    stored = to_json_value(report)
+    assert stored["is"] == "Entry"
+    assert stored.keys().isdisjoint({"doubted", "unwell", "relapsed"})
+    assert parse_record(Entry, stored) == report
