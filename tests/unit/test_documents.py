@@ -187,7 +187,8 @@ def test_contents_list_every_page_once() -> None:
         ("by-hand", "`/boot` is full"),
         ("one-shots", "Old bytes in a RAID member"),
         ("one-shots", "What carries the one-shot"),
-        *((name, "") for name in ("arming", "cluster", "kured", "metrics", "observe")),
+        *((name, "") for name in ("arming", "cluster", "kured", "observe", "steering")),
+        ("metrics", ""),
         *((name, "") for name in ("bundles", "doctor", "firmware", "index", "wrong-verdict")),
     ],
 )
