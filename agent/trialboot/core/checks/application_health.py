@@ -81,14 +81,12 @@ def learn_usual_application_health(
 def _remember_good_results(
     before: UsualApplicationHealth, usual: UsualApplicationHealth, now: Timestamp
 ) -> tuple[tuple[str, Timestamp], ...]:
-    """Return what has worked lately, and is gone or failing now. It may be scaled to zero."""
+    """Return what has worked lately, and is not here now. It may be scaled to zero."""
     present, times = list_application_results(usual), dict(before.remembered)
-    failing = {one.digest for one in usual.applications if not one.works}
     left = [
         (digest, at)
         for digest, is_good in list_application_results(before).items()
-        if is_good or (digest in times and digest in failing)
-        if digest in failing or digest not in present
+        if is_good and digest not in present
         if seconds_between(at := times.get(digest, now), now) < _MEMORY_SECONDS
     ]
     return tuple(left[-_MAX_REMEMBERED:])

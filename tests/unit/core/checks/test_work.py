@@ -649,20 +649,10 @@ def test_application_that_has_left_is_remembered_for_four_days() -> None:
         for n in (0, 1)
     )
     assert [list_application_results(one).get(WORKING.digest) for one in later] == [True, None]
-    assert learn_usual_application_health(view(SHOP), NOW, left).remembered[0][0] != WORKING.digest
-
-
-def test_application_that_fails_is_remembered_for_four_days_unless_it_leaves() -> None:
-    failing, other = view(unready(SHOP)), view(replace(SHOP, application="other"))
-    broke = learn_usual_application_health(
-        failing, NOW, learn_usual_application_health(view(SHOP), NOW)
-    )
-    assert list_application_results(broke) == {WORKING.digest: False}
-    later = (
-        learn_usual_application_health(seen, add_seconds(NOW, seconds), broke).remembered
-        for seen, seconds in ((failing, 4 * 86400 - 1), (failing, 4 * 86400), (other, 1))
-    )
-    assert [*later] == [((WORKING.digest, NOW),), (), ()]
+    failing = view(unready(SHOP))
+    assert not learn_usual_application_health(
+        failing, NOW, replace(left, applications=())
+    ).remembered
 
 
 @pytest.mark.parametrize("is_steady", [True, False])

@@ -36,7 +36,7 @@ class FailingApplication:
     worked_before: bool = False
     """The same revision has worked on this node without the update."""
     has_other_cause: bool = False
-    """It lacks its image or configuration, failed before, passed the soak here or crashed once."""
+    """It lacks its image or its configuration, had passed the soak here, or has crashed once."""
     awaits_volume: bool = False
     is_crash: bool = False
     """`digest` and `worked_before` are about running without crashes."""

@@ -77,9 +77,10 @@ def check_workloads_during_soak(
     had = [one for one in usual.applications if not _is_ignored(one, ignored)] if usual else []
     load = select_applications_that_count_as_load([one for one in present if one.works], had)
     is_vacant = usual is not None and not (had or load)
+    before = list_application_results(usual)
     failing = (
-        *_list_new_failures(present, usual, baseline.passed),
-        *_list_new_crashes(present, list_application_results(usual), baseline.passed, now, booted),
+        *_list_new_failures(present, before, baseline.passed),
+        *_list_new_crashes(present, before, baseline.passed, now, booted),
     )
     resources = [one for one in baseline.resources if not item_matches_any_pattern(one, ignored)]
     # The baseline of a trial lacks the workloads that it has left to the soak.
@@ -131,23 +132,16 @@ def _describe_missing_work(load: Collection[Application], usual: Collection[Appl
 
 def _list_new_failures(
     present: Mapping[Application, list[NodePod]],
-    usual: UsualApplicationHealth | None,
+    before: Mapping[str, bool],
     passed: Collection[str],
 ) -> Iterator[FailingApplication]:
-    """Yield the applications that fail, unless they had done so for long before the update.
+    """Yield the applications that fail, unless they did so on this node before the update.
 
-    One that broke shortly before it may hide a fault of the update, and outlast its own cause.
     Single tasks fail on any kernel, so they count only until some application has worked here.
     """
-    before, worked_lately = (
-        list_application_results(usual),
-        dict(usual.remembered if usual else ()),
-    )
     has_worked = bool(passed) or any(one.works for one in present)
     for one, pods in present.items():
-        failed_before = before.get(one.digest) is False
-        is_old_failure = failed_before and one.digest not in worked_lately
-        if one.works or is_old_failure or (one.is_task and has_worked):
+        if one.works or before.get(one.digest) is False or (one.is_task and has_worked):
             continue
         lack = why_workload_excused(
             BaselineWorkload(name=one.name, revision=pods[0].revision), pods
@@ -156,7 +150,7 @@ def _list_new_failures(
             name=one.name,
             digest=one.digest,
             worked_before=one.digest in before,
-            has_other_cause=bool(lack) or failed_before or one.digest in passed,
+            has_other_cause=bool(lack) or one.digest in passed,
             awaits_volume=one.has_volumes and all(map(_has_only_uncreated_containers, pods)),
         )
 

@@ -158,12 +158,6 @@ def test_soak_is_new_until_the_node_has_reported_its_trial_as_passed():
     ]
 
 
-def test_application_that_broke_just_before_the_update_keeps_the_node_at_risk():
-    past = learn_usual_application_health(view(*broken("d")), NOW, WORKED)
-    found = canary(ASKING, YES, past=past)
-    assert (found.unwell, found.why, found.blamed) == (True, f"{FALL}d", ())
-
-
 def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed():
     later, updated = "2026-01-03T00:10:00Z", this_node(BLESSED, node="a", work=WORK)
     assert build_comparison_report(board(ASKING), updated, later) is None
