@@ -41,6 +41,10 @@ def short_soak(cluster: Cluster) -> None:
         cluster.configure(name, QUICK)
 
 
+def list_failing(cluster: Cluster, node: str) -> set[str]:
+    return {pod["metadata"]["labels"]["app"] for pod in cluster.pods(node) if not is_ready(pod)}
+
+
 @pytest.mark.usefixtures("applications")
 def test_bad_release_during_soak_causes_no_reboot(cluster: Cluster, kured: Kured) -> None:
     """The broken pods are the first applications that the drained canary gets."""
@@ -57,11 +61,11 @@ def test_bad_release_during_soak_causes_no_reboot(cluster: Cluster, kured: Kured
         kured.open_window(*TRYING)
         cluster.wait("all run it", lambda: cluster.all_run(release), timeout=1200)
         cluster.sleep(rollback_overdue - time.monotonic())
-        failing = [pod for pod in cluster.pods("n1") if not is_ready(pod)]
+        # A pod that keeps crashing is Ready for a moment at each restart.
+        cluster.wait("both still fail on n1", lambda: list_failing(cluster, "n1") == broken)
     finally:
         for name in broken:
             cluster.patch(f"{DEPLOYMENTS}/{name}", deployment(name))
-    assert {pod["metadata"]["labels"]["app"] for pod in failing} == broken
     assert cluster.all_run(release)
     assert [cluster.booted[name] for name in TRYING] == [[release]] * 3
 
