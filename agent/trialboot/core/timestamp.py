@@ -16,8 +16,8 @@ def to_timestamp(moment: datetime) -> Timestamp:
 
 
 def seconds_between(at: Timestamp, now: Timestamp) -> float:
-    """Return the seconds between two times; 0 if the first one is empty."""
-    if not at:
+    """Return the seconds between two times; 0 if one of them is empty."""
+    if not (at and now):
         return 0.0
     then, today = (datetime.fromisoformat(time.replace("Z", "+00:00")) for time in (at, now))
     return (today - then).total_seconds()

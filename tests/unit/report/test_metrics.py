@@ -18,10 +18,17 @@ from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.rollout import board
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
+from trialboot.core.timeline_tags import TimelineTag
+from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.how_boots_ended import BootEnds, KernelCrashCount
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.state_types import BootSetWithEntry, Failure, RefusedUpdate
+from trialboot.core.trial.state_types import (
+    BootSetWithEntry,
+    Failure,
+    RefusedUpdate,
+    TimelineEntry,
+)
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.metrics import MAX_FAILURES, render_metrics_page
@@ -230,6 +237,12 @@ def test_empty_state_omits_only_metrics_that_need_data() -> None:
     assert set(of(found, "trialboot_verdict").values()) == {0}
     assert set(of(found, "trialboot_protection").values()) == {0}
     assert of(found, "trialboot_node_cordoned") == {"": 0}
+
+
+def test_recovery_without_a_time_does_not_break_the_page() -> None:
+    line = TimelineEntry(at=NEVER, boot="", text="", tag=TimelineTag.RECOVERED)
+    found = samples(state(flat_trial(phase=Phase.RECOVERED, story=(line,))))
+    assert of(found, "trialboot_phase")["recovered"] == 1
 
 
 @settings(
