@@ -40,8 +40,8 @@ def figures() -> list[dict[str, Any]]:
         host = folder_host(Path(folder))
         made = _make(host)
         rows = [
-            _keep(host, made, "vault.firmware_seconds", "lib/firmware", modules=False),
-            _keep(host, made, "vault.keep_seconds", "lib", modules=True),
+            _keep(host, made, "boot_store.firmware_seconds", "lib/firmware", modules=False),
+            _keep(host, made, "boot_store.keep_seconds", "lib", modules=True),
             _space(host),
             _verify(host, made),
         ]
@@ -122,7 +122,7 @@ def _space(host: Host) -> dict[str, Any]:
     )
     copied = sum(_allocated(path) for path in host.path("lib").rglob("*"))
     figure = own / _MEBIBYTE
-    return _row("vault.space_mib", figure, "MiB", "cp -a", copied // _MEBIBYTE)
+    return _row("boot_store.space_mib", figure, "MiB", "cp -a", copied // _MEBIBYTE)
 
 
 def _allocated(path: Path) -> int:
@@ -141,7 +141,7 @@ def _verify(host: Host, made: tuple[BootSet, dict[str, str]]) -> dict[str, Any]:
     all_files = f"find {host.path('lib')} -type f -exec sha256sum {{}} +"
     summed = least(_ROUNDS, lambda: cpu_ms(["/bin/sh", "-c", all_files])) / 1000
     figure = least(_ROUNDS, spent)
-    return _row("vault.verify_cpu_seconds", figure, "s", "sha256sum", summed)
+    return _row("boot_store.verify_cpu_seconds", figure, "s", "sha256sum", summed)
 
 
 def _pin(root: Path) -> dict[str, Any]:

@@ -15,8 +15,7 @@ from tests.bench.cost import cpu_ms, least, python_ms, row
 from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
-from tests.fakes.kube_answers import Asked as LastBoardAnswer
-from tests.fakes.kube_answers import Refused, Success
+from tests.fakes.kube_answers import Asked, Refused, Success
 from tests.fakes.pki import PKI
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys
 from tests.system import kubeserver
@@ -52,9 +51,7 @@ _RESOURCES: Final = {
 class _Discovered(ApiServer):
     """A fake API server that also says which resources it has."""
 
-    def serve(
-        self, asked: LastBoardAnswer, peer: dict[str, Any], authorization: str
-    ) -> Success | Refused:
+    def serve(self, asked: Asked, peer: dict[str, Any], authorization: str) -> Success | Refused:
         if found := _RESOURCES.get(asked.path):
             return Success(200, found)
         return super().serve(asked, peer, authorization)
@@ -77,10 +74,11 @@ def _fleet(keys: PKI, folder: Path) -> list[dict[str, Any]]:
         server.add_board()
         cluster = Cluster(story, keys, server, folder)
         cluster.rest()
-        at_rest = len(server.writes)
+        # The simulated kubelets report their boot ids with the same credential.
+        at_rest = sum("nodeInfo" not in each.body.get("status", {}) for each in server.writes)
         result = cluster.run()
     return [
-        row("fleet.bad_boots_per_cohort", result.most_tried, "nodes", budget=1),
+        row("fleet.bad_boots_per_node_group", result.most_tried, "nodes", budget=1),
         row("steady.api_writes", at_rest, "a day of 12 nodes", budget=0),
     ]
 
