@@ -9,8 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 from urllib.parse import urlencode
 
-from tests.fakes.kube_answers import Asked as LastBoardAnswer
-from tests.fakes.kube_answers import Body, Refused, Success
+from tests.fakes.kube_answers import Asked, Body, Refused, Success
 from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, SYSTEM, Cluster, Pods
 from tests.fakes.kube_evictions import DisruptionBudget
 from tests.system.kubeserver import KubeServer
@@ -184,7 +183,7 @@ class TwinCluster(Cluster):
 
     # --- what nodes ask, is asked of both
 
-    def answer(self, user: str, asked: LastBoardAnswer) -> Success:
+    def answer(self, user: str, asked: Asked) -> Success:
         self._follow()
         what = f"{asked.method} {asked.target} {json.dumps(asked.body)}"
         try:
@@ -195,7 +194,7 @@ class TwinCluster(Cluster):
         self._compare(what, answer.body, self._ask(user, asked, answer.status))
         return answer
 
-    def _ask(self, user: str, asked: LastBoardAnswer, expected: int) -> Any:
+    def _ask(self, user: str, asked: Asked, expected: int) -> Any:
         """Send the request to the real server, with the versions that things have there."""
         versions, query, body = self._real.versions, dict(asked.query), asked.body
         if version := query.get("resourceVersion"):
