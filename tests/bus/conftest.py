@@ -303,10 +303,19 @@ def private_bus(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
     argv = ["setpriv", "--pdeathsig", "KILL", "dbus-daemon", "--nofork", "--nopidfile"]
     with (folder / "bus.log").open("w") as log:
         daemon = subprocess.Popen([*argv, f"--config-file={folder / 'bus.conf'}"], stderr=log)
-    wait_for("the bus", (folder / "bus").exists)
-    yield daemon
-    daemon.kill()
-    daemon.wait()
+    try:
+        wait_for("the bus", lambda: _is_listening(folder / "bus"))
+        yield daemon
+    finally:
+        daemon.kill()
+        daemon.wait()
+
+
+def _is_listening(path: Path) -> bool:
+    """Connect to a socket, whose file is there before its owner listens. Raises `OSError`."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.connect(str(path))
+    return True
 
 
 @pytest.fixture
