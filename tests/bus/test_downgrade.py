@@ -50,8 +50,10 @@ NOTIFIER: Final = "etc/trialboot/notify.d/10-mail"
 KEPT: Final = ("phase", "known_good", "pinned", "condemned", "hold")
 _SCRIPTS: Final = """
 import json
-from tests.bus.conftest import Outcome, judgement, outlook
-print(json.dumps({"snapshot": [outlook()], "verify": [judgement(Outcome.SOUND)]}))
+from tests.bus import conftest
+from tests.bus.conftest import Outcome, judgement
+next_boot = getattr(conftest, "outlook", None) or conftest.next_boot  # renamed in 0.8.0
+print(json.dumps({"snapshot": [next_boot()], "verify": [judgement(Outcome.SOUND)]}))
 """
 
 

@@ -255,6 +255,11 @@ _RELEASES: Final = (
         commit="8b15449b2ce649a178c47af433ff2a6c087b7dd7",
         life=(_use_more, _bless, _hear, _condemn),
     ),
+    Release(
+        version="0.8.0",
+        commit="770540aebc0e651ecd9c79ed0caf4aee3a6e99b2",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

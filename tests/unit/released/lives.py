@@ -22,6 +22,10 @@ from the tour's node, with a given failure of another node. `accepted` is from i
 
 Of 0.7.0, `rolled-back` and `armed` are from the same story, and `probation` is from a good kernel
 on the tour's node. `board` is from its fleet worker, with the fake API server.
+
+Of 0.8.0, `rolled-back`, `armed` and `probation` are from the same stories, and `broken` is from a
+later boot without the network card. `board`, `broken-member` (without a mount) and `drain` are
+from its workers, with the fake API server. `applications` is from its soak, with given pods.
 """
 
 from pathlib import Path

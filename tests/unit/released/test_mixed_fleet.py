@@ -54,6 +54,13 @@ _ASK_SINCE_0_4: Final = (
 _ASK_SINCE_0_6: Final = _ASK_SINCE_0_4.replace(
     "Candidate, Entry", "Candidate\nfrom trialboot.core.gate.entries import Failed"
 ).replace('Entry(node="old", said=Said.WORSE,', 'Failed(node="old",')
+_ASK_SINCE_0_8: Final = (
+    _ASK_SINCE_0_6.replace("gate.board import", "update_on_board import BoardUpdate as")
+    .replace("gate.entries", "rollout.board_entries")
+    .replace("rules.decision", "rules.turn_decision")
+    .replace("rules.messages", "rules.board_format")
+    .replace("from trialboot.core.words import Said", "")
+)
 
 
 @pytest.fixture(scope="module", params=[version for version in RELEASES if version != "0.1.0"])
@@ -67,11 +74,15 @@ def older(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 
 
 def knows_second_trials(older: Path) -> bool:
-    return any(older.glob("trialboot/core/trial/**/doubt.py"))
+    return is_0_6_or_newer(older) or any(older.glob("trialboot/core/trial/**/doubt.py"))
 
 
 def is_0_6_or_newer(older: Path) -> bool:
-    return (older / "trialboot/core/gate/entries.py").exists()
+    return is_0_8_or_newer(older) or (older / "trialboot/core/gate/entries.py").exists()
+
+
+def is_0_8_or_newer(older: Path) -> bool:
+    return (older / "trialboot/core/rollout").exists()
 
 
 def asks(older: Path, *entries: Entry | None) -> Any:
@@ -79,7 +90,7 @@ def asks(older: Path, *entries: Entry | None) -> Any:
     data = {f"node.{entry.node}": entry_text(entry) for entry in entries if entry}
     script = _ASK_SINCE_0_4 if (older / "trialboot/features").exists() else _ASK
     if is_0_6_or_newer(older):
-        script = _ASK_SINCE_0_6
+        script = _ASK_SINCE_0_8 if is_0_8_or_newer(older) else _ASK_SINCE_0_6
     done = subprocess.run(
         [sys.executable, "-c", script, json.dumps(data)],
         env={**os.environ, "PYTHONPATH": str(older)},

@@ -17,6 +17,7 @@ from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.basic_host_facts import ApiServerContact, Package
 from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems
 from trialboot.core.checks.network.active_proof import ProofResult
+from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
@@ -90,6 +91,7 @@ KINDS: Final[dict[str, Any]] = {
     "soak": SoakBaseline,
     "started": StartedLoaderPrograms,
     "transactions": tuple[Transaction, ...],
+    "unlearned": NoBaselineReason,
     "used-modules": tuple[UsedModule, ...],
     "waiting": OneShotAwaitingTurn,
     "wish": DesiredNodeState,

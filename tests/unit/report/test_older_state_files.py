@@ -56,12 +56,13 @@ def released(name: str) -> dict[str, Any]:
 @pytest.mark.parametrize("path", RELEASED, ids=lambda path: "/".join(path.parts[-5:-3]))
 def test_released_state_gets_every_declared_key(path: Path) -> None:
     stored = json.loads(path.read_bytes())
-    assert list(missing_keys(StateJson, stored)) != []
     assert list(missing_keys(StateJson, add_missing_state_keys(stored))) == []
 
 
 def test_state_of_first_release_gets_every_declared_key() -> None:
-    state = add_missing_state_keys(as_of_first_release(full_state()))
+    stored = as_of_first_release(full_state())
+    assert list(missing_keys(StateJson, stored)) != []
+    state = add_missing_state_keys(stored)
     assert list(missing_keys(StateJson, state)) == []
     assert {change["kind"] for change in state["next"]["changes"]} == {ChangeKind.NOT_RECORDED}
 
