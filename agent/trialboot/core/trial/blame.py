@@ -2,6 +2,10 @@
 
 The suspects are the parts that the trial changed, or only the files that the kernel has named. No
 boot set with all of them is tried, until something changes that the failure depended on.
+
+If a kernel and an argument have failed together, the kernel gets a new trial without the argument,
+and a newer kernel even with it. A CNI's image is known by the name that its pod gives it, because
+nodes compare that name on the board. So without a digest, another registry is another image.
 """
 
 import re

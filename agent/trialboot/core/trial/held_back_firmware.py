@@ -2,6 +2,10 @@
 
 Suspects are held back if their failure would otherwise stop the whole update. Under a weaker
 suspicion they stay out of the next kernel's trial only, and then get a trial of their own.
+
+Files that have failed together are held back together. A failed file is known by its unpacked
+content. A node that cannot hold it back, because its new kernel needs it, may try it once, unless
+it has failed on that very node.
 """
 
 from collections.abc import Collection, Iterable, Iterator

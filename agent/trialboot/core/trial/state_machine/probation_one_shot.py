@@ -3,6 +3,11 @@
 Under the guard the default is the previous known-good, and a one-shot for the host's own entry
 boots the new one. Each boot that comes up sets the one-shot again. So a power cut leads to the new
 boot set, and a crash before any of our programs starts leads to the previous one.
+
+There is only one one-shot. If the next update, a drill or somebody else needs it, the boot set
+that runs becomes the default. If that is the previous known-good, the update needs a new trial. A
+reboot in the moments before the next update is armed starts the previous known-good. A person who
+picks that entry in the menu causes no count with GRUB, and counts as a reset with systemd-boot.
 """
 
 from dataclasses import replace

@@ -137,7 +137,11 @@ def _find_invalid_node_name(patterns: list[str]) -> Unknown | None:
 
 
 def _find_intended_setting(key: str) -> str:
-    """Return the setting that an unknown key resembles; or empty."""
+    """Return the setting that an unknown key resembles; or empty.
+
+    A key resembles a limit if it contains its name, as `board.budget` does, or is spelt nearly
+    like it. For `_STOPS` each word is compared on its own, and its first letter must be right.
+    """
     whole, words = key.lower(), [word.lower() for word in _KEY_WORD.findall(key)]
     if whole in _SETTINGS:
         return whole

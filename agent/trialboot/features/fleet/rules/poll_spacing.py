@@ -2,6 +2,9 @@
 
 Each poll reads a row for every node. At fixed intervals, the traffic would grow with the square of
 the cluster. Shutdowns and reservations always read the board, so the budget does not rely on this.
+
+Below about 25 nodes there is no pause. At 200 it is about an hour, and at 2,000 several hours. A
+node is then slower to notice a free turn, and to answer another node's comparison of applications.
 """
 
 from typing import Final

@@ -1,4 +1,9 @@
-"""Carries a node's record of a failure to the board: its suspects, its CNI and its withdrawal."""
+"""Carries a node's record of a failure to the board: its suspects, its CNI and its withdrawal.
+
+Of a large firmware update, the board names the file that the kernel's log names, or else as many
+whole folders as fit. Nodes with the same set of files then hold all of them back. Other nodes hold
+back the named files, and their own canary tries the rest.
+"""
 
 import posixpath
 from collections.abc import Collection, Iterable

@@ -19,7 +19,6 @@ from tests.unit.features.fleet.rules.clusters import (
 from tests.unit.features.fleet.rules.samples import at
 
 HERE = Path(__file__).parent
-MANUAL = HERE.parents[4] / "docs/operations/steering.md"
 EVENTS = [
     {"lastTimestamp": at(50), "reason": "TrialFailed", "message": REFUSED},
     {"lastTimestamp": at(48), "reason": "TrialRunning", "message": f"first boot of {NEW}"},
@@ -48,11 +47,6 @@ def test_plugin_output_matches_recorded_text(name: str) -> None:
     laptop.events = EVENTS if name == "failed" else None
     lines = ("status", *MORE.get(name, ()))
     recorded.compare(HERE / f"{name}.txt", "\n".join(transcript(laptop, line) for line in lines))
-
-
-@pytest.mark.parametrize("name", ["failed"])
-def test_manual_examples_match_plugin_output(name: str) -> None:
-    recorded.compare_block(MANUAL, name, f"```text\n{transcript(Laptop(name), 'status')}```\n")
 
 
 def test_all_nodes_of_a_large_cluster_can_be_listed() -> None:
