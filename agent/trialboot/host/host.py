@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from functools import partial
-from pathlib import Path
+from pathlib import Path, PosixPath
 from typing import Any, Final
 
 from trialboot.core.architecture import Architecture, lookup_architecture
@@ -20,6 +20,7 @@ from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import HostError
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.run_programs import ProgramResult, run_command, run_program_with_limits
+from trialboot.host.strict_path import StrictPath
 
 
 def call_dbus_method(
@@ -91,6 +92,8 @@ class Host:
     """The architecture, as uname(2) reports it."""
 
     def __post_init__(self) -> None:
+        if type(self.root) is PosixPath:  # each path below the root has the root's class
+            object.__setattr__(self, "root", StrictPath(self.root))
         for name, real in _REAL.items():
             if getattr(self, name) is None:
                 function = (

@@ -83,3 +83,24 @@ def test_host_with_fake_root_uses_injected_runner_and_clock(tmp_path: Path) -> N
     host = Host(root=tmp_path, run=lambda argv: argv[0], now=utc_now)
     assert host.run(["true"]) == "true"
     assert host.timestamp().endswith("Z")
+
+
+@pytest.mark.parametrize("test", ["exists", "is_dir", "is_file", "is_symlink"])
+def test_path_that_cannot_be_examined_is_not_taken_for_absent(tmp_path: Path, test: str) -> None:
+    folder = Host(tmp_path).path("/")
+    for absent in ("missing", "missing/below", "null\0byte"):
+        assert not getattr(folder / absent, test)()
+    with pytest.raises(OSError, match="too long"):
+        getattr(folder / ("x" * 300), test)()
+
+
+def test_paths_tell_files_folders_and_links_apart(tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+    (tmp_path / "folder").mkdir()
+    (tmp_path / "link").symlink_to("file")
+    paths = sorted(Host(tmp_path).root.iterdir())
+    assert [(one.is_file(), one.is_dir(), one.is_symlink()) for one in paths] == [
+        (True, False, False),
+        (False, True, False),
+        (True, False, True),
+    ]
