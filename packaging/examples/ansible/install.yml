@@ -81,9 +81,13 @@
       changed_when: "'nothing to' not in served.stdout + served.stderr"
       when: metrics is defined
 
+    # After an installation or a reboot, a slow node has no state yet.
     - name: Ask what it does now
       ansible.builtin.command: trialboot status --json
       register: before
+      until: before.rc == 0
+      retries: "{{ patience | default(90) }}"
+      delay: 10
       changed_when: false
 
     - name: Arm it, with the new settings
@@ -107,7 +111,7 @@
     - name: Wait until what runs is its known-good
       ansible.builtin.command: trialboot status --json
       register: status
-      until: (status.stdout | from_json).pinned
+      until: status.rc == 0 and (status.stdout | from_json).pinned
       retries: "{{ patience | default(90) }}"
       delay: 10
       changed_when: false
