@@ -120,6 +120,7 @@ put 755 %{_sysconfdir}/grub.d packaging/grub/09_trialboot
 put 644 %{_sysconfdir}/default/grub.d packaging/grub/trialboot.cfg
 put 644 %{ours}/dnf packaging/dnf/trialboot.py
 put 644 %{_sysconfdir}/dnf/libdnf5-plugins/actions.d packaging/dnf/trialboot.actions
+put 755 /usr/lib/systemd/system-generators packaging/generators/trialboot-k3s
 put 755 /usr/lib/systemd/system-shutdown packaging/kexec/trialboot-kexec
 put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 
@@ -136,6 +137,7 @@ put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 /usr/lib/dracut/modules.d/90trialboot-watchdog
 /usr/lib/kernel/install.d/21-trialboot-default.install
 /usr/lib/kernel/install.d/99-zz-trialboot.install
+/usr/lib/systemd/system-generators/trialboot-k3s
 /usr/lib/systemd/system-shutdown/trialboot-kexec
 /usr/share/bash-completion/completions/trialboot
 /usr/share/dbus-1/system.d/org.trialboot1.conf

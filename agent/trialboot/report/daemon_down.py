@@ -14,8 +14,8 @@ _SLICES: Final = tuple(
 _SHUTDOWN: Final = "shutdown.target"
 """Its job waits until all services have ended, whether the host reboots or is switched off."""
 _STARTED_FIRST: Final = (
-    *("network-online.target", "containerd.service", "kubelet.service"),
-    *("k3s.service", "k3s-agent.service", "rke2-server.service", "rke2-agent.service"),
+    *("network-online.target", "containerd.service", "kubelet.service", "k3s.service"),
+    *("k3s-agent.service", "k3s-node.service", "rke2-server.service", "rke2-agent.service"),
 )
 """The units in After= of trialbootd.service whose start can hang."""
 SHUTTING_DOWN: Final = "trialbootd has ended, as this host is shutting down"

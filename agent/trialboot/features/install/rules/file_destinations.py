@@ -72,6 +72,7 @@ PLACES: Final = (
     FileDestination("packaging/dpkg", "package-*", _OURS),
     FileDestination("packaging/local", "*", _OURS),
     FileDestination("packaging/initramfs", "**/*", f"{_OURS}/initramfs"),
+    FileDestination("packaging/generators", "*", "/etc/systemd/system-generators"),
     FileDestination("packaging/kexec", "*", "/usr/lib/systemd/system-shutdown"),
     FileDestination("packaging/apt", "*", _APT, needs=_APT),
     FileDestination("packaging/dpkg", "trialboot", _DPKG, needs=_DPKG),
