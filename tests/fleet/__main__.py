@@ -39,7 +39,7 @@ def rollouts() -> Iterator[tuple[str, Story]]:
         yield f"bad, {name}", replace(story, is_bad=True, days=3)
         yield f"good, {name}", story
     bad = Story(rebooter=Rebooter.HAND, is_bad=True, days=4)
-    yield "bad, by hand, who ran it is silent", replace(bad, is_node_report_overdue=True)
+    yield "bad, by hand, who ran it is silent", replace(bad, is_silent=True)
     yield "bad, by hand, one node lies", replace(bad, liars=1)
     yield "bad, by hand, 5 kinds of nodes", replace(bad, node_groups=5)
 

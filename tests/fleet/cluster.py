@@ -47,7 +47,7 @@ class Story:
     """How many of them belong to the control plane."""
     has_load: bool = True
     node_groups: int = 1
-    is_node_report_overdue: bool = False
+    is_silent: bool = False
     """Who boots the bad update is never heard of again."""
     liars: int = 0
     """More nodes, which say that it is sound, and do nothing else."""
@@ -106,7 +106,7 @@ class Rollout(Site):
     def __init__(self, story: Story) -> None:
         super().__init__(story.seed)
         self._story = story
-        bad = Fault.KILLS if story.is_node_report_overdue else Fault.LOST_DRIVER
+        bad = Fault.KILLS if story.is_silent else Fault.LOST_DRIVER
         self._update = Update(1, bad if story.is_bad else None)
         self._proven: dict[Host, float] = {}
         self._set_rules()

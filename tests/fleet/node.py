@@ -271,7 +271,7 @@ class Node(ABC):
             self.is_going_back = True
             self._wants_reboot()
 
-    # --- what decisions do to the host: called by `performing` ----------------------------------
+    # --- what decisions do to the host: called by `perform_actions` -----------------------------
 
     def persist_decision(self, decision: Decision) -> None:
         self.decision = decision

@@ -57,7 +57,7 @@ def test_recall_rolls_back_all_nodes():
 
 
 def test_rollout_stops_if_first_node_never_reports_its_trial():
-    assert play(replace(BAD, is_node_report_overdue=True)).tried == 1
+    assert play(replace(BAD, is_silent=True)).tried == 1
 
 
 def test_bad_update_does_not_spread_if_one_node_falsely_reports_success():

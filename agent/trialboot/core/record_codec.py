@@ -52,8 +52,8 @@ def to_json_value(value: object) -> Any:
 def to_shallow_json(value: Any) -> Any:
     """Convert a dataclass or a set to a JSON value, without converting the values inside it.
 
-    It is meant for `json.dumps(value, default=shallow)`, which is fast enough for a record with
-    thousands of rows.
+    It is meant for `json.dumps(value, default=to_shallow_json)`, which is fast enough for a
+    record with thousands of rows.
     """
     if isinstance(value, frozenset):
         return list(value)

@@ -104,7 +104,7 @@ class TrialObserver(Protocol):
 class TrialRunner:
     """The trial, what its decisions depend on, and the effects of its actions.
 
-    `performing` calls the methods of `performing.Effects` in the right order.
+    `perform_actions` calls the methods of `ActionEffects` in the right order.
     """
 
     def __init__(
@@ -439,7 +439,7 @@ class TrialRunner:
             if isinstance(event, events.Judgement):
                 self._snapshots.mark_stale()  # the next boot is decided again
 
-    # --- effects: called by `performing`
+    # --- effects: called by `perform_actions`
 
     def persist_decision(self, decision: Decision) -> None:
         """Store a decision on disk."""

@@ -13,7 +13,7 @@ Color only repeats what a word says. All text is sanitized here, so callers pass
 Text in «these quotes» is never broken, and is printed in plain quotes.
 
 The kubectl plugin contains this module, so it imports only the standard library, `core.safe_text`
-and `wrapping`.
+and `text_wrapping`.
 """
 
 import os

@@ -2,8 +2,8 @@
 
 trialbootd does not run in emergency or rescue mode, or if the system never finishes starting.
 Without a verdict the host would wait for a person forever. A plain reboot is enough, and nothing
-has to be written, because the boot loader's default is the known-good. There, `booting` counts the
-candidate as failed, because the record still shows a trial under way.
+has to be written, because the boot loader's default is the known-good. There, `after_boot` counts
+the candidate as failed, because the record still shows a trial under way.
 
 If unsure, the host is not rebooted. Each trial causes at most one such reboot, because it
 leads to the known-good. The host is never rebooted out of the known-good, nor out of another

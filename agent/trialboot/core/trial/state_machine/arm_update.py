@@ -135,7 +135,7 @@ def _unpin_and_uncordon(trial: Trial, event: SnapshotTaken) -> Decision:
         return Decision(trial=trial)
     words = "observe mode: boot loader and cordon are the host's own again"
     update = make_node_update_action(trial, event.at, "Observing", words)
-    if not trial.pinned:  # otherwise `loader_release` adds it, once it is true
+    if not trial.pinned:  # otherwise `loader_handback` adds it, once it is true
         trial = with_timeline_entry(trial, event.at, words)
     return Decision(
         trial=replace(with_boot_loader_given_back(without_candidate(trial)), hold=None),

@@ -53,7 +53,7 @@ def with_loader_actions(before: Trial, decision: Decision, event: Event) -> Deci
         if not before.pinned or isinstance(event, KeepFailed):
             return Decision(trial=after, todo=rest)
         forget = () if find_foreign_one_shot(before, event) else (ForgetOnce(),)
-        # The record says pinned until `Unpin` has been performed (see `loader_release`).
+        # The record says pinned until `Unpin` has been performed (see `loader_handback`).
         return Decision(trial=replace(after, pin=before.pin), todo=(*forget, Unpin(), *rest))
     if reboots := tuple(action for action in decision.todo if isinstance(action, Reboot)):
         # `SecureRollback` pins too, and deletes any one-shot. But it waits for other work, and is

@@ -53,13 +53,13 @@ store. None sets the boot loader: `state.desired_loader_state` derives that, and
 
 `step` handles `Damaged` itself, and passes every other event to one of these modules:
 
-- `booting`: the machine has booted.
-- `arming`: a snapshot shows what the host would boot next.
+- `after_boot`: the machine has booted.
+- `arm_update`: a snapshot shows what the host would boot next.
 - `trial_end`: a verdict has arrived, or the boot store has failed or needs too much space.
 - `probation`: what the end of the last boot means for a new known-good, and a recall.
 - `probation_one_shot`: whether the previous known-good is the default during a probation.
 - `drill`: a drill is requested or called off.
-- `requests`: the operator's other commands.
+- `operator_requests`: the operator's other commands.
 """
 
 from collections.abc import Mapping
