@@ -63,7 +63,10 @@ class _Failure:
 
 @dataclass
 class ApiServer:
-    """The server and, for tests, the administrator's side of it. Use it as a context manager."""
+    """The server and, for tests, the administrator's side of it.
+
+    Use it as a context manager. It refuses each write to a pod, and fails the test at its end.
+    """
 
     pki: PKI
     port: int = 0
@@ -93,6 +96,8 @@ class ApiServer:
 
     def __exit__(self, *_: object) -> None:
         self.refuse_connections()
+        sent = [f"{one.method} {one.path}" for one in self.writes if "/pods" in one.path]
+        assert not sent, f"trialboot only reads pods, but has sent {sent}"
 
     @property
     def url(self) -> str:
@@ -300,7 +305,7 @@ class _Handler(BaseHTTPRequestHandler):
         authorization = self.headers.get("Authorization") or ""
         self._send(self.server.api.serve(asked, peer, authorization))
 
-    do_GET = do_POST = do_PATCH = _serve  # noqa: N815  names of http.server
+    do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = _serve  # noqa: N815  names of http.server
 
     def _send(self, answer: Success | Refused) -> None:
         text = answer.body if isinstance(answer.body, str) else json.dumps(answer.body)

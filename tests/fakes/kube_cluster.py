@@ -21,7 +21,7 @@ from tests.fakes.kube_answers import (
     stale,
     unknown,
 )
-from tests.fakes.kube_evictions import DisruptionBudget, answer_dry_run
+from tests.fakes.kube_evictions import DisruptionBudget
 
 MERGE: Final = "application/merge-patch+json"
 STRATEGIC: Final = "application/strategic-merge-patch+json"
@@ -41,7 +41,7 @@ _LABEL_VALUE: Final = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9
 _TABLE: Final = "application/json;as=Table;v=v1;g=meta.k8s.io"
 _PROTECTED: Final = re.compile('"(trying|worse|refused|unwell|doubted)"')
 _EVENTS: Final = "/api/v1/namespaces/default/events"
-_EVICTION: Final = re.compile(f"{_DEFAULT}/pods/([^/]+)/eviction")
+_BUDGETS: Final = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 
 
 @dataclass
@@ -255,6 +255,7 @@ class Cluster:
             ("PATCH", f"{own}/status"): self._patch_node,
             ("POST", _EVENTS): self._create_event,
             ("GET", "/api/v1/pods"): self._get_pods,
+            ("GET", _BUDGETS): self._list_budgets,
             ("GET", f"{_DEFAULT}/services/kubernetes"): lambda *_: Success(200, _API_SERVICE),
             ("GET", f"{_DEFAULT}/endpoints/kubernetes"): self._get_endpoints,
             ("GET", f"{SYSTEM}/services"): self._list_dns,
@@ -265,8 +266,6 @@ class Cluster:
         answer = answers.get((asked.method, asked.path))
         if answer is None and asked.method == "GET" and asked.path.startswith("/api/v1/nodes"):
             answer = self._read_other_nodes
-        if asked.method == "POST" and _EVICTION.fullmatch(asked.path):
-            answer = self._dry_run_eviction
         if answer is None or node == user:
             raise unknown(f"what {user} is told for {asked.method} {asked.path}")
         return answer(node, asked)
@@ -327,14 +326,9 @@ class Cluster:
             return Success(200, self.pods.watched(node, int(asked.query["resourceVersion"])))
         return Success(200, self.pods.listed(asked.query, str(self.version)))
 
-    def _dry_run_eviction(self, node: str, asked: Asked) -> Success:
-        name = asked.path.split("/")[-2]
-        pod = self.pods.found.get(name)
-        if pod is None:
-            raise not_found(name, "pods")
-        if pod["spec"].get("nodeName") != node or asked.query.get("dryRun") != "All":
-            raise unknown("what is said to a node that evicts a pod, or asks about another's")
-        return answer_dry_run(pod, self.pods.budgets)
+    def _list_budgets(self, _node: str, _asked: Asked) -> Success:
+        items = [budget.to_object(name) for name, budget in sorted(self.pods.budgets.items())]
+        return Success(200, {"kind": "PodDisruptionBudgetList", "items": items})
 
     def _list_dns(self, _node: str, asked: Asked) -> Success:
         if asked.query.get("labelSelector") != "k8s-app=kube-dns":

@@ -13,6 +13,7 @@ from tests.fakes.kube_answers import Asked, Body, Refused, Success
 from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, SYSTEM, Cluster, Pods
 from tests.fakes.kube_evictions import DisruptionBudget
 from tests.system.kubeserver import KubeServer
+from trialboot.core.disruption_budgets import parse_budgets
 from trialboot.features.fleet.rules.parse_node_objects import parse_node_table
 
 _NODES: Final = "/api/v1/nodes"
@@ -289,6 +290,7 @@ _READ: Final[Mapping[str | None, Callable[[Body], Any]]] = {
     "ConfigMap": lambda board: board.get("data"),
     "Event": lambda event: {key: event[key] for key in event if key != "metadata"},
     "PodList": lambda pods: [*map(_pod, pods["items"]), "continue" in pods["metadata"]],
+    "PodDisruptionBudgetList": parse_budgets,
     "Service": _service,
     "ServiceList": lambda services: list(map(_service, services["items"])),
     "Endpoints": lambda endpoints: endpoints.get("subsets"),

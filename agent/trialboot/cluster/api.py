@@ -30,6 +30,8 @@ from trialboot.cluster.kubelet_credential import (
     read_credential,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
+from trialboot.core.json_tables import dict_or_empty as dict_or_empty  # noqa: PLC0414  for clients
+from trialboot.core.json_tables import dicts_or_empty as dicts_or_empty  # noqa: PLC0414  as above
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.host import Host
 
@@ -285,16 +287,6 @@ def parse_body(raw: bytes) -> Body:
     if isinstance(body, dict):
         return body
     return {"message": raw[:_MESSAGE_CAP].decode("utf-8", "replace").strip()}
-
-
-def dict_or_empty(value: object) -> Body:
-    """Return a part of an answer if it is a JSON object; otherwise an empty dict."""
-    return value if isinstance(value, dict) else {}
-
-
-def dicts_or_empty(value: object) -> list[Body]:
-    """Return a part of an answer if it is a list of JSON objects; otherwise an empty list."""
-    return [dict_or_empty(item) for item in value] if isinstance(value, list) else []
 
 
 def create_tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:

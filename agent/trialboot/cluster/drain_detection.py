@@ -15,13 +15,12 @@ from typing import Any, Final, TypeAlias
 from trialboot.cluster.api import ApiClient, dict_or_empty, dicts_or_empty
 from trialboot.cluster.pod_list import pods_path, read_pod_pages
 from trialboot.core.errors import ClusterError, RefusedError
+from trialboot.core.pods_in_drain import does_drain_wait_for_pod
 from trialboot.core.timestamp import Timestamp
 from trialboot.records.node_object_records import LastPodCheck
 
 _EVICTION: Final = "EvictionByEvictionAPI"
 """The reason of the condition `DisruptionTarget`, from Kubernetes 1.26 on."""
-_MIRROR: Final = "kubernetes.io/config.mirror"
-"""The annotation of a static pod."""
 _Table: TypeAlias = Mapping[str, Any]
 
 
@@ -78,15 +77,6 @@ def is_evicted(pod: _Table, since: Timestamp) -> bool:
         and str(condition.get("lastTransitionTime") or "") >= since
         for condition in conditions
     )
-
-
-def does_drain_wait_for_pod(pod: _Table) -> bool:
-    """Return whether a drain waits for a pod to go."""
-    metadata = dict_or_empty(pod.get("metadata"))
-    owners = [owner.get("kind") for owner in dicts_or_empty(metadata.get("ownerReferences"))]
-    is_fixed = "DaemonSet" in owners or _MIRROR in dict_or_empty(metadata.get("annotations"))
-    is_over = dict_or_empty(pod.get("status")).get("phase") in {"Succeeded", "Failed"}
-    return not is_fixed and (not is_over or "deletionTimestamp" in metadata)
 
 
 def is_pod_awaiting_eviction(pod: _Table) -> bool:

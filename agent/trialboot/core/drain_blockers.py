@@ -1,6 +1,6 @@
 """Defines what blocks the drain of a node, and how long kured then leaves that node alone.
 
-trialboot never deletes or evicts a pod. It only finds out why the API server refuses to.
+trialboot only reads pods: it neither deletes nor evicts one, not even as a dry run.
 """
 
 import re
@@ -34,6 +34,8 @@ class DrainBlocker:
     """A ReplicaSet replaces the pod, and no volume ends with it."""
     is_among_broken: bool = False
     """No pod that a drain would evict from this node is Ready."""
+    is_unexplained: bool = False
+    """A drain has left the pod, and no disruption budget is known to protect it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -48,7 +48,8 @@ def choose_drain_remedy(blockers: Sequence[DrainBlocker]) -> DrainRemedy:
     first = blockers[0]
     kubectl = f"kubectl -n {first.namespace} describe"
     if not first.budget:
-        return DrainRemedy("find out what holds that pod", f"{kubectl} pod {first.pod}")
+        hint = "; the log of the drain quotes the API server" if first.is_unexplained else ""
+        return DrainRemedy(f"find out what holds that pod{hint}", f"{kubectl} pod {first.pod}")
     if first.is_among_broken:
         todo = "reboot without a drain: only broken pods are left, and they keep their data"
         return DrainRemedy(todo, _REBOOT, is_for_node=True)

@@ -1,21 +1,22 @@
-"""The node worker names what blocks a drain, and never evicts or deletes a pod."""
+"""The node worker names what blocks a drain, and only reads pods."""
 
-from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta
 from email.utils import format_datetime
 
 import pytest
 
+from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import Clock, write
-from tests.fakes.kube_answers import Refused, failure
+from tests.fakes.kube_answers import failure
 from tests.fakes.kube_evictions import DisruptionBudget
 from tests.unit.cluster.desired_states import PROVEN
 from trialboot.cluster.api import ApiClient
-from trialboot.cluster.blocked_drain import MAX_BLOCKERS, MAX_DRY_RUNS, find_drain_and_its_blockers
+from trialboot.cluster.blocked_drain import find_drain_and_its_blockers
 from trialboot.core.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
 from trialboot.core.errors import ClusterAwayError
+from trialboot.core.pods_in_drain import MAX_BLOCKERS
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.parse_node_objects import parse_node
 from trialboot.host.host import Host, utc_now
@@ -43,8 +44,8 @@ def host(host: Host) -> Host:
 
 
 @pytest.fixture(autouse=True)
-def blocked(host: Host, server: ApiServer, request: pytest.FixtureRequest) -> Iterator[None]:
-    """A node with a broken pod that its budget protects. Afterwards each pod is untouched."""
+def blocked(host: Host, server: ApiServer, request: pytest.FixtureRequest) -> None:
+    """A node with a broken pod that its budget protects."""
     request.getfixturevalue("compared")
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{PROVEN.boot}\n")
     write(host.root, "/proc/uptime", "5000.00 0.00\n")
@@ -52,9 +53,6 @@ def blocked(host: Host, server: ApiServer, request: pytest.FixtureRequest) -> It
     server.cluster.pods.add("web-1", "node-a")
     server.cluster.pods.set_budget("keep-web", SHORT)
     pass_minutes(server, 10)
-    yield
-    for sent in server.writes:
-        assert "/pods" not in sent.path or sent.body["deleteOptions"] == {"dryRun": ["All"]}
 
 
 def pass_minutes(server: ApiServer, minutes: int) -> None:
@@ -96,7 +94,7 @@ def test_budget_is_named_on_the_node_and_in_one_event_until_it_allows_the_evicti
 def test_blockers_outlast_an_outage_but_not_a_reboot(host, server):
     server.cordon_as("kured")
     node.work(host)
-    server.fail_next(503, path="eviction")
+    server.fail_next(503, path="poddisruptionbudgets")
     node.work(host)
     assert node_object_records.load_delivered_state(host).drain.blockers == (WEB,)
     write(host.root, "/proc/sys/kernel/random/boot_id", "next\n")
@@ -122,7 +120,7 @@ def test_drain_counts_as_given_up_from_the_uncordon_until_its_blockers_are_gone(
 def test_refusals_are_normal_early_in_a_drain(host, server):
     pass_minutes(server, 2)
     assert blockers_of_kureds_drain(host, server) == ()
-    assert server.writes == []
+    assert not any("/pod" in sent.path for sent in server.log)
 
 
 def test_cordon_of_a_person_means_a_drain_only_before_a_rollback(host, server):
@@ -130,6 +128,12 @@ def test_cordon_of_a_person_means_a_drain_only_before_a_rollback(host, server):
     server.cordon_as("kubectl-cordon")
     assert look(host, has_update=True) is None
     assert look(host, wants_rollback=True) == Drain(blockers=(WEB,))
+
+
+def test_mere_cordon_is_no_drain(host, server):
+    server.cluster.pods.add("mail-1", "node-a")
+    server.cordon_as("kubectl-cordon")
+    assert look(host, wants_rollback=True) == Drain()
 
 
 def test_blockers_stay_known_after_kured_has_given_up_while_a_reboot_is_due(host, server):
@@ -147,6 +151,7 @@ def test_pods_that_a_drain_leaves_or_can_evict_are_no_blockers(host, server):
     pods.add("web-agent", "node-a", owner="DaemonSet")
     pods.add("mail-1", "node-a")
     pods.report_ready("mail-1")
+    pods.set_budget("keep-mail", DisruptionBudget(app="mail", needs=1, has=2))
     assert blockers_of_kureds_drain(host, server) == (replace(WEB, is_among_broken=False),)
 
 
@@ -157,31 +162,16 @@ def test_healthy_last_replica_blocks_even_with_always_allow(host, server):
     assert (found.budget, found.is_ready) == ("keep-web", True)
 
 
-@pytest.mark.parametrize(
-    ("shape", "is_replaceable"),
-    [
-        ({"owner": "StatefulSet"}, False),
-        ({"volume": {"emptyDir": {}}}, False),
-        ({"volume": {"persistentVolumeClaim": {"claimName": "data"}}}, True),
-    ],
-)
-def test_pod_is_replaceable_only_if_it_loses_neither_data_nor_its_place(
-    host, server, shape, is_replaceable
-):
-    server.cluster.pods.add("web-2", "node-a", **shape)
-    assert blockers_of_kureds_drain(host, server)[1].is_replaceable is is_replaceable
-
-
 def test_budget_without_a_status_is_named(host, server):
     server.cluster.pods.set_budget("keep-web", replace(SHORT, is_processed=False))
     (found,) = blockers_of_kureds_drain(host, server)
     assert (found.budget, found.why[:27]) == ("keep-web", "it is still being processed")
 
 
-def test_two_budgets_for_one_pod_are_reported_in_the_words_of_the_server(host, server):
+def test_two_budgets_for_one_pod_block_its_eviction(host, server):
     server.cluster.pods.set_budget("another", SHORT)
     (found,) = blockers_of_kureds_drain(host, server)
-    assert (found.budget, found.why[:26]) == ("", "This pod has more than one")
+    assert (found.budget, found.why[:20]) == ("", "2 disruption budgets")
 
 
 def test_pod_that_never_ends_is_a_blocker(host, server):
@@ -191,27 +181,42 @@ def test_pod_that_never_ends_is_a_blocker(host, server):
     assert (found.budget, found.why) == ("", "it is still terminating")
 
 
-@pytest.mark.parametrize(
-    ("answer", "whys"),
-    [(failure(429, "a webhook denied it"), ["a webhook denied it"]), (Refused(404, {}), [])],
-)
-def test_denial_by_a_webhook_is_a_blocker_and_a_pod_that_has_gone_is_none(
-    host, server, answer, whys
-):
-    server.fail_next(answer.status, path="eviction", answer=answer)
-    assert [each.why for each in blockers_of_kureds_drain(host, server)] == whys
+def test_node_that_may_not_read_budgets_names_the_pod_and_still_gives_way(host, server):
+    forbidden = failure(403, "poddisruptionbudgets.policy is forbidden")
+    server.fail_next(403, path="poddisruptionbudgets", times=99, answer=forbidden)
+    server.cordon_as("kured")
+    node.work(host)
+    (event,) = server.events
+    assert "default/web-1 stays: its node may not read disruption budgets" in event["message"]
+    server.uncordon_as("kured")
+    node.work(host)
+    assert node_object_records.was_drain_given_up(host)
+    (found,) = parse_node(server.nodes["node-a"]).summary.blockers
+    assert (found.pod, found.budget, found.is_unexplained) == ("web-1", "", True)
 
 
 @pytest.mark.parametrize("status", [401, 429, 504])
 def test_server_in_trouble_is_no_blocker(host, server, status):
-    server.fail_next(status, path="eviction", times=99)
+    server.fail_next(status, path="poddisruptionbudgets", times=99)
     with pytest.raises(ClusterAwayError):
         blockers_of_kureds_drain(host, server)
 
 
-@pytest.mark.parametrize(("app", "requests"), [("web", MAX_BLOCKERS), ("mail", MAX_DRY_RUNS)])
-def test_full_node_costs_few_requests(host, server, app, requests):
+def test_budgets_of_a_namespace_are_read_once(host, server):
     for number in range(2, 30):
-        server.cluster.pods.add(f"{app}-{number}", "node-a")
-    blockers_of_kureds_drain(host, server)
-    assert len(server.writes) == requests
+        server.cluster.pods.add(f"web-{number}", "node-a")
+    assert len(blockers_of_kureds_drain(host, server)) == MAX_BLOCKERS
+    assert sum("poddisruptionbudgets" in sent.path for sent in server.log) == 1
+
+
+@pytest.mark.parametrize(
+    ("method", "path"),
+    [("POST", "/eviction?dryRun=All"), ("DELETE", ""), ("PATCH", ""), ("PUT", "/status")],
+)
+def test_any_write_to_a_pod_fails_the_test_that_sent_it(tmp_path, keys, method, path):
+    with (
+        pytest.raises(AssertionError, match="only reads pods"),
+        ApiServer(keys) as other,
+        ApiClient(kubelet.install(tmp_path / "other", keys, other.url)) as api,
+    ):
+        api.request(method, f"/api/v1/namespaces/default/pods/web-1{path}", {})

@@ -17,9 +17,12 @@ from trialboot.features.fleet.kubectl.access_nodes_and_board import (
     read_nodes,
     read_stored_board,
 )
+from trialboot.features.fleet.kubectl.explain_blockers import with_explained_blockers
 from trialboot.features.fleet.kubectl.status_screen import (
+    MAX_OF_A_STAGE,
     format_count,
     format_node_names,
+    list_blockers,
     render_status_screen,
 )
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
@@ -49,15 +52,19 @@ Confirm: TypeAlias = Callable[[Sequence[Block]], None]
 def render_rollout_status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
     """Return the state of the rollout."""
     found, board = _read_statuses_and_board(kubectl)
+    shown = [each.node.name for each in found if list_blockers(each)][:MAX_OF_A_STAGE]
+    found = [
+        with_explained_blockers(kubectl, each) if each.node.name in shown else each
+        for each in found
+    ]
     return render_status_screen(found, board, kubectl.timestamp(), all_nodes=all_nodes)
 
 
 def explain_node(kubectl: Kubectl, name: str) -> list[Block]:
     """Return one node's state and its reason."""
     found, board = _read_statuses_and_board(kubectl)
-    return render_why_screen(
-        _find_node_status(found, name), board, read_events(kubectl, name), kubectl.timestamp()
-    )
+    standing = with_explained_blockers(kubectl, _find_node_status(found, name))
+    return render_why_screen(standing, board, read_events(kubectl, name), kubectl.timestamp())
 
 
 def pause_rollout(kubectl: Kubectl) -> list[Block]:

@@ -20,6 +20,8 @@ class Laptop:
         self.nodes, self.board = copy.deepcopy(SAMPLES[sample])
         self.events: list[dict[str, Any]] | None = []
         """None if the user may not list them."""
+        self.listed: dict[tuple[str, ...], list[dict[str, Any]]] = {}
+        """The pods and disruption budgets that the user may list, by the words after `get`."""
         self.version = 1
         self.patches = 0
         self.text = ""
@@ -43,6 +45,10 @@ class Laptop:
             if self.events is None:
                 raise ClusterError("«kubectl get events» has failed")
             return {"items": self.events}
+        if words[1] in {"pods", "poddisruptionbudgets"}:
+            if words[1:] not in self.listed:
+                raise ClusterError(f"«kubectl get {words[1]}» has failed")
+            return {"items": self.listed[words[1:]]}
         verb, *target, kind, manager, patch = words
         assert manager == "--field-manager=flux-client-side-apply"
         assert (verb, kind) == ("patch", "--type=merge")
