@@ -36,6 +36,8 @@ class DrainBlocker:
     """No pod that a drain would evict from this node is Ready."""
     is_unexplained: bool = False
     """A drain has left the pod, and no disruption budget is known to protect it."""
+    agent_of: str = ""
+    """The API group of the controller that ties the pod to its node; empty for other pods."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,6 +16,7 @@ from trialboot.core.disruption_budgets import (
 )
 from trialboot.core.drain_blockers import DrainBlocker, is_shell_safe_name
 from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
+from trialboot.core.node_agents import is_node_agent
 from trialboot.core.timestamp import Timestamp, parse_rfc3339_time, seconds_between
 
 BudgetsOfNamespace: TypeAlias = Callable[[str], Sequence[DisruptionBudget] | Unknown]
@@ -66,7 +67,7 @@ def parse_pods_in_drain(listed: Mapping[str, Any]) -> Iterator[PodInDrain]:
 
 def _parse_pod(pod: Mapping[str, Any]) -> PodInDrain:
     metadata, spec, status = (dict_or_empty(pod.get(k)) for k in ("metadata", "spec", "status"))
-    owners = [owner.get("kind") for owner in dicts_or_empty(metadata.get("ownerReferences"))]
+    owners = dicts_or_empty(metadata.get("ownerReferences"))
     has_data = any(_ENDS_WITH_POD & one.keys() for one in dicts_or_empty(spec.get("volumes")))
     blocker = DrainBlocker(
         namespace=str(metadata.get("namespace")),
@@ -75,7 +76,8 @@ def _parse_pod(pod: Mapping[str, Any]) -> PodInDrain:
             (each.get("type"), each.get("status")) == ("Ready", "True")
             for each in dicts_or_empty(status.get("conditions"))
         ),
-        is_replaceable=owners == ["ReplicaSet"] and not has_data,
+        is_replaceable=[each.get("kind") for each in owners] == ["ReplicaSet"] and not has_data,
+        agent_of=str(owners[0].get("apiVersion")).rpartition("/")[0] if is_node_agent(pod) else "",
     )
     return PodInDrain(
         blocker=blocker,
@@ -110,7 +112,9 @@ def find_blockers(
             continue
         blocker = _explain(pod, budgets_of, now)
         if blocker and (suspects[name] or not blocker.is_unexplained):
-            rank = (not blocker.budget, bool(pod.ends_at), blocker.is_ready, blocker.pod)
+            # An agent may only wait for the other pods to leave, as Longhorn's does.
+            is_agent, is_ending = bool(blocker.agent_of), bool(pod.ends_at)
+            rank = (is_ending, is_agent, not blocker.budget, blocker.is_ready, blocker.pod)
             found.append((rank, replace(blocker, is_among_broken=is_among_broken)))
     found.sort(key=lambda each: each[0])
     return tuple(blocker for _, blocker in found[:MAX_BLOCKERS])

@@ -11,6 +11,7 @@ from trialboot.core.safe_text import shorten_text
 
 _LONGEST_EVENT: Final = 1000
 _ALWAYS_ALLOW: Final = """'{"spec":{"unhealthyPodEvictionPolicy":"AlwaysAllow"}}'"""
+_LONGHORN: Final = "longhorn.io"
 _REBOOT: Final = "trialboot may-reboot && systemctl reboot"
 
 
@@ -47,6 +48,8 @@ def choose_drain_remedy(blockers: Sequence[DrainBlocker]) -> DrainRemedy:
             )
     first = blockers[0]
     kubectl = f"kubectl -n {first.namespace} describe"
+    if first.agent_of and (first.is_unexplained or (first.budget and not first.is_among_broken)):
+        return _choose_remedy_for_agent(first)
     if not first.budget:
         hint = "; the log of the drain quotes the API server" if first.is_unexplained else ""
         return DrainRemedy(f"find out what holds that pod{hint}", f"{kubectl} pod {first.pod}")
@@ -54,11 +57,27 @@ def choose_drain_remedy(blockers: Sequence[DrainBlocker]) -> DrainRemedy:
         todo = "reboot without a drain: only broken pods are left, and they keep their data"
         return DrainRemedy(todo, _REBOOT, is_for_node=True)
     todo = (
-        "give that application another healthy replica, or move this one"
+        "give that application another healthy replica, or follow its own steps for a drain"
         if first.is_ready
         else "repair that application: an eviction may cost the pod its data or its place"
     )
     return DrainRemedy(todo, f"{kubectl} pdb {first.budget}")
+
+
+def _choose_remedy_for_agent(agent: DrainBlocker) -> DrainRemedy:
+    """Return the next step for a pod that can neither move nor get another replica."""
+    kubectl = f"kubectl -n {agent.namespace}"
+    if agent.agent_of == _LONGHORN:
+        return DrainRemedy(
+            "do not delete this pod: Longhorn keeps it while a volume is attached on its node, or "
+            "has its last healthy replica there. Detach that volume, or give it a replica on "
+            "another node",
+            f"{kubectl} get volumes.{_LONGHORN},replicas.{_LONGHORN}",
+        )
+    return DrainRemedy(
+        "do not delete this pod: it is tied to its node. Find out what its controller waits for",
+        f"{kubectl} describe pod {agent.pod}",
+    )
 
 
 def describe_blocked_drain(blockers: Sequence[DrainBlocker]) -> str:

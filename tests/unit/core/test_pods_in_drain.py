@@ -64,6 +64,16 @@ def test_pods_with_a_budget_come_first_and_broken_ones_before_the_others():
     assert [each.is_unexplained for each in found] == [False, False, True]
 
 
+def test_agent_of_the_node_comes_after_the_pods_that_it_may_wait_for():
+    owner = {"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager", "name": "agent"}
+    labels = {"app": "web", "longhorn.io/node": "node-a"}
+    agent = pod("agent", ready=True, ownerReferences=[owner], labels=labels)
+    agent["spec"]["restartPolicy"] = "Never"
+    found = find([agent, pod(ready=True), MAIL], [budget()])
+    assert names(found) == ["web-1", "mail-1", "agent"]
+    assert [each.agent_of for each in found] == ["", "", "longhorn.io"]
+
+
 @pytest.mark.parametrize(
     ("pods", "budgets"),
     [

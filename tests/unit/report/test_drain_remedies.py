@@ -32,6 +32,29 @@ def test_always_allow_is_offered_only_for_broken_pods_without_data(blockers, com
     assert choose_drain_remedy(blockers).command == command
 
 
+AGENT = DrainBlocker(
+    namespace="storage", pod="manager-1", budget="manager", agent_of="longhorn.io"
+)
+
+
+@pytest.mark.parametrize("agent", [AGENT, replace(AGENT, budget="", is_unexplained=True)])
+def test_advice_for_longhorns_agent_speaks_of_volumes(agent):
+    todo, command, _ = choose_drain_remedy([agent])
+    assert ("do not delete" in todo, "last healthy replica" in todo) == (True, True)
+    assert command == "kubectl -n storage get volumes.longhorn.io,replicas.longhorn.io"
+
+
+def test_another_agent_is_neither_to_be_deleted_nor_given_a_replica():
+    todo, command, _ = choose_drain_remedy([replace(AGENT, agent_of="example.org")])
+    assert ("do not delete" in todo, "replica" in todo) == (True, False)
+    assert command == "kubectl -n storage describe pod manager-1"
+
+
+def test_agent_that_is_broken_or_ending_is_treated_as_other_pods_are():
+    assert choose_drain_remedy([replace(AGENT, is_ready=False, is_among_broken=True)]).is_for_node
+    assert choose_drain_remedy([replace(AGENT, budget="")]).todo == "find out what holds that pod"
+
+
 def test_event_is_never_cut_inside_its_command():
     long = replace(WEB, pod="p" * 253, budget="b" * 253, namespace="n" * 63, why="w " * 100)
     message = describe_blocked_drain([long] * 3)
