@@ -94,6 +94,54 @@ roleRef:
   kind: ClusterRole
   name: trialboot-fleet
 ---
+# Nodes may list disruption budgets, to name the one that blocks their drain. Without this right a
+# node names only the pods that stay.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: trialboot-disruption-budgets
+rules:
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: trialboot-disruption-budgets
+subjects:
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: system:nodes
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: trialboot-disruption-budgets
+---
+# Nodes may list Longhorn's objects, so that a reboot waits while a volume lacks a replica. Without
+# this right it does not wait. A node that does not run Longhorn never uses it.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: trialboot-longhorn
+rules:
+  - apiGroups: [longhorn.io]
+    resources: [nodes, replicas, volumes]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: trialboot-longhorn
+subjects:
+  - apiGroup: rbac.authorization.k8s.io
+    kind: Group
+    name: system:nodes
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: trialboot-longhorn
+---
 # A Role cannot express "only your own entry", but this policy can: a compromised node can write its
 # own entry, but not those of others, and cannot change a setting. It does not apply to people.
 # Nodes also remove the successes of deleted Nodes. The policy cannot see which Nodes exist, so it

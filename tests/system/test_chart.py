@@ -1,6 +1,7 @@
 """The Helm chart on a real API server, with Helm 3 and Helm 4."""
 
 import re
+import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -77,9 +78,17 @@ def test_chart_that_is_only_rendered_gets_its_budget_from_the_values(tmp_path: P
     assert rendered(tmp_path, "--set=board.budget=0")[key]["data"] == {"budget": "0"}
 
 
-def test_right_to_read_nodes_can_be_left_out(tmp_path: Path) -> None:
-    gone = rendered(tmp_path).keys() - rendered(tmp_path, "--set=readNodes=false").keys()
-    assert gone == {("ClusterRole", "trialboot-fleet"), ("ClusterRoleBinding", "trialboot-fleet")}
+@pytest.mark.parametrize(
+    ("value", "name"),
+    [
+        ("readNodes", "trialboot-fleet"),
+        ("readDisruptionBudgets", "trialboot-disruption-budgets"),
+        ("readLonghorn", "trialboot-longhorn"),
+    ],
+)
+def test_each_optional_right_can_be_left_out(tmp_path: Path, value: str, name: str) -> None:
+    gone = rendered(tmp_path).keys() - rendered(tmp_path, f"--set={value}=false").keys()
+    assert gone == {("ClusterRole", name), ("ClusterRoleBinding", name)}
 
 
 def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Path) -> None:
@@ -188,6 +197,28 @@ def test_helm_upgrade_rollback_and_uninstall_preserve_board_state(
     assert server.kubectl(*rights, "--as=system:node:n1", "--as-group=system:nodes") == "yes\n"
     succeed(helm(*INSTALL))
     assert board(server).items() >= STATE.items()
+
+
+def test_upgrade_that_reuses_values_grants_rights_that_the_old_chart_lacked(
+    helm: Helm, server: KubeServer, tmp_path: Path
+) -> None:
+    old = shutil.copytree(CHART, tmp_path / "old")
+    values = yaml.safe_load((old / "values.yaml").read_text())
+    del values["readDisruptionBudgets"], values["readLonghorn"]
+    (old / "values.yaml").write_text(yaml.safe_dump(values))
+    objects = MANIFEST.read_text().split("\n---\n")
+    kept = [one for one in objects if not re.search("trialboot-(longhorn|disruption)", one)]
+    (old / "files/fleet.yaml").write_text("\n---\n".join(kept))
+
+    def list_roles() -> list[str]:
+        return re.findall(r"/trialboot-(\S+)", server.kubectl("get", "clusterrole", "-o", "name"))
+
+    succeed(helm("install", "trialboot", old, "--create-namespace", "--set=readNodes=false"))
+    assert list_roles() == []
+    succeed(helm(*INSTALL, "--reuse-values"))
+    assert list_roles() == ["disruption-budgets", "longhorn"]
+    succeed(helm(*INSTALL, "--reuse-values", "--set=readLonghorn=false"))
+    assert list_roles() == ["disruption-budgets"]
 
 
 @pytest.mark.long

@@ -16,6 +16,10 @@ board:
 
 # Nodes may read each other's Node, to see that a control plane node is down or a node was deleted.
 readNodes: true
+# Nodes may list disruption budgets, to name the one that blocks their drain.
+readDisruptionBudgets: true
+# Nodes may list Longhorn's volumes, replicas and nodes, so that a reboot waits for a lost replica.
+readLonghorn: true
 
 monitoring:
   # operator:  a PrometheusRule and a ScrapeConfig, for the Prometheus Operator

@@ -6,18 +6,37 @@ A real API server applies it in `tests/system/test_api_server.py`.
 from pathlib import Path
 from typing import Any, Final
 
+import pytest
 import yaml
 
+from trialboot.cluster import longhorn
 from trialboot.features.fleet.board_client import NAME, NAMESPACE
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, entry_key
 from trialboot.features.fleet.rules.board_settings import SHIPPED
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
+RIGHTS: Final = {
+    NAME: {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list"]},
+    "trialboot-disruption-budgets": {
+        "apiGroups": ["policy"],
+        "resources": ["poddisruptionbudgets"],
+        "verbs": ["list"],
+    },
+    "trialboot-longhorn": {
+        "apiGroups": [longhorn.GROUP],
+        "resources": [*longhorn.RESOURCES],
+        "verbs": ["list"],
+    },
+}
 
 
-def objects() -> dict[str, Any]:
-    """Give the objects of the manifest by their kind, of which there is one each."""
-    found = list(yaml.safe_load_all(MANIFEST.read_text(encoding="utf-8")))
+def every_object() -> list[Any]:
+    return list(yaml.safe_load_all(MANIFEST.read_text(encoding="utf-8")))
+
+
+def objects(name: str = NAME) -> dict[str, Any]:
+    """Give the namespace and the objects of one name by their kind, of which there is one each."""
+    found = [each for each in every_object() if each["metadata"]["name"] in {name, NAMESPACE}]
     assert len({each["kind"] for each in found}) == len(found)
     return {each["kind"]: each for each in found}
 
@@ -32,10 +51,12 @@ def test_board_configmap_name_and_namespace_match_the_code() -> None:
 
 
 def test_manifest_of_a_new_board_only_adds_the_shipped_settings() -> None:
-    wanted = objects()
-    wanted["ConfigMap"]["data"] = SHIPPED
+    wanted = [
+        {**each, "data": SHIPPED} if each["kind"] == "ConfigMap" else each
+        for each in every_object()
+    ]
     text = (MANIFEST.parents[1] / "examples/new-board.yaml").read_text(encoding="utf-8")
-    assert [*yaml.safe_load_all(text)] == [*wanted.values()]
+    assert [*yaml.safe_load_all(text)] == wanted
 
 
 def test_nodes_may_only_get_and_patch_the_rollout_board() -> None:
@@ -65,11 +86,16 @@ def test_admission_policy_matches_board_entry_key_and_size_limit() -> None:
     assert str(MAX_BYTES) in longest["message"]
 
 
-def test_nodes_may_only_read_other_nodes() -> None:
-    found = objects()
+def test_manifest_has_no_objects_but_the_board_and_the_known_rights() -> None:
+    assert {each["metadata"]["name"] for each in every_object()} == {NAMESPACE, *RIGHTS}
+
+
+@pytest.mark.parametrize("name", RIGHTS)
+def test_nodes_may_only_read_outside_the_board(name: str) -> None:
+    found = objects(name)
     role, binding = found["ClusterRole"], found["ClusterRoleBinding"]
-    assert role["rules"] == [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list"]}]
-    assert binding["subjects"] == found["RoleBinding"]["subjects"]
+    assert role["rules"] == [RIGHTS[name]]
+    assert binding["subjects"] == objects()["RoleBinding"]["subjects"]
     assert binding["roleRef"]["name"] == role["metadata"]["name"]
 
 

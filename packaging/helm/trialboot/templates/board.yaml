@@ -1,7 +1,7 @@
 {{- /*
 The objects of fleet.yaml, read from that file. They outlive the release: without the Role, nodes
-cannot read the board and try no change. Only the right to read Nodes goes, or readNodes could not
-withdraw it. That value is missing after --reuse-values, which counts as true.
+cannot read the board and try no change. Only the optional rights go, or their values could not
+withdraw them. Such a value is missing after --reuse-values, which counts as true.
 */ -}}
 {{- if ne .Release.Namespace "trialboot-system" }}
 {{- fail "the nodes look for the board in trialboot-system: add --namespace trialboot-system --create-namespace" }}
@@ -27,11 +27,13 @@ Without a cluster to ask, as under «helm template», the board may exist.
 {{- end }}
 {{- end }}
 
+{{- $rights := dict "trialboot-fleet" "readNodes" "trialboot-disruption-budgets" "readDisruptionBudgets" "trialboot-longhorn" "readLonghorn" }}
 {{- range .Files.Get "files/fleet.yaml" | required "files/fleet.yaml is missing" | splitList "\n---\n" }}
 {{- $object := fromYaml . }}
-{{- $readsNodes := hasPrefix "ClusterRole" $object.kind }}
-{{- if and (ne $object.kind "Namespace") (or (not $readsNodes) (ne (toString $.Values.readNodes) "false")) }}
-{{- if not $readsNodes }}
+{{- $isOptional := hasPrefix "ClusterRole" $object.kind }}
+{{- $isWithdrawn := and $isOptional (eq (get $rights $object.metadata.name | get $.Values | toString) "false") }}
+{{- if not (or $isWithdrawn (eq $object.kind "Namespace")) }}
+{{- if not $isOptional }}
 {{- $annotations := $object.metadata.annotations | default dict }}
 {{- $_ := set $object.metadata "annotations" (set $annotations "helm.sh/resource-policy" "keep") }}
 {{- end }}
