@@ -14,6 +14,14 @@ MASK: Final = "***"
 
 def mask_secrets(text: str) -> str:
     """Return a text with `MASK` in place of each password and token."""
+    if _mask_part(text) == text:
+        return text
+    parts = re.split(_PUBLIC, text)
+    parts[::2] = map(_mask_part, parts[::2])
+    return "".join(parts)
+
+
+def _mask_part(text: str) -> str:
     if _HINT.search(text.lower()) and not text.isalpha():
         for place in _PLACES:
             text = re.sub(place, rf"\1{MASK}", text, flags=re.IGNORECASE)
@@ -39,6 +47,25 @@ def mask_json(value: Any) -> Any:
         return [mask_json(item) for item in value]
     return mask_secrets(value) if isinstance(value, str) else value
 
+
+# --- what only looks like a secret --------------------------------------------------------------
+
+_PACKAGE: Final = r"\w[\w.+-]{0,127}"
+_VERSION: Final = r"\d[\w.+~^:-]{0,127}"
+_PINNED: Final = rf"'?{_PACKAGE}(?::\w+)?={_VERSION}'?"
+_TAKES_NAMES: Final = (
+    "apt-mark hold|apt-get remove|dpkg --remove|dnf (?:install|remove|versionlock)"
+)
+_PUBLIC_FORMS: Final = (
+    # Our own commands and lists of packages. `passwd` is a package, and a version no password.
+    rf"apt-get install --allow-downgrades(?: --no-remove)?(?: {_PINNED})+",
+    rf"(?:{_TAKES_NAMES})(?: '?\w[\w.+~^:-]*'?)+",
+    rf"{_PACKAGE} {_VERSION} (?:→ {_VERSION}|\((?:new|other packages of it)\))",
+    # A logical volume, a set of Calico, and an image that is tagged with its commit.
+    r"dm-uuid-LVM-[A-Za-z\d]{64}|cali[46]0\w:[\w-]{23}|(?<=/)[a-z-]{1,64}:[a-z]+-[\da-f]{7,12}",
+)
+_PUBLIC: Final = rf"""(?<![^\s«'"/])((?:{"|".join(_PUBLIC_FORMS)}))(?![^\s»'",;)])"""
+"""Whole words that are never masked."""
 
 # --- by its place -------------------------------------------------------------------------------
 
@@ -151,6 +178,8 @@ def _find_secret_value(text: str, name: re.Match[str]) -> re.Match[str] | None:
     if not glance or re.match(_MASKED, glance[0]):
         return None
     how = separator.lastgroup
+    if how == "blank" and glance[0].startswith("--"):  # the next option of a command
+        return None
     if how in {"blank", "option"} and name[0].startswith("--"):
         how = "option" if glance[0].lstrip("\"'").startswith("-") else "equals"
     if before.endswith("/") and how != "equals":  # a file, an image or a Kubernetes resource

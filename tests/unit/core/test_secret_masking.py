@@ -62,6 +62,12 @@ def test_url_that_an_older_release_cut_short_is_masked() -> None:
         "pci:v000010DEd000020B5sv000010DEsd00001533bc03sc02i00 9F3C1A7B5D2E4F6A8B0C1D3",
         "SHA256:jE4kQ9zLmW2xR7vBn5TcY8dHfJ3kQ9zLmW2xR7vBn5T " + "0a1b" * 16,
         "lvmid/Xk3fJ2-aB9d-Qw7E-zT1y-Lm5N-pR8s-Vc4HgU nvme-Samsung_SSD_980_S5GXNF0R123456A",
+        "apt-get install --allow-downgrades --no-remove passwd=1:4.13-1 'xauth:i386=1:1.1~a1'",
+        "run «apt-mark hold passwd libpam0g-dev», or 'dnf install passwd libxcrypt-4.4.x86_64'",
+        "base-passwd 3.6.1-1 → 3.6.2-1, passwd 1:4.13+dfsg1-1 (new); more",
+        "kubectl trialboot why auth-node-1 --context=k8sprod01",
+        "ghcr.test/external-secrets:main-abc1234def cali40s:qMt7iLlGDhvLnCjM0l9nzxb",
+        "root=/dev/disk/by-id/dm-uuid-LVM-" + "Xk3fJ2aB9dQw7EzT" * 4,
         "brcm/BCM20702A1-0a5c-21e8.hcd mediatek/WIFI_RAM_CODE_MT7961_1.bin",
     ],
 )
@@ -94,6 +100,10 @@ def test_value_of_a_secret_name_is_masked_with_any_separator(name: str, form: st
         ("the token is 0a1b2c3d4e", "the token is ***"),
         ("requirepass r3disr3dis", "requirepass ***"),
         ("secret s3cr3tvalue", "secret ***"),
+        ("dnf install a --setopt=password=x", "dnf install a --setopt=password=***"),
+        ("dnf install https://me:pw@a.test/a.rpm", "dnf install https://***@a.test/a.rpm"),
+        ("«apt-mark hold passwd» token=1", "«apt-mark hold passwd» token=***"),
+        ("password:word-1234567", "password:***"),
         ("password: word", "password: ***"),
         ("key=qWWxZpLKmR", "key=***"),
         (f"get /hooks/{SECRET}/send: EOF", "get /hooks/***/send: EOF"),
@@ -147,7 +157,11 @@ def test_json_keeps_its_form() -> None:
 
 
 @pytest.mark.parametrize(
-    "part", ["://a:", "token", 'token="', "iscsi:", "eyJ", "a", "--", "curl ", "a:", "aB1", "a1"]
+    "part",
+    [
+        *("://a:", "token", 'token="', "iscsi:", "eyJ", "a", "--", "curl ", "a:", "aB1", "a1"),
+        *("token=a dnf install ", "token=a/a 1", "dnf install token=a"),
+    ],
 )
 def test_long_text_is_masked_in_linear_time(part: str) -> None:
     began = time.process_time()
