@@ -26,13 +26,15 @@ from tests.unit.core.changed import (
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.vm import command
 from trialboot.core.basic_host_facts import Package, Unknown
-from trialboot.core.packages.package_changes import diff_packages
-from trialboot.core.packages.suspect_packages import build_undo_command
+from trialboot.core.packages.package_changes import diff_packages, group_by_source
+from trialboot.core.packages.package_commands import build_hold_command, build_undo_command
+from trialboot.core.packages.suspect_packages import ChangedPackages
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.update_origin import BootSetOrigin, find_boot_set_origin
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.doctor.rules.kernel_updates import check_host_receives_kernel_updates
+from trialboot.readers.installed_sources import InstalledSource, read_installed_sources
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
 
@@ -58,6 +60,18 @@ def advice_for(
     )
     assert found
     return found
+
+
+def changes_by(
+    read: Callable[[], tuple[Package, ...] | Unknown], update: Callable[[], object]
+) -> ChangedPackages:
+    """Run an update, and return its changes as the likely causes of a fault."""
+    before = read()
+    update()
+    after = read()
+    assert isinstance(before, tuple)
+    assert isinstance(after, tuple)
+    return ChangedPackages(likely=group_by_source(diff_packages(before, after)))
 
 
 # --- apt ----------------------------------------------------------------------------------------
@@ -140,11 +154,9 @@ def test_following_apt_undo_advice_does_not_block_kernel_updates(apt_host: AptHo
     assert found.advice.startswith("nothing")
     host.follow(found.undo, found.hold)
 
-    # The new firmware needs a new package, as when Ubuntu split it.
-    host.publish(2, replace(FIRMWARE, depends="linux-firmware-nic"), Toy("linux-firmware-nic"))
+    host.publish(2, FIRMWARE)
     found = host.advice("dist-upgrade")
     host.follow(found.undo, found.hold)
-    assert not host.state("linux-firmware-nic").startswith("installed")
 
     release, packages = host.kernel(99)
     host.publish(99, *(each for each in packages if release in each.name), Toy("zfs-dkms"))
@@ -158,16 +170,32 @@ def test_following_apt_undo_advice_does_not_block_kernel_updates(apt_host: AptHo
     assert host.gets_kernel(3)
     assert host.state(FIRMWARE.name) == "installed 1"
 
-    # The advice after a boot that ordinary packages have broken.
-    runtime = (Toy("runc", depends="libseccomp2-toy (= VERSION)"), Toy("libseccomp2-toy"))
-    host.publish(1, *runtime)
-    host.apt("install", "runc")
-    before = read_dpkg_database(folder_host(host.place)).packages
-    host.publish(2, *runtime)
-    host.apt("install", "runc")
-    changes = diff_packages(before, read_dpkg_database(folder_host(host.place)).packages)
-    host.follow(build_undo_command(changes))
-    assert read_dpkg_database(folder_host(host.place)).packages == before
+
+def test_apt_commands_put_ordinary_packages_back_and_hold_them(tmp_path: Path) -> None:
+    with roots.copy(roots.root("bookworm"), tmp_path / "host") as place:
+        host, folder = AptHost(place, debian_kernel), folder_host(place)
+
+        def read() -> tuple[Package, ...] | Unknown:
+            return read_dpkg_database(folder).packages
+
+        runtime = (Toy("runc", depends="libseccomp2-toy (= VERSION)"), Toy("libseccomp2-toy"))
+        host.publish(1, *runtime)
+        host.apt("install", "runc")
+        before = read()
+        host.publish(2, *runtime)
+        changed = changes_by(read, lambda: host.apt("dist-upgrade"))
+        host.follow(build_undo_command(changed), build_hold_command(changed))
+        host.apt("dist-upgrade")
+        assert read() == before
+        held = InstalledSource(frozenset({"1"}), is_held=True)
+        assert read_installed_sources(folder, ["runc"]) == {"runc": held}
+
+        # An update that brings a new package gets no command: it may have replaced files.
+        host.follow(build_hold_command(changed).replace("hold", "unhold"))
+        host.publish(3, Toy("runc", depends="libseccomp3-toy"), Toy("libseccomp3-toy"))
+        changed = changes_by(read, lambda: host.apt("dist-upgrade"))
+        assert changed.rows
+        assert not build_undo_command(changed)
 
 
 @pytest.mark.parametrize("harm", ["apt-get remove {kernel}", "apt-mark hold {metapackage}"])
@@ -270,10 +298,12 @@ def test_following_dnf_undo_advice_does_not_block_kernel_updates(dnf_host: RpmHo
         assert versions(host, name) == ["6.2", "6.3"]
     undo("upgrade", "linux-firmware")
     assert versions(host, "linux-firmware") == ["6.3"]
-    before = read_rpm_packages(folder_host(host.place))
-    host.dnf("upgrade", "linux-firmware")
-    changes = diff_packages(before, read_rpm_packages(folder_host(host.place)))
-    host.dnf(*shlex.split(build_undo_command(changes))[1:])
+    changed = changes_by(
+        lambda: read_rpm_packages(folder_host(host.place)),
+        lambda: host.dnf("upgrade", "linux-firmware"),
+    )
+    assert [(x.name, x.after) for x in changed.sources] == [("kernel", "6.4-1.fc42")]
+    host.dnf(*shlex.split(build_undo_command(changed))[1:])
     assert versions(host, "linux-firmware") == ["6.3"]
     undo("install", "kmod-zfs")
     assert versions(host, "kmod-zfs") == []

@@ -1,6 +1,6 @@
 """Defines the facts about a host that the daemon also needs, and `Unknown(why)`."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar, NewType
 
 BootId = NewType("BootId", str)
@@ -21,9 +21,17 @@ class Unknown:
 class Package:
     """One installed package of the package database."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"source", "source_version", "is_held"})
+
     name: str
     architecture: str
     version: str
+    source: str = field(default="", compare=False)
+    """The source package that it is built from; empty if that has its name, or is not known."""
+    source_version: str = field(default="", compare=False)
+    """The version of the source package; empty if it is the same, or is not known."""
+    is_held: bool = field(default=False, compare=False)
+    """dpkg has it on hold."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

@@ -87,8 +87,7 @@ def find_boot_set_origin(
     if any(row.before and row.after and _KERNEL_PART.fullmatch(row.name) for row in sources):
         return BootSetOrigin(run=run)  # replaced in place
     for _, older in earlier:
-        merged = merge_package_changes(older, sources)
-        sources = merged if isinstance(merged, tuple) else ()
+        sources = merge_package_changes(older, sources)
     if not sources:  # the runs undid one another
         return None
     return replace(_build_generic_undo_advice(run, sources), earlier_runs=len(earlier))
@@ -156,8 +155,10 @@ def _build_kernel_undo_advice(
 
 def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) -> BootSetOrigin:
     """Return the advice for firmware, microcode and the like, which later kernels boot with."""
-    if any(_KERNEL_PART.fullmatch(row.name) for row in (*rows, *_boot_package_changes(run))):
-        # A kernel of the same run may need the new versions, and would be removed without them.
+    # A kernel of the same run may need the new versions, and would be removed without them. A new
+    # package may have taken over files of an old one, which its removal would delete.
+    has_kernel = any(_KERNEL_PART.fullmatch(x.name) for x in (*rows, *_boot_package_changes(run)))
+    if has_kernel or len({bool(row.before) for row in rows}) > 1:
         return BootSetOrigin(
             run=run, advice="install a newer version of what failed", needs_action=True
         )
@@ -171,11 +172,9 @@ def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) 
 
 
 def _apt_undo_command(rows: Sequence[PackageChange]) -> str:
-    new = [row.name for row in rows if not row.before]
-    if len(new) == len(rows):
-        return f"apt-get remove {' '.join(new)}"
-    old = [f"{row.name}={row.before}" for row in rows if row.before]
-    return f"apt-get install --allow-downgrades {' '.join([*old, *(f'{name}-' for name in new)])}"
+    if not rows[0].before:
+        return f"apt-get remove {' '.join(row.name for row in rows)}"
+    return f"apt-get install --allow-downgrades {' '.join(f'{x.name}={x.before}' for x in rows)}"
 
 
 def _dnf_undo_command(rows: Sequence[PackageChange]) -> str:

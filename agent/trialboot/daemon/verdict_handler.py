@@ -1,9 +1,10 @@
 """Runs the verification of this boot's network, and passes each verdict on to the trial."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
-from trialboot.core.errors import TrialbootError
+from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.verdict_timing import (
@@ -91,6 +92,9 @@ class VerdictHandler:
         journal_logging.log_verdict(judgement.verdict)
         if not self._host.exists(duration_and_counter_records.BOOT_DURATION):
             self._store_boot_duration()
+        if judgement.verdict.outcome is Outcome.SOUND:
+            with suppress(StoreError):  # then more packages are suspected of a later fault
+                verdict_records.LAST_SOUND.save(self._host, judgement)
         self._runner.process_event(self.add_suspects(judgement))
         repeat = self._settings.config.verify.repeat_seconds
         unlearned = verdict_records.UNLEARNED.load(self._host)

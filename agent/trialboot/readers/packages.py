@@ -31,9 +31,9 @@ _TAIL: Final = 16 << 10
 _LONG_TAIL: Final = 1 << 20
 """Bytes to read for a record that names thousands of packages."""
 
-_FINISHED: Final = frozenset({b"installed", b"config-files", b"not-installed"})
+_FINISHED: Final = frozenset({"installed", "config-files", "not-installed"})
 _UNPACKED: Final = frozenset(
-    {b"installed", b"unpacked", b"half-configured", b"triggers-awaited", b"triggers-pending"}
+    {"installed", "unpacked", "half-configured", "triggers-awaited", "triggers-pending"}
 )
 
 
@@ -75,32 +75,39 @@ def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfInstal
     A package that is only unpacked, or waits for a trigger, has the files of its version. The
     files of a half-installed package belong to no version.
     """
-    unpacked: list[tuple[str, str, str]] = []
+    unpacked: list[Package] = []
     half_done: list[tuple[str, str, str]] = []
     for paragraph in raw.split(b"\n\n"):
         lines = b"\n%b\n" % paragraph
-        state = _dpkg_status_field_value(lines, b"\nStatus: ").rpartition(b" ")[2]
-        name = _dpkg_status_field_value(lines, b"\nPackage: ").decode(errors="replace")
+        status = _dpkg_status_field_value(lines, b"\nStatus: ")
+        state, name = status.rpartition(" ")[2], _dpkg_status_field_value(lines, b"\nPackage: ")
         if not state or not name:
             continue
-        architecture = _dpkg_status_field_value(lines, b"\nArchitecture: ").decode(
-            errors="replace"
-        )
+        architecture = _dpkg_status_field_value(lines, b"\nArchitecture: ")
         if state in _UNPACKED:
-            version = _dpkg_status_field_value(lines, b"\nVersion: ").decode(errors="replace")
-            unpacked.append((name, architecture, version))
+            source, _, version = _dpkg_status_field_value(lines, b"\nSource: ").partition(" ")
+            unpacked.append(
+                Package(
+                    name=name,
+                    architecture=architecture,
+                    version=_dpkg_status_field_value(lines, b"\nVersion: "),
+                    source=source,
+                    source_version=version.strip("()"),
+                    is_held=status.startswith("hold "),
+                )
+            )
         if state not in _FINISHED:
-            half_done.append((name, architecture, state.decode(errors="replace")))
+            half_done.append((name, architecture, state))
     return (
-        tuple(Package(name=n, architecture=a, version=v) for n, a, v in sorted(unpacked)),
+        tuple(sorted(unpacked)),
         tuple(
             HalfInstalledPackage(name=n, architecture=a, state=s) for n, a, s in sorted(half_done)
         ),
     )
 
 
-def _dpkg_status_field_value(lines: bytes, key: bytes) -> bytes:
-    return lines.partition(key)[2].partition(b"\n")[0]
+def _dpkg_status_field_value(lines: bytes, key: bytes) -> str:
+    return lines.partition(key)[2].partition(b"\n")[0].decode(errors="replace")
 
 
 def _list_dpkg_update_files(host: Host) -> tuple[str, ...] | Unknown:

@@ -11,6 +11,8 @@ from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
+LAST_SOUND: Final = Record(f"{RUN}/last-sound.json", Judgement)
+"""The last sound verdict of this boot."""
 UNLEARNED: Final = Record(f"{STATE}/unlearned.json", NoBaselineReason)
 """Why the last verification learned no baseline. No file: it learned one."""
 

@@ -91,7 +91,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "next.protection": {"this_boot_only": []},
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
-    "other_packages": {"undo": ""},
+    "other_packages": {"hold": "", "undo": "", "why_no_undo": ""},
     "verdict": {"elsewhere": False, "idle": []},
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""
@@ -149,6 +149,10 @@ _DERIVED_KEYS: Final[Mapping[str, Mapping[str, Callable[[Any, Any], object]]]] =
     },
     "observed.last.brought": _ORIGIN,
     "observed.last.differences": {"only_kernel": _names_only_kernel},
+    "other_packages": {
+        "source_count": lambda others, _: others["count"] or 0,
+        "sources": lambda others, _: [{**row, "likely": False} for row in others["changes"]],
+    },
     "story": {"tag": lambda moment, _: str(infer_tag_of_older_timeline_entry(moment["text"]))},
     "verdict": {"undecided": _find_undecided_checks},
 }

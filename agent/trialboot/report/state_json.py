@@ -11,7 +11,6 @@ from trialboot import __version__
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.failure_cause import sort_cause_first
-from trialboot.core.packages.suspect_packages import build_undo_command, list_changed_packages
 from trialboot.core.packages.transaction import (
     Journal,
     Transaction,
@@ -25,7 +24,6 @@ from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.blame import describe_new_dependency_version
 from trialboot.core.trial.checks_of_this_boot import (
-    find_latest_time_of_suspect_packages,
     is_boot_still_being_judged,
 )
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
@@ -63,6 +61,7 @@ from trialboot.core.verdict import CheckAnswer, Verdict, had_nothing_to_check
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.blocked_drain_json import blocked_drain_to_json
 from trialboot.report.board_answer_json import fleet_answer_to_json
+from trialboot.report.changed_packages_json import changed_packages_to_json
 from trialboot.report.failure_json import failure_to_json
 from trialboot.report.probation_and_crashes_json import (
     crashes_to_json,
@@ -80,7 +79,6 @@ from trialboot.report.state_json_types import (
     NextBootJson,
     ObservedBootJson,
     ObservedJson,
-    OtherPackagesJson,
     ProtectionJson,
     SecondTrialJson,
     StateJson,
@@ -90,7 +88,6 @@ from trialboot.report.state_json_types import (
 from trialboot.report.update_origin_json import differences_to_json, find_blamed_differences
 
 MAX_TRANSACTIONS: Final = 10
-MAX_PACKAGES: Final = 50
 
 _PHASES: Final[Mapping[Phase, str]] = {
     Phase.STEADY: "no trial runs",
@@ -149,7 +146,7 @@ class StateFileInputs:
     transactions: tuple[Transaction, ...] = ()
     """Package transactions, newest last."""
     last_sound_start: Timestamp = NEVER
-    """When the last sound boot before a fault began; empty if that is not known."""
+    """Since when package changes may have caused a fault; empty if that is not known."""
     failed_differences: BootSetDifferences | None = None
     """What the history says that the last failed boot set changed."""
     losses: LossesJson | None = None
@@ -208,7 +205,9 @@ def build_state_json(view: StateFileInputs) -> StateJson:
             view.transactions,
         ),
         "losses": view.losses,
-        "other_packages": _other_package_changes_to_json(view),
+        "other_packages": changed_packages_to_json(
+            trial, view.transactions, view.last_sound_start, view.at
+        ),
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
         "awaits_verdict": is_boot_still_being_judged(trial),
@@ -314,20 +313,6 @@ def _does_rest_of_last_failure_wait(view: StateFileInputs) -> bool:
         and isinstance(wanted, BootSetWithEntry)
         and is_failed_update_minus_its_firmware(trial, wanted)
     )
-
-
-def _other_package_changes_to_json(view: StateFileInputs) -> OtherPackagesJson | None:
-    """Return what has changed since the last good boot, if no update explains a fault."""
-    trial, since = view.trial, view.last_sound_start
-    until = find_latest_time_of_suspect_packages(trial, view.at)
-    if not until:
-        return None
-    rows = list_changed_packages(view.transactions, since, until, trial.judged)
-    if isinstance(rows, Unknown):
-        return {"count": None, "changes": [], "unknown": rows.why, "undo": ""}
-    changes = [to_json_without_type_tags(row) for row in rows[:MAX_PACKAGES]]
-    undo = build_undo_command(rows) if trial.broken and since else ""
-    return {"count": len(rows), "changes": changes, "unknown": "", "undo": undo}
 
 
 def _second_trial_to_json(view: StateFileInputs) -> SecondTrialJson | None:

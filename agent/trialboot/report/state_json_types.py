@@ -208,13 +208,26 @@ class PackageChangeJson(TypedDict):
     after: str
 
 
+class SourceChangeJson(TypedDict):
+    """A source package's version before and after, and whether it fits the fault."""
+
+    name: str
+    before: str
+    after: str
+    likely: bool
+
+
 class OtherPackagesJson(TypedDict):
     """The package changes that a rollback does not undo."""
 
     count: int | None
     changes: list[PackageChangeJson]
+    source_count: int
+    sources: list[SourceChangeJson]
     unknown: str
     undo: str
+    why_no_undo: str
+    hold: str
 
 
 class ProgramSizeJson(TypedDict):

@@ -9,7 +9,7 @@ from trialboot.core.failure_cause import (
     is_refused_probe,
     strip_count_of_other_findings,
 )
-from trialboot.core.packages.package_changes import PackageChange, describe_package_change
+from trialboot.core.packages.package_changes import describe_versions
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import format_short_time
@@ -351,14 +351,21 @@ def _other_package_rows(
     other = " other" * is_beside_update
     if others["count"] is None:
         yield "packages", f"which{other} packages changed is not known: {others['unknown']}"
-    elif not others["count"]:
-        yield "packages", f"no{other} package is known to have changed since the last good boot"
-    else:
-        shown = [PackageChange(**row) for row in others["changes"]]
-        names = [*map(describe_package_change, shown[: None if verbose else _MAX_PACKAGES])]
-        names += [f"and {left} more"] if (left := others["count"] - len(names)) else []
-        how = "also changed, and not rolled back" if other else "changed since the last good boot"
-        yield "packages", f"{how}: {', '.join(names)}"
+        return
+    if not others["count"]:
+        yield "packages", f"no{other} package has changed since this node was last sound"
+        return
+    shown = others["sources"][: None if verbose else _MAX_PACKAGES]
+    how = "also changed, and not rolled back" if other else "changed since it was last sound"
+    lines = [
+        f"{describe_versions(x['name'], x['before'], x['after'])}{', likely' * x['likely']}"
+        for x in shown
+    ]
+    lines += [f"and {left} more"] if (left := others["source_count"] - len(shown)) else []
+    lines += [f"this list is incomplete: {others['unknown']}"] if others["unknown"] else []
+    yield from labeled_rows("packages", [f"{how}:", *lines])
+    if others["why_no_undo"]:
+        yield "undo", f"no command is safe, because {others['why_no_undo']}"
 
 
 def _passed_trial_rows(

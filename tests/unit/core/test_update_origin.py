@@ -16,7 +16,6 @@ from tests.unit.core.changed import (
 )
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.package_changes import PackageChange
-from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.update_origin import find_boot_set_origin
 
@@ -126,8 +125,8 @@ def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageC
     ("rows", "undo", "hold"),
     [
         (
-            [row("firmware-a", "1", "2"), row("firmware-b", "", "2")],
-            "apt-get install --allow-downgrades firmware-a=1 firmware-b-",
+            [row("firmware-a", "1", "2"), row("firmware-b", "1", "")],
+            "apt-get install --allow-downgrades firmware-a=1 firmware-b=1",
             "apt-mark hold firmware-a",
         ),
         (
@@ -166,25 +165,11 @@ def test_origin_is_none_without_matching_package_run() -> None:
     assert find_boot_set_origin((KERNEL,), differing(NEW_KERNEL, release=NEW, until="1")) is None
 
 
-def test_non_boot_changes_list_node_related_packages_first() -> None:
-    iptables, headers = row("iptables", "1.8.7", "1.8.8"), row("linux-headers-amd64", "1", "2")
-    journal = (run("1", row("runc", "1", "2")), KERNEL, run("3", iptables, headers), EDITOR)
-    assert list_changed_packages(journal, "2", "3") == (iptables, row("curl", "7", "8"))
-
-
-def test_reverted_package_is_omitted_from_non_boot_changes() -> None:
-    assert list_changed_packages((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
-
-
-def test_non_boot_changes_are_unknown_if_any_run_is_unreadable() -> None:
-    unread = replace(EDITOR, changes=Unknown("unread"))
-    assert list_changed_packages((unread, KERNEL), "", "9") == Unknown("unread")
-
-
-def test_tools_of_a_kernel_series_are_no_other_change() -> None:
-    names = ("kernel6.12", "kernel6.12-modules-extra", "kernel6.12-tools")
-    journal = (run("2", *(row(name, "1", "2", "x86_64") for name in names)),)
-    assert list_changed_packages(journal, "1", "5") == ()
+def test_no_command_removes_a_package_that_may_have_replaced_files_of_another() -> None:
+    rows = (row("firmware-a", "1", "2"), row("firmware-b", "", "2"))
+    found = find_boot_set_origin((run("2", *rows),), differing(FIRMWARE, since="1"))
+    assert found
+    assert (found.advice, found.undo) == ("install a newer version of what failed", "")
 
 
 def test_no_run_is_blamed_for_a_difference_that_it_cannot_have_brought() -> None:

@@ -1,9 +1,10 @@
-"""Parses headers of rpm packages, as rpm's database stores them: name, version, architecture.
+"""Parses headers of rpm packages, as rpm's database stores them: names, versions, architecture.
 
 The format is that of rpm's lib/header.c and of its manual, «RPM V4 Package format»: two counts, an
 index of (tag, type, offset, count), then the store that the offsets point into; big-endian.
 """
 
+import re
 import struct
 from collections.abc import Mapping
 from typing import Final
@@ -14,8 +15,9 @@ _COUNTS: Final = struct.Struct(">II")
 _ENTRY: Final = struct.Struct(">IIII")
 _NUMBER: Final = struct.Struct(">I")
 
-_NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE = 1000, 1001, 1002, 1003, 1022
-_WANTED: Final = frozenset({_NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE})
+_NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE, _SOURCE = 1000, 1001, 1002, 1003, 1022, 1044
+_WANTED: Final = frozenset({_NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE, _SOURCE})
+_SOURCE_FILE: Final = re.compile(r"(.+)-([^-]+-[^-]+)\.(?:no)?src\.rpm")
 _INT32, _STRING = 4, 6
 
 _MAX_ENTRIES: Final = 65_535
@@ -28,7 +30,7 @@ def parse_header(raw: bytes) -> Package | Unknown:
     """Return the package that a header describes.
 
     The version is `[EPOCH:]VERSION-RELEASE`, without an epoch of 0. The architecture is empty only
-    for `gpg-pubkey`, a key that rpm keeps among its packages.
+    for `gpg-pubkey`, a key that rpm keeps among its packages. A source's version has no epoch.
     """
     tags = _parse_package_tags(raw)
     if isinstance(tags, Unknown):
@@ -37,10 +39,13 @@ def parse_header(raw: bytes) -> Package | Unknown:
     if not (name and version and release):
         return Unknown("an rpm header has no name, version or release")
     epoch = tags.get(_EPOCH, "0")
+    source = _SOURCE_FILE.fullmatch(tags.get(_SOURCE, ""))
     return Package(
         name=name,
         architecture=tags.get(_ARCHITECTURE, ""),
         version=f"{version}-{release}" if epoch == "0" else f"{epoch}:{version}-{release}",
+        source=source[1] if source else "",
+        source_version=source[2] if source else "",
     )
 
 

@@ -2,26 +2,44 @@
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, field
+from typing import ClassVar, Final
 
-from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package
+from trialboot.core.packages.vital_packages import is_vital_package
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class PackageChange:
     """One difference of the package database. An empty version means that it is not installed."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"source", "source_before", "source_after"})
+
     name: str
     architecture: str
     before: str
     after: str
+    source: str = field(default="", compare=False)
+    """As in `Package`, like the two versions of the source."""
+    source_before: str = field(default="", compare=False)
+    source_after: str = field(default="", compare=False)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SourceChange:
+    """The changes of all packages that are built from one source package."""
+
+    name: str
+    before: str
+    """The version of the source; empty if all these packages are new."""
+    after: str
+    """Empty if all these packages were removed."""
+    packages: tuple[PackageChange, ...]
 
 
 RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
-Place = tuple[str, str]
-Version = tuple[Place, str]
+_ABSENT: Final = Package(name="", architecture="", version="")
 
 
 def diff_packages(
@@ -32,18 +50,13 @@ def diff_packages(
     A removed and an added version of one package are one change. If several versions were removed
     or added (dnf installs several kernels), each of them is a change.
     """
-    old, new = ({((p.name, p.architecture), p.version) for p in side} for side in (before, after))
-    return _pair_versions_into_changes(old - new, new - old)
+    return _pair_versions_into_changes({*before} - {*after}, {*after} - {*before})
 
 
 def merge_package_changes(
-    first: tuple[PackageChange, ...] | Unknown, second: tuple[PackageChange, ...] | Unknown
-) -> tuple[PackageChange, ...] | Unknown:
+    first: tuple[PackageChange, ...], second: tuple[PackageChange, ...]
+) -> tuple[PackageChange, ...]:
     """Merge two consecutive differences into one."""
-    if isinstance(first, Unknown):
-        return first
-    if isinstance(second, Unknown):
-        return second
     gone, came = removed_and_added_versions(first)
     then_gone, then_came = removed_and_added_versions(second)
     return _pair_versions_into_changes(
@@ -53,50 +66,83 @@ def merge_package_changes(
 
 def removed_and_added_versions(
     changes: tuple[PackageChange, ...],
-) -> tuple[set[Version], set[Version]]:
+) -> tuple[set[Package], set[Package]]:
     """Return the removed and the added versions."""
-    gone = {((each.name, each.architecture), each.before) for each in changes if each.before}
-    came = {((each.name, each.architecture), each.after) for each in changes if each.after}
+    gone = {_make_package(x, x.before, x.source_before) for x in changes if x.before}
+    came = {_make_package(x, x.after, x.source_after) for x in changes if x.after}
     return gone, came
 
 
+def _make_package(row: PackageChange, version: str, source_version: str) -> Package:
+    return Package(
+        name=row.name,
+        architecture=row.architecture,
+        version=version,
+        source=row.source,
+        source_version=source_version,
+    )
+
+
 def _pair_versions_into_changes(
-    gone: set[Version], came: set[Version]
+    gone: set[Package], came: set[Package]
 ) -> tuple[PackageChange, ...]:
-    before, after = _group_by_package(gone), _group_by_package(came)
+    places: dict[tuple[str, str], tuple[list[Package], list[Package]]] = {}
+    for side, packages in enumerate((gone, came)):
+        for each in packages:
+            places.setdefault((each.name, each.architecture), ([], []))[side].append(each)
     rows: list[PackageChange] = []
-    for place in before.keys() | after.keys():
-        old, new = before.get(place, ()), after.get(place, ())
+    for old, new in places.values():
         if len(old) == len(new) == 1:
-            rows.append(_make_change(place, old[0], new[0]))
+            rows.append(_make_change(old[0], new[0]))
         else:
-            rows += [_make_change(place, version, "") for version in old]
-            rows += [_make_change(place, "", version) for version in new]
+            rows += [_make_change(each, _ABSENT) for each in old]
+            rows += [_make_change(_ABSENT, each) for each in new]
     return tuple(sorted(rows))
 
 
-def _group_by_package(versions: set[Version]) -> dict[Place, tuple[str, ...]]:
-    by_place: dict[Place, tuple[str, ...]] = {}
-    for place, version in versions:
-        by_place[place] = (*by_place.get(place, ()), version)
-    return by_place
+def _make_change(old: Package, new: Package) -> PackageChange:
+    latest = old if new is _ABSENT else new
+    return PackageChange(
+        name=latest.name,
+        architecture=latest.architecture,
+        before=old.version,
+        after=new.version,
+        source=latest.source,
+        source_before=old.source_version,
+        source_after=new.source_version,
+    )
 
 
-def _make_change(place: Place, before: str, after: str) -> PackageChange:
-    return PackageChange(name=place[0], architecture=place[1], before=before, after=after)
+def group_by_source(changes: Iterable[PackageChange]) -> tuple[SourceChange, ...]:
+    """Return one change for each source package, in the order in which they first appear."""
+    groups: dict[str, list[PackageChange]] = {}
+    for row in changes:
+        groups.setdefault(row.source or row.name, []).append(row)
+    return tuple(
+        SourceChange(
+            name=name,
+            before=next((x.source_before or x.before for x in rows if x.before), ""),
+            after=next((x.source_after or x.after for x in rows if x.after), ""),
+            packages=tuple(rows),
+        )
+        for name, rows in groups.items()
+    )
 
 
 def describe_package_changes(changes: Sequence[PackageChange], most: int = 4) -> str:
-    """Return the first changes with their versions, and how many more there are."""
-    more = f", and {len(changes) - most} more" if len(changes) > most else ""
-    return ", ".join(map(describe_package_change, changes[:most])) + more
+    """Return the first source packages with their versions, and how many more there are."""
+    names = [describe_versions(x.name, x.before, x.after) for x in group_by_source(changes)]
+    more = f", and {len(names) - most} more" if len(names) > most else ""
+    return ", ".join(names[:most]) + more
 
 
-def describe_package_change(change: PackageChange) -> str:
+def describe_versions(name: str, before: str, after: str) -> str:
     """Return a package with its old and its new version."""
-    if not change.after:
-        return f"{change.name} (removed)"
-    return f"{change.name} {' → '.join(filter(None, (change.before, change.after)))}"
+    if not after:
+        return f"{name} (removed)"
+    if before == after:  # a part of the source was rebuilt, or has replaced another one
+        return f"{name} {after} (other packages of it)"
+    return f"{name} {before} → {after}" if before else f"{name} {after} (new)"
 
 
 # --- which packages matter ----------------------------------------------------------------------
@@ -129,6 +175,8 @@ def has_boot_package(names: Iterable[str]) -> bool:
 def select_most_relevant_changes(
     changes: tuple[PackageChange, ...], most: int
 ) -> tuple[PackageChange, ...]:
-    """Return up to `most` changes, sorted by name. Changes to boot packages are preferred."""
-    by_relevance = sorted(changes, key=lambda each: (not has_boot_package((each.name,)), each))
+    """Return up to `most` changes, sorted by name. Boot packages, then vital ones, are kept."""
+    by_relevance = sorted(
+        changes, key=lambda x: (not has_boot_package((x.name,)), not is_vital_package(x.name), x)
+    )
     return tuple(sorted(by_relevance[:most]))

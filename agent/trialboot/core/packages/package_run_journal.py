@@ -316,11 +316,12 @@ def merge_database_diff_into_journal(
 def _with_merged_package_changes(
     last: Transaction, changes: tuple[PackageChange, ...] | Unknown
 ) -> Transaction:
-    whole, changed = merge_package_changes(last.changes, changes), last.changed
-    if isinstance(whole, Unknown) or isinstance(last.changes, Unknown):
-        changed = None
-    elif changed is not None:
-        changed += len(whole) - len(last.changes)
+    if isinstance(last.changes, Unknown):
+        return last
+    if isinstance(changes, Unknown):
+        return replace(last, changes=changes, changed=None)
+    whole = merge_package_changes(last.changes, changes)
+    changed = None if last.changed is None else last.changed + len(whole) - len(last.changes)
     return replace(last, changes=whole, changed=changed)
 
 
@@ -339,8 +340,9 @@ def _are_changes_already_recorded(journal: Journal, changes: tuple[PackageChange
         removed_and_added_versions(known),
         removed_and_added_versions(changes),
     )
-    replaced = {place for place, _ in came}
-    return came <= known_came and {row for row in gone if row[0] not in replaced} <= known_gone
+    replaced = {(x.name, x.architecture) for x in came}
+    removed = {x for x in gone if (x.name, x.architecture) not in replaced}
+    return came <= known_came and removed <= known_gone
 
 
 def _make_transaction_without_notes(journal: Journal, now: ClockReading) -> Transaction:
@@ -396,7 +398,7 @@ def _find_apt_history_record(
 
 
 def _trim_package_journal(journal: Iterable[Transaction]) -> Journal:
-    """Return the newest transactions. Beyond `ROWS`, older ones keep only a count of changes."""
+    """Return the newest transactions. Beyond `ROWS`, older ones lose plans and changes."""
     kept: list[Transaction] = []
     room = ROWS
     for each in reversed(tuple(journal)[-KEPT:]):
@@ -409,7 +411,7 @@ def _trim_package_journal(journal: Iterable[Transaction]) -> Journal:
         if not kept:
             short = _truncate_changes(short, ROWS - len(short.planned))
         if _count_planned_and_changed_packages(short) > room:
-            short, room = _truncate_changes(replace(short, planned=()), 0), 0
+            short = _truncate_changes(replace(short, planned=()), room)
         room -= _count_planned_and_changed_packages(short)
         kept.append(short)
     return tuple(reversed(kept))

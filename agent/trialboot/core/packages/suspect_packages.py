@@ -1,116 +1,111 @@
-"""Lists the packages that may have broken a boot, and builds the command that puts them back.
-
-trialboot only prints that command. tests/system/test_undo_advice.py runs it.
-"""
+"""Lists the packages that have changed since a node was last sound, the likely causes first."""
 
 import re
-import shlex
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.check_table import CheckName
+from trialboot.core.check_table import ReasonOrder, traits_of
 from trialboot.core.packages.package_changes import (
-    RPM_ARCHITECTURES,
     PackageChange,
+    SourceChange,
+    group_by_source,
     has_boot_package,
     merge_package_changes,
 )
-from trialboot.core.packages.transaction import Journal
+from trialboot.core.packages.package_run_journal import KEPT
+from trialboot.core.packages.transaction import Journal, Transaction
+from trialboot.core.packages.vital_packages import can_package_fail_check, is_vital_package
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verdict import CheckAnswer, Verdict
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
-MAX_UNDONE: Final = 20
-"""If more packages have changed, the command names only those that a node depends on."""
 _NO_CAUSE: Final = re.compile(
     r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel[\d.]*-.*|trialboot(-libs)?"
 )
 """Packages that follow the kernel's version and that a node does not run, and trialboot itself."""
-_RUNTIME: Final = (
-    "containerd|runc|crun|cri-o|docker|kube|k3s|rke2|k0s|apparmor|seccomp|selinux"
-    "|container-selinux"
-)
-_NETWORK: Final = (
-    "[ixe]p?b?tables|nftables|nftnl|ipset|iproute|conntrack|cni|kubernetes-cni|containernetworking"
-    "|systemd|udev|netplan|network-?manager|ifupdown|cloud-init|firewalld|ufw"
-)
-_STORAGE: Final = (
-    "util-linux|mount|open-iscsi|iscsi|nfs|lvm2|mdadm|multipath|zfs|cryptsetup|xfsprogs|e2fsprogs"
-)
-_DEVICES: Final = "nvidia|cuda|rocm|amdgpu|kmod"
-_BY_CHECK: Final[dict[str, str]] = {
-    CheckName.NODE: _RUNTIME,
-    CheckName.WORKLOADS: _RUNTIME,
-    CheckName.MOUNTS: _STORAGE,
-    CheckName.RAIDS: _STORAGE,
-    CheckName.DEVICES: _DEVICES,
-    CheckName.RESOURCES: _DEVICES,
-}
-"""How the names of the packages begin on which a check depends. The others need `_NETWORK`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChangedPackages:
+    """The package changes of a period that no rollback undoes."""
+
+    likely: tuple[SourceChange, ...] = ()
+    """Those that fit the fault, the likeliest first."""
+    others: tuple[SourceChange, ...] = ()
+    why_incomplete: str = ""
+    """Why more may have changed; empty if the list is complete."""
+
+    @property
+    def sources(self) -> tuple[SourceChange, ...]:
+        """All source packages, the likeliest first."""
+        return self.likely + self.others
+
+    @property
+    def rows(self) -> tuple[PackageChange, ...]:
+        """The changes of all their binary packages, in the same order."""
+        return tuple(row for source in self.sources for row in source.packages)
 
 
 def list_changed_packages(
     journal: Journal, since: Timestamp, until: Timestamp, verdict: Verdict | None = None
-) -> tuple[PackageChange, ...] | Unknown:
+) -> ChangedPackages:
     """Return a period's package changes that no rollback undoes, the likeliest causes first.
 
-    First come the packages that the verdict names, then those on which a failed check depends,
-    and then all that a node depends on.
+    A package fits the fault if the verdict names it, or if a failed check depends on it.
     """
-    rows: tuple[PackageChange, ...] | Unknown = ()
-    for run in journal:
-        if since <= run.time <= until:
+    runs = [run for run in journal if since <= run.time <= until]
+    rows: tuple[PackageChange, ...] = ()
+    for run in runs:
+        if not isinstance(run.changes, Unknown):
             rows = merge_package_changes(rows, run.changes)
-    if isinstance(rows, Unknown):
-        return rows
     failed = [x for x in (verdict.checks if verdict else ()) if x.answer is CheckAnswer.FAIL]
-    words = {word for x in failed for why in x.reasons for word in re.findall(r"[\w+-]+", why)}
-    needed = {_BY_CHECK.get(check.name, _NETWORK) for check in failed}
-
-    def rank(row: PackageChange) -> tuple[bool, bool, bool]:
-        is_vital = _is_vital(row)
-        is_needed = any(_begins_with(row, names) for names in needed)
-        return not (is_vital and row.name in words), not is_needed, not is_vital
-
-    others = (x for x in rows if not (has_boot_package((x.name,)) or _NO_CAUSE.fullmatch(x.name)))
-    return tuple(sorted(others, key=rank))
-
-
-def _is_vital(row: PackageChange) -> bool:
-    return _begins_with(row, f"{_RUNTIME}|{_NETWORK}|{_STORAGE}|{_DEVICES}")
+    ranked = sorted(
+        ((_rate_fit(x, failed), x) for x in group_by_source(_drop_boot_packages(rows))),
+        key=lambda pair: (-pair[0], not _is_vital(pair[1]), pair[1].name.startswith("lib")),
+    )
+    return ChangedPackages(
+        likely=tuple(source for fit, source in ranked if fit),
+        others=tuple(source for fit, source in ranked if not fit),
+        why_incomplete=_why_incomplete(journal, runs, since),
+    )
 
 
-def _begins_with(row: PackageChange, names: str) -> bool:
-    return bool(re.match(f"(lib|lib[a-z]+-|python3-)?({names})", row.name, re.IGNORECASE))
+def _why_incomplete(journal: Journal, runs: Sequence[Transaction], since: Timestamp) -> str:
+    for run in runs:
+        if isinstance(run.changes, Unknown):
+            return run.changes.why
+        if run.changed is not None:
+            return f"not all {run.changed} changes of a package run are remembered"
+    if not since:
+        return "it is not known when this node was last sound"
+    if len(journal) >= KEPT and journal[0].time > since:
+        return f"only the last {KEPT} package runs are remembered"
+    return ""
 
 
-def build_undo_command(rows: Sequence[PackageChange]) -> str:
-    """Return the command that puts the previous versions back; empty if there are none.
-
-    If all likely causes are new packages, it removes those, and nothing that needs them.
-    """
-    if len(rows) > MAX_UNDONE:
-        versions = {(row.before, row.after) for row in rows if _is_vital(row)}
-        # Packages from one source have the same versions, and may need one another's.
-        rows = [row for row in rows if (row.before, row.after) in versions]
-    vital = [row for row in rows if _is_vital(row)]
-    is_rpm = any(row.architecture in RPM_ARCHITECTURES for row in rows)
-    if vital and not any(row.before for row in vital):
-        remove = ("rpm", "--erase") if is_rpm else ("dpkg", "--remove")
-        return shlex.join([*remove, *(row.name for row in vital)])
-    old = [row for row in rows if row.before]
-    if not old:
-        return ""
-    if is_rpm:  # «install» also downgrades, and unlike «downgrade» it restores a removed package
-        return shlex.join(
-            ["dnf", "install", *(f"{x.name}-{x.before}.{x.architecture}" for x in old)]
-        )
-    # Without this option, apt would offer to remove whatever needs the new versions. A package
-    # that has replaced another one must be removed, though.
-    options = ["--allow-downgrades", *(["--no-remove"] if all(x.after for x in rows) else [])]
-    return shlex.join(["apt-get", "install", *options, *(_name_for_apt(x, rows) for x in old)])
+def _drop_boot_packages(rows: Sequence[PackageChange]) -> list[PackageChange]:
+    """Drop what a rollback undoes, unless it goes with a vital package, as systemd-boot does."""
+    kept = {x for x in rows if not (has_boot_package((x.name,)) or _NO_CAUSE.fullmatch(x.name))}
+    vital = {x.source for x in kept if is_vital_package(x.source)}
+    return [x for x in rows if x in kept or x.source in vital]
 
 
-def _name_for_apt(row: PackageChange, rows: Sequence[PackageChange]) -> str:
-    is_multiarch = len({x.architecture for x in rows} - {"all"}) > 1 and row.architecture != "all"
-    return f"{row.name}{f':{row.architecture}' if is_multiarch else ''}={row.before}"
+def _list_names(source: SourceChange) -> set[str]:
+    return {source.name, *(row.name for row in source.packages)}
+
+
+def _is_vital(source: SourceChange) -> bool:
+    return any(map(is_vital_package, _list_names(source)))
+
+
+def _rate_fit(source: SourceChange, failed: Sequence[Check]) -> int:
+    """Return 3 if a reason names it, 2 if it fits a fault, 1 if only a symptom, and else 0."""
+    names = _list_names(source)
+    # The name of any other package may be an ordinary word.
+    word = r"[\w+-]+" if _is_vital(source) else r"[\w+-]+(?=\.service)"
+    if any(names.intersection(re.findall(word, why)) for x in failed for why in x.reasons):
+        return 3
+    fits = (x for x in failed if any(can_package_fail_check(name, x.name) for name in names))
+    ranks = (traits_of(check.name).rank for check in fits)
+    return max((1 if rank is ReasonOrder.SYMPTOM else 2 for rank in ranks), default=0)

@@ -13,11 +13,12 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import Failure
-from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
+from trialboot.features.history.rules.boots import History, PastBoot, find_start_of_suspect_runs
 from trialboot.features.history.rules.past_trial import find_trial_for_boot_index
 from trialboot.host.host import Host
 from trialboot.host.records import Record, load_record_ignoring_backup
 from trialboot.records.package_records import JOURNAL
+from trialboot.records.verdict_records import LAST_SOUND
 
 HISTORY: Final = Record(f"{STATE}/history.json", tuple[PastBoot, ...])
 
@@ -35,9 +36,13 @@ def read_last_sound_boot_time_if_needed(host: Host, trial: Trial) -> Timestamp:
 
 
 def read_last_sound_boot_time(host: Host, before: Timestamp) -> Timestamp:
-    """Return when the last boot began that was sound before a time; empty if that is not known."""
-    history = read_history(host)
-    return NEVER if isinstance(history, Unknown) else last_sound_boot_start_time(history, before)
+    """Return since when package runs may have caused a fault at a time; empty if not known."""
+    history, last_sound = read_history(host), LAST_SOUND.load(host)
+    if isinstance(history, Unknown):
+        return NEVER
+    return find_start_of_suspect_runs(
+        history, before, None if isinstance(last_sound, Unknown) else last_sound
+    )
 
 
 def read_changes_of_failed_update(host: Host, trial: Trial) -> BootSetDifferences | None:

@@ -36,6 +36,11 @@ def test_version_includes_epoch_only_if_nonzero(epoch: int, version: str | None)
     assert found.version == (version or "4294967295:6.12.0-55.el10")
 
 
+def test_source_package_is_taken_from_the_name_of_its_file() -> None:
+    found = parse_header(with_entry((1044, STRING, 1, b"util-linux-2.40-1.fc42.src.rpm\0")))
+    assert (found.source, found.source_version) == ("util-linux", "2.40-1.fc42")
+
+
 def test_header_without_architecture_is_accepted() -> None:
     key = parse_header(header(*(entry for entry in KERNEL if entry[0] != ARCHITECTURE)))
     assert key.architecture == ""

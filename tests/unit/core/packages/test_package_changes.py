@@ -1,13 +1,17 @@
 """Differences of the package database add up, and those that matter for a boot are known."""
 
+from dataclasses import replace
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package
 from trialboot.core.packages.package_changes import (
     PackageChange,
+    describe_package_changes,
     diff_packages,
+    group_by_source,
     has_boot_package,
     merge_package_changes,
     select_most_relevant_changes,
@@ -64,10 +68,24 @@ def test_merging_consecutive_diffs_equals_diff_of_first_and_last_list(
     assert merge_package_changes(once, once) == once, "the same difference twice is one"
 
 
-def test_merging_with_unknown_changes_gives_unknown() -> None:
-    why = Unknown("no list")
-    assert merge_package_changes((change("a"),), why) == why
-    assert merge_package_changes(why, (change("a"),)) == why
+def test_changes_keep_their_source_and_are_grouped_by_it() -> None:
+    def installed(version: str, *names: str) -> tuple[Package, ...]:
+        rebuilt = (package(name, f"{version}+b1") for name in names)
+        return tuple(replace(each, source="s", source_version=version) for each in rebuilt)
+
+    lists = (installed("1", "b", "c"), installed("2", "b", "c"), installed("3", "a", "b"))
+    rows = merge_package_changes(diff_packages(*lists[:2]), diff_packages(*lists[1:]))
+    (source,) = group_by_source(rows)
+    assert (source.name, source.before, source.after, len(source.packages)) == ("s", "1", "3", 3)
+
+
+def test_each_source_is_described_once_with_its_versions() -> None:
+    renamed = [replace(x, source="e") for x in (change("e1", "1", ""), change("e2", "", "1"))]
+    rows = [change("a"), change("b", ""), change("c", "1", ""), *renamed, change("d")]
+    assert describe_package_changes(rows) == (
+        "a 1 → 2, b 2 (new), c (removed), e 1 (other packages of it), and 1 more"
+    )
+    assert describe_package_changes(rows[:1]) == "a 1 → 2"
 
 
 def test_truncated_change_list_keeps_boot_packages() -> None:

@@ -581,10 +581,19 @@ def test_older_transactions_drop_package_lists_but_keep_change_counts() -> None:
     assert describe_transaction(journal[0]) == "apt: 300 packages changed, closed"
 
 
-def test_exceeding_row_limit_drops_package_lists_of_all_older_transactions() -> None:
+def test_exceeding_row_limit_drops_plans_before_changes() -> None:
     journal = runs_of([1, 400, 400, 400])
     assert [len(each.planned) for each in journal] == [0, 0, 400, 400]
+    assert [each.changed for each in journal] == [1, None, None, None]
     assert [count_changed_packages(each) for each in journal] == [1, 400, 400, 400]
+
+
+def test_large_run_keeps_its_vital_packages_when_a_later_one_needs_room() -> None:
+    journal = settled(taken(*RUN), (*many(ROWS), change("runc")))
+    run = (note("begin", 500, 200), note("end", 501, 200))
+    old, _ = settled(taken(*run, journal=journal), many(ROWS - 100, "q"))
+    assert change("runc") in old.changes
+    assert old.changed == ROWS + 1
 
 
 @given(st.lists(st.integers(0, 3000), min_size=1, max_size=8))
@@ -634,6 +643,8 @@ def test_changes_after_truncation_are_added_to_count() -> None:
     assert count_changed_packages(one) == 3005
     (lost,) = settled(taken(note("begin", 50), note("end", 60), journal=(one,)), Unknown("x"))
     assert (lost.changed, count_changed_packages(lost)) == (None, None)
+    (still,) = settled(taken(note("begin", 70), note("end", 80), journal=(lost,)), many(1))
+    assert still.changes == Unknown("x")
 
 
 def test_trimming_old_transaction_does_not_turn_unknown_changes_into_empty_list() -> None:

@@ -1,93 +1,90 @@
-"""The packages that may have broken a boot: their order, and the command that puts them back."""
+"""The packages that may have caused a fault: their order, and whether the list is complete."""
+
+from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.packages.changed_packages import row, run
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.packages.package_changes import PackageChange, describe_package_changes
-from trialboot.core.packages.suspect_packages import build_undo_command, list_changed_packages
-from trialboot.core.packages.transaction import Transaction
+from trialboot.core.packages.package_run_journal import KEPT
+from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
-APT = "apt-get install --allow-downgrades"
+NAMES = "chrony curl libnvidia-gl libudev1 lvm2 moby-runc netplan.io cri-dockerd udev"
+RUN = run(*map(row, NAMES.split()))
 
 
-def row(name, before="1", after="2", architecture="amd64"):
-    return PackageChange(name=name, architecture=architecture, before=before, after=after)
-
-
-def run(*rows, time="5"):
-    return Transaction(key=time, manager="apt", boot="b", opened_at=1, time=time, changes=rows)
-
-
-RUN = run(*map(row, ("curl", "libnvidia-gl", "lvm2", "netplan.io", "runc", "containerd")))
+def failing(**reasons):
+    checks = [Check(name=x, answer=CheckAnswer.FAIL, reasons=(reasons[x],)) for x in reasons]
+    passed = Check(name="raids", answer=CheckAnswer.PASS, reasons=("lvm2",))
+    return Verdict(outcome=Outcome.WORSE, reasons=(), checks=(passed, *checks))
 
 
 @pytest.mark.parametrize(
-    ("check", "reason", "first"),
+    ("reasons", "likely"),
     [
-        ("workloads", "no container starts", "containerd"),
-        ("workloads", "runc create failed: curl", "runc"),
-        ("routes", "a route is gone", "netplan.io"),
-        ("mounts", "/data is not mounted", "lvm2"),
-        ("devices", "a GPU has no driver", "libnvidia-gl"),
+        ({"workloads": "no container starts"}, "cri-dockerd moby-runc udev libudev1"),
+        ({"workloads": "moby-runc failed: curl"}, "moby-runc cri-dockerd udev libudev1"),
+        ({"routes": "a route is gone"}, "netplan.io udev libudev1"),
+        ({"node": "", "routes": ""}, "netplan.io udev libudev1 cri-dockerd moby-runc"),
+        ({"mounts": "/data is not mounted"}, "lvm2 udev libudev1"),
+        ({"devices": "a GPU has no driver"}, "libnvidia-gl"),
+        ({"devices": "chrony.service does not run"}, "chrony libnvidia-gl"),
+        ({}, ""),
     ],
 )
-def test_packages_on_which_the_failed_check_depends_come_first(check, reason, first):
-    checks = (
-        Check(name="node", answer=CheckAnswer.PASS, reasons=("lvm2",)),
-        Check(name=check, answer=CheckAnswer.FAIL, reasons=(reason,)),
-    )
-    verdict = Verdict(outcome=Outcome.WORSE, reasons=(reason,), checks=checks)
-    rows = list_changed_packages((RUN,), "1", "9", verdict)
-    assert (rows[0].name, rows[-1].name) == (first, "curl")
+def test_packages_that_fit_the_fault_come_first(reasons, likely):
+    changed = list_changed_packages((RUN,), "1", "9", failing(**reasons))
+    assert [source.name for source in changed.likely] == likely.split()
+    assert changed.sources[-1].name == "curl"
+    assert sorted(changed.rows) == sorted(RUN.changes)
+    assert not changed.why_incomplete
+
+
+def test_source_fits_by_the_name_of_any_of_its_packages():
+    rows = (row("libmount1", source="a"), row("bsdutils", source="a"), row("b"))
+    changed = list_changed_packages((run(*rows),), "1", "9", failing(mounts=""))
+    assert [(x.name, len(x.packages)) for x in changed.likely] == [("a", 2)]
 
 
 def test_kernel_packages_and_trialboot_itself_are_left_out():
-    rows = map(row, ("trialboot", "linux-image-amd64", "linux-headers-amd64", "curl"))
-    assert list_changed_packages((run(*rows),), "1", "9") == (row("curl"),)
+    names = ("trialboot", "linux-image-amd64", "kernel6.12-tools", "curl")
+    kernel = (row("linux-headers-amd64", source="linux"), row("bpftool", source="linux"))
+    changed = list_changed_packages((run(*map(row, names), *kernel),), "1", "9")
+    assert changed.rows == (row("bpftool"), row("curl"))
+
+
+def test_boot_package_stays_with_the_vital_packages_of_its_source():
+    rows = (row("libsystemd0", source="systemd"), row("systemd-boot", source="systemd"))
+    assert list_changed_packages((run(*rows),), "1", "9").rows == rows
+
+
+def test_only_the_runs_of_the_period_count():
+    journal = tuple(run(row(f"p{time}"), time=time) for time in "1234")
+    assert list_changed_packages(journal, "2", "3").rows == (row("p2"), row("p3"))
 
 
 def test_package_that_was_put_back_is_no_suspect():
     journal = (run(row("runc"), row("curl")), run(row("runc", "2", "1"), time="6"))
-    assert list_changed_packages(journal, "1", "9") == (row("curl"),)
-
-
-def test_run_with_unknown_changes_makes_the_list_unknown():
-    lost = Transaction(key="1", manager="", boot="", opened_at=1, time="5", changes=Unknown("x"))
-    assert list_changed_packages((RUN, lost), "1", "9") == Unknown("x")
+    assert list_changed_packages(journal, "1", "9").rows == (row("curl"),)
 
 
 @pytest.mark.parametrize(
-    ("rows", "command"),
+    ("earlier", "since", "why"),
     [
-        ([], ""),
-        ([row("vim", "")], ""),
-        ([row("runc"), row("libc6", "2.36~9")], f"{APT} --no-remove runc=1 'libc6=2.36~9'"),
-        ([row("libnftnl12", ""), row("iptables")], f"{APT} --no-remove iptables=1"),
-        ([row("containerd.io", ""), row("containerd", "1", "")], f"{APT} containerd=1"),
-        ([row("ufw", ""), row("curl")], "dpkg --remove ufw"),
-        ([row("firewalld", "", "2", "noarch")], "rpm --erase firewalld"),
-        ([row("runc", "4:1-1", "4:2-1", "x86_64")], "dnf install runc-4:1-1.x86_64"),
-        (
-            [row("a"), row("a", architecture="i386"), row("b", architecture="all")],
-            f"{APT} --no-remove a:amd64=1 a:i386=1 b=1",
-        ),
-        (
-            [
-                row("systemd", "7", "8"),
-                row("libpam", "7", "8"),
-                *(row(f"p{n}") for n in range(19)),
-            ],
-            f"{APT} --no-remove systemd=7 libpam=7",
-        ),
+        ([replace(run(), changes=Unknown("unread"))], "1", "unread"),
+        ([replace(run(), changed=2000)], "1", "not all 2000 changes"),
+        ([], "", "it is not known when"),
+        ([run()] * KEPT, "1", "only the last 200"),
     ],
 )
-def test_undo_command(rows, command):
-    assert build_undo_command(rows) == command
+def test_list_says_why_it_is_incomplete(earlier, since, why):
+    changed = list_changed_packages((*earlier, run(row("tzdata"))), since, "9")
+    assert changed.rows == (row("tzdata"),)
+    assert changed.why_incomplete.startswith(why)
 
 
-def test_changes_are_described_with_their_versions():
-    rows = [row("a"), row("b", ""), row("c", "1", ""), row("d")]
-    assert describe_package_changes(rows, 3) == "a 1 → 2, b 2, c (removed), and 1 more"
-    assert describe_package_changes(rows[:1]) == "a 1 → 2"
+def test_gaps_before_the_period_do_not_count():
+    journal = [replace(run(time="1"), changed=2000)] * KEPT
+    assert not list_changed_packages((*journal, RUN), "2", "9").why_incomplete

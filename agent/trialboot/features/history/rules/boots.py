@@ -12,7 +12,7 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.status_enums import ChangeArea, Outcome, Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, infer_tag_of_older_timeline_entry
-from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
@@ -26,6 +26,8 @@ MAX_TIMELINE: Final = 48
 MAX_REASONS: Final = 60
 """The maximum number of reasons, and of lines of evidence, that are kept for one verdict."""
 MAX_CHANGES: Final = 40
+SURVIVED: Final = 1800.0
+"""Seconds after a package run's start from which on a sound verdict clears it in that boot."""
 _SHORT_AREAS: Final = frozenset({ChangeArea.KERNEL, ChangeArea.COMMAND_LINE, ChangeArea.MICROCODE})
 
 
@@ -142,13 +144,37 @@ def merge_histories(older: History, newer: History) -> History:
 
 
 def last_sound_boot_start_time(history: History, before: Timestamp) -> Timestamp:
-    """Return when the last boot with a sound verdict before a time began; empty if not known."""
-    starts = (
-        past.at
-        for past in reversed(history)
-        if any(e.verdict.outcome is Outcome.SOUND and e.at <= before for e in past.verdicts)
-    )
-    return next(starts, NEVER)
+    """Return since when packages are not proven by a boot, at some time; empty if not known.
+
+    That is the start of the last boot that was ever sound. If that boot had to be repaired first,
+    it is the end of the repair: its downgrade must not cancel out a repeated upgrade.
+    """
+    for past in reversed(history):
+        if sound := [x.at for x in past.verdicts if _is(x, Outcome.SOUND) and x.at <= before]:
+            was_worse = any(_is(x, Outcome.WORSE) and x.at < sound[0] for x in past.verdicts)
+            return sound[0] if was_worse else past.at
+    return NEVER
+
+
+def find_start_of_suspect_runs(
+    history: History, before: Timestamp, last_sound: Judgement | None
+) -> Timestamp:
+    """Return since when package runs may have caused a fault; empty if that is not known.
+
+    `last_sound` is the last sound verdict of the running boot. If there is one, the fault did not
+    come with the boot, and the runs that the node has long survived are not suspected.
+    """
+    start = last_sound_boot_start_time(history, before)
+    if last_sound is None or last_sound.at > before:
+        return start
+    verdicts = [x for past in history if past.boot == last_sound.boot for x in past.verdicts]
+    faults = [x.at for x in verdicts if _is(x, Outcome.WORSE) and x.at < last_sound.at]
+    repairs = [x.at for x in verdicts if faults and _is(x, Outcome.SOUND) and x.at > faults[-1]]
+    return max(start, add_seconds(last_sound.at, -SURVIVED), *repairs[:1])
+
+
+def _is(judgement: Judgement, outcome: Outcome) -> bool:
+    return judgement.verdict.outcome is outcome
 
 
 # --- failed boot sets ---------------------------------------------------------------------------
