@@ -909,7 +909,7 @@ def test_why_screen_lists_only_packages_changed_since_last_sound_boot(root: Path
         node.restart()
         node.judge(NO_ROUTES)
     said = run(node, "why", io.StringIO())
-    assert "not rolled back: iptables 1.8.8-1\n" in said
+    assert re.search(r"not rolled back:\s+iptables 1.8.8-1 \(new\), likely\n  \w", said)
 
 
 def test_why_screen_hides_old_failure_reason_after_a_later_trial(root: Path) -> None:
