@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from tests.fakes import kube_longhorn
 from tests.fakes.kube_answers import (
     Asked,
     Body,
@@ -184,6 +185,7 @@ class Cluster:
     dns: Body | None = None
     """The Service of the cluster's DNS."""
     dns_endpoints: Body | None = None
+    longhorn: kube_longhorn.Longhorn = field(default_factory=kube_longhorn.Longhorn)
     pods: Pods = field(init=False)
     version: int = 200
 
@@ -266,6 +268,8 @@ class Cluster:
         answer = answers.get((asked.method, asked.path))
         if answer is None and asked.method == "GET" and asked.path.startswith("/api/v1/nodes"):
             answer = self._read_other_nodes
+        if asked.method == "GET" and asked.path.startswith(kube_longhorn.API):
+            answer = self.longhorn.answer
         if answer is None or node == user:
             raise unknown(f"what {user} is told for {asked.method} {asked.path}")
         return answer(node, asked)
