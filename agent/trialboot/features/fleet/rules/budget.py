@@ -10,7 +10,6 @@ from trialboot.core.rollout.board_entries import (
     ControlPlaneTurn,
     Entry,
     Failed,
-    Passed,
     Proven,
     Rebooting,
     Soaking,
@@ -183,17 +182,17 @@ def _lacks_work(board: Board, report: Proven, candidate: BoardUpdate, now: Times
     """Return whether a node that has soaked without load still counts.
 
     It does until a drain has passed it by, and the change has worked under load somewhere. Only a
-    drain brings work, so after a day without any trial the node makes room for one.
+    drain brings work, so a day after its soak the node makes room for one. It counts again as soon
+    as pods arrive, because it then soaks again.
     """
     if report.rechecked and not is_entry_about_any_part(report, candidate.parts):
         return False
-    runs = [each for each in board.reports if isinstance(each, Trying | Passed)]
-    loaded = (each for each in runs if isinstance(each, Proven) and not each.idle)
+    loaded = (each for each in board.reports if isinstance(each, Proven) and not each.idle)
     if report.rechecked and any(
         is_entry_about_any_part(each, report.candidate.parts) for each in loaded
     ):
         return False
-    return seconds_between(max(each.at for each in runs), now) < DAY
+    return seconds_between(report.at, now) < DAY
 
 
 def _is_recent(report: Entry, now: Timestamp) -> bool:

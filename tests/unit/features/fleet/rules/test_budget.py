@@ -116,8 +116,7 @@ RISKS = {
     "passed by a drain": ([proven(idle=True, rechecked=True), proven("b")], {}, None),
     "but nobody has had load": ([proven(idle=True, rechecked=True)], {}, "without load"),
     "on an earlier change": ([proven(idle=True, rechecked=True, candidate=OLD)], {}, None),
-    "no drain for a day": ([proven(idle=True, at=YESTERDAY)], {}, None),
-    "then one comes": ([proven(idle=True, at=YESTERDAY), report(Trying, "b")], {}, "without load"),
+    "empty for a day": ([proven(idle=True, at=YESTERDAY), proven("b", idle=True)], {}, None),
     "deleted": ([proven()], GONE, None),
 }
 
