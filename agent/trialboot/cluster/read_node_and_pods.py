@@ -1,11 +1,11 @@
 """Reads this node's Node object and pods from the API server, and the two Services that pods need.
 
-Each kubelet may read these. A poll sends three requests, or four on a node without applications.
+Each kubelet may read these. A poll sends three requests, or four on a node in service.
 The first one of a boot sends three more, for the addresses of the Services.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
@@ -21,6 +21,7 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
+from trialboot.core.node_agents import is_node_agent
 from trialboot.core.safe_text import escape_to_single_line, shorten_text
 from trialboot.core.sample.cluster_view import (
     ClusterView,
@@ -49,8 +50,8 @@ _TEMPLATE_HASHES: Final = (
     "strimzi.io/revision",
 )
 """The labels and annotations in which controllers name the template of a pod."""
-_INJECTED: Final = ("istio-", "linkerd-", "kuma-", "consul-", "vault-agent", "daprd")
-"""How the names of containers begin that admission webhooks add to a pod."""
+_CONTAINER_LISTS: Final = ("initContainers", "containers")
+_MAIN_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
 _SHORT_RUN: Final = 600.0
 """Seconds of running after which the kubelet no longer takes a container for a crash loop."""
 _PROPER_RUN: Final = 300.0
@@ -94,21 +95,26 @@ def read_node_and_pods(
     # The policy leaves out the pods of Jobs, of which thousands may have ended.
     pages = read_pod_pages(api, f"spec.nodeName={name},spec.restartPolicy=Always")
     pods = tuple(pod for page in pages for pod in parse_pods_that_should_run(page, name))
-    if view.is_cordoned or not all(pod.workload for pod in pods):
+    if view.is_cordoned:
         return replace(view, pods=pods)
-    return replace(view, pods=pods, tasks=_read_tasks(api, name, with_failed=with_failed_tasks))
+    has_applications = not all(pod.workload for pod in pods)
+    tasks: list[NodePod] = []
+    agents: list[NodePod] = []
+    for page in _read_never_restarting_pods(
+        api, name, with_failed=with_failed_tasks and not has_applications
+    ):
+        tasks += () if has_applications else parse_never_restarting_pods(page, name)
+        agents += parse_node_agents(page, name)
+    return replace(view, pods=pods, tasks=tuple(tasks), agents=tuple(agents))
 
 
-def _read_tasks(api: ApiClient, name: str, *, with_failed: bool) -> tuple[NodePod, ...]:
-    """Read the pods that never restart. If too many have failed, read only those that run."""
-    own = f"spec.nodeName={name},spec.restartPolicy!=Always"
+def _read_never_restarting_pods(api: ApiClient, name: str, *, with_failed: bool) -> Iterable[Body]:
+    """Read the pods that never restart. If too many have failed, leave those out."""
+    own = f"spec.nodeName={name},spec.restartPolicy!=Always,status.phase!=Succeeded"
     if with_failed:
         with suppress(TooLargeError):
-            return parse_never_restarting_pods(
-                read_pod_list(api, f"{own},status.phase!=Succeeded"), name
-            )
-    pages = read_pod_pages(api, f"{own},status.phase=Running")
-    return tuple(pod for page in pages for pod in parse_never_restarting_pods(page, name))
+            return [read_pod_list(api, own)]
+    return read_pod_pages(api, f"{own},status.phase!=Failed")
 
 
 def has_control_plane_role(api: ApiClient, name: str) -> bool | None:
@@ -187,13 +193,24 @@ def parse_pods_that_should_run(listed: Body, node: str) -> tuple[NodePod, ...]:
 
 
 def parse_never_restarting_pods(listed: Body, node: str) -> tuple[NodePod, ...]:
-    """Return the pods that never restart, such as CI runners and virtual machines.
+    """Return the pods that never restart and are no agents, such as CI runners."""
+    pods = dicts_or_empty(listed.get("items"))
+    return _parse_tasks((pod for pod in pods if not is_node_agent(pod)), node)
+
+
+def parse_node_agents(listed: Body, node: str) -> tuple[NodePod, ...]:
+    """Return the node's agents among the pods of a list."""
+    return _parse_tasks(filter(is_node_agent, dicts_or_empty(listed.get("items"))), node)
+
+
+def _parse_tasks(pods: Iterable[Body], node: str) -> tuple[NodePod, ...]:
+    """Parse pods that never restart.
 
     Most have an owner of their own, so they are named after its kind. Jobs often fail, and their
     pods stay, so only those that are ready are returned.
     """
     tasks = []
-    for pod in dicts_or_empty(listed.get("items")):
+    for pod in pods:
         metadata, task = dict_or_empty(pod.get("metadata")), _parse_pod(pod, node)
         kind = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), {}).get("kind", "Pod")
         is_over = dict_or_empty(pod.get("status")).get("phase") == "Succeeded"
@@ -263,13 +280,33 @@ def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:
     """
     marks = dict_or_empty(metadata.get("annotations")) | dict_or_empty(metadata.get("labels"))
     template = next(filter(None, map(marks.get, (_STATIC, *_TEMPLATE_HASHES))), None)
-    images = [
-        one.get("image")
-        for key in ("initContainers", "containers")
-        for one in dicts_or_empty(spec.get(key))
-        if not (is_application and (template or str(one.get("name")).startswith(_INJECTED)))
-    ]
+    containers = [one for key in _CONTAINER_LISTS for one in dicts_or_empty(spec.get(key))]
+    if is_application:
+        own = () if template else _list_own_containers(metadata, spec)
+        containers = [one for one in containers if str(one.get("name")) in own]
+    images = [one.get("image") for one in containers]
     return sha256(repr((template, images)).encode(errors="replace")).hexdigest()[:16]
+
+
+def _list_own_containers(metadata: Body, spec: Body) -> list[str]:
+    """Return the names of the containers that a pod's creator has asked for.
+
+    The API server notes the creator's fields before any webhook adds to the pod. Without that note
+    only the main container is sure to be the pod's own.
+    """
+    specs = (
+        dict_or_empty(dict_or_empty(entry.get("fieldsV1")).get("f:spec"))
+        for entry in dicts_or_empty(metadata.get("managedFields"))
+    )
+    keys = (
+        key
+        for one in specs
+        for part in _CONTAINER_LISTS
+        for key in dict_or_empty(one.get(f"f:{part}"))
+    )
+    names = [key.removeprefix('k:{"name":"').removesuffix('"}') for key in keys]
+    first = next(iter(dicts_or_empty(spec.get("containers"))), {}).get("name")
+    return names or [str(dict_or_empty(metadata.get("annotations")).get(_MAIN_CONTAINER, first))]
 
 
 def _parse_containers(

@@ -20,6 +20,17 @@ class ReadyWorkload:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class WorkingAgent:
+    """An agent of this node that has worked."""
+
+    name: str
+    """`NAMESPACE/NAME` of its pod."""
+    kind: str
+    """`NAMESPACE/KIND` of its owner, which a successor shares."""
+    revision: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Application:
     """The pods of one revision of a Deployment, StatefulSet or other owner on this node."""
 
@@ -54,13 +65,15 @@ class UsualApplicationHealth:
     """What a node ran while it was in service."""
 
     STORED_AS: ClassVar[str] = "UsualWork"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"remembered"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"remembered", "agents"})
 
     at: Timestamp
     """When the applications were seen."""
     applications: tuple[Application, ...] = ()
     workloads: tuple[ReadyWorkload, ...] = ()
     """The DaemonSets' and static pods that were ready, except those that wait for trialboot."""
+    agents: tuple[WorkingAgent, ...] = ()
+    """The node's agents that worked, or that may still come back from the last reboot."""
     remembered: tuple[tuple[str, Timestamp], ...] = ()
     """The digests that had a good result and have none now, each with the time when that ended."""
 

@@ -12,6 +12,7 @@ from trialboot.cluster.pod_list import MAX_PODS, PAGE_SIZE
 from trialboot.cluster.read_node_and_pods import (
     parse_never_restarting_pods,
     parse_node,
+    parse_node_agents,
     parse_pods_that_should_run,
     parse_service,
     read_cluster_view,
@@ -49,7 +50,7 @@ def test_services_are_fetched_only_on_first_poll_of_boot(
     server.log.clear()
     assert poll(api, first) == first
     assert [request.method for request in server.log] == ["GET"] * 4
-    server.cluster.pods.add("web", "node-a")
+    server.change("node-a", {"spec": {"unschedulable": True}}, "kubectl")
     server.log.clear()
     poll(api, first)
     assert [request.method for request in server.log] == ["GET"] * 3
@@ -110,18 +111,15 @@ def test_ended_pods_of_jobs_are_not_fetched(server: ApiServer, api: ApiClient, p
 
 
 @pytest.mark.usefixtures("compared")
-def test_tasks_are_read_only_on_a_node_without_applications(
+def test_tasks_count_only_on_a_node_without_applications(
     server: ApiServer, api: ApiClient
 ) -> None:
     server.cluster.report_boot("node-a", BOOT)
     server.cluster.pods.add("job", "node-a", owner="Job")
-    counts = []
-    for name in ("web", "web-2"):
-        server.log.clear()
-        assert read_node_and_pods(api, "node-a", BOOT).tasks == ()  # the Job's pod is not ready
-        counts.append(sum("/pods" in request.path for request in server.log))
-        server.cluster.pods.add(name, "node-a")
-    assert counts == [2, 1]
+    server.cluster.pods.report_ready("job")
+    assert len(read_node_and_pods(api, "node-a", BOOT).tasks) == 1
+    server.cluster.pods.add("web", "node-a")
+    assert read_node_and_pods(api, "node-a", BOOT).tasks == ()
 
 
 @pytest.mark.usefixtures("compared")
@@ -269,19 +267,48 @@ def test_abnormal_exit_is_a_crash_or_part_of_a_loop(began, code, seconds, is_loo
     )
 
 
+def created_with(*sidecars: str) -> Body:
+    """Return the API server's note of the containers that a pod's creator has asked for."""
+    lists = {
+        "f:containers": {'k:{"name":"c"}': {}},
+        "f:initContainers": {".": {}} | {f'k:{{"name":"{name}"}}': {} for name in sidecars},
+    }
+    return {"managedFields": [{"fieldsV1": {"f:spec": lists}}, {"fieldsV1": {"f:status": {}}}]}
+
+
 @pytest.mark.parametrize(
     ("metadata", "sidecar", "is_same"),
     [
         ({"labels": {"pod-template-hash": "a"}}, "any", True),
         ({"annotations": {"strimzi.io/revision": "a"}}, "any", True),
-        ({}, "istio-proxy", True),
-        ({}, "any", False),
+        ({}, "any", True),
+        (created_with(), "any", True),
+        (created_with("any"), "any", False),
         ({**DAEMON, "labels": {"controller-revision-hash": "a"}}, "istio-proxy", False),
     ],
 )
 def test_injected_sidecar_is_no_new_revision_of_an_application(metadata, sidecar, is_same) -> None:
     meshed = pod(metadata, {"initContainers": [{"name": sidecar, "image": "proxy:2"}]})
     assert (parsed(meshed).revision == parsed(pod(metadata)).revision) is is_same
+
+
+@pytest.mark.parametrize(
+    "metadata", [created_with(), {"annotations": {"kubectl.kubernetes.io/default-container": "c"}}]
+)
+def test_sidecar_may_be_injected_in_front_of_the_main_container(metadata: Body) -> None:
+    def revision(proxy: int, main: int) -> str:
+        images = [{"name": "proxy", "image": f"p:{proxy}"}, {"name": "c", "image": f"c:{main}"}]
+        return parsed(pod(metadata, {"containers": images})).revision
+
+    assert revision(1, 1) == revision(2, 1) != revision(2, 2)
+
+
+def test_agent_is_no_task() -> None:
+    owner = {"apiVersion": "disks.example/v1", "kind": "Server", "name": "a"}
+    metadata = {"name": "a", "ownerReferences": [owner], "labels": {"disks.example/on": "node-a"}}
+    listed = {"items": [pod(metadata, {"restartPolicy": "Never", "nodeName": "node-a"}), pod()]}
+    assert parse_never_restarting_pods(listed, "node-a") == ()
+    assert [one.application for one in parse_node_agents(listed, "node-a")] == ["ns/Server"]
 
 
 @pytest.mark.parametrize(("began", "is_proper"), [("11:55:00", True), ("11:55:01", False)])

@@ -10,6 +10,7 @@ from trialboot.core.remembered_pods import (
     KnownWorkloads,
     ReadyWorkload,
     UsualApplicationHealth,
+    WorkingAgent,
     list_application_results,
 )
 from trialboot.core.sample.cluster_view import ClusterView, ContainerCrash, NodePod
@@ -22,6 +23,8 @@ _KEPT_SECONDS: Final = 30 * 24 * 3600
 _MEMORY_SECONDS: Final = 4 * 24 * 3600
 """How long a node remembers a crash, or an application that worked and left: a long weekend."""
 _MAX_REMEMBERED: Final = 512
+_AGENT_AWAITED: Final = 2 * 3600.0
+"""The uptime until which a missing agent is remembered, so that the next update is not excused."""
 _LONGEST_RUN: Final = 3 * 3600.0
 """A crash after more seconds than these is too rare to say anything about an update."""
 
@@ -41,6 +44,10 @@ def update_known_workloads(
     if view is None or view.is_cordoned or running in given_up:  # a drain begins with a cordon
         return known
     usual = learn_usual_application_health(view, now, known.usual, booted)
+    # An agent that stays away after a rollback too was removed on purpose.
+    if known.fingerprint not in given_up and 0 < seconds_between(booted, now) < _AGENT_AWAITED:
+        missing = list_missing_agents(known.usual, view, START_SECONDS, now)
+        usual = replace(usual, agents=(*usual.agents, *missing))
     return replace(known, fingerprint=running, usual=usual, earlier=known.before(running))
 
 
@@ -64,7 +71,10 @@ def learn_usual_application_health(
         replace(one, is_steady=known.get(one.crash_digest)) if one.is_steady is None else one
         for one in group_applications(view, START_SECONDS, now, booted)
     )
-    usual = UsualApplicationHealth(at=now, applications=applications, workloads=workloads)
+    agents = list_working_agents(view, START_SECONDS, now)
+    usual = UsualApplicationHealth(
+        at=now, applications=applications, workloads=workloads, agents=agents
+    )
     if before is None:
         return usual
     is_empty = not select_applications_that_count_as_load(applications, before.applications)
@@ -73,6 +83,7 @@ def learn_usual_application_health(
         kept = (
             replace(one, revisions=one.revisions if one.works else (), has_just_crashed=False)
             for one in before.applications
+            if all(one.name != agent.kind for agent in agents)  # as releases up to 0.8.0 stored it
         )
         usual = replace(usual, at=before.at, applications=tuple(kept))
     return replace(usual, remembered=_remember_good_results(before, usual, now))
@@ -92,13 +103,40 @@ def _remember_good_results(
     return tuple(left[-_MAX_REMEMBERED:])
 
 
+def list_working_agents(
+    view: ClusterView, patience: float, now: Timestamp
+) -> tuple[WorkingAgent, ...]:
+    """Return the agents that have lasted. One that keeps being replaced is ready for a moment."""
+    return tuple(
+        WorkingAgent(name=pod.name, kind=pod.application, revision=pod.revision)
+        for pod in view.agents
+        if pod.is_ready and seconds_between(pod.bound_at, now) >= patience
+    )
+
+
+def list_missing_agents(
+    before: UsualApplicationHealth | None, view: ClusterView, patience: float, now: Timestamp
+) -> list[WorkingAgent]:
+    """Return the agents that worked before and do not now, unless a successor works.
+
+    An upgrade of their controller replaces them with agents of another name or revision.
+    """
+    had, working = before.agents if before else (), list_working_agents(view, patience, now)
+    return [
+        old
+        for old in had
+        if old not in working
+        and not any(
+            new.kind == old.kind and (new not in had or new.revision != old.revision)
+            for new in working
+        )
+    ]
+
+
 def select_applications_that_count_as_load(
     present: Collection[Application], usual: Collection[Application]
 ) -> list[Application]:
-    """Return what counts as load. Pods that never restart do only where nothing else ran.
-
-    Some of them, such as Longhorn's, come to each node as those of a DaemonSet do.
-    """
+    """Return what counts as load. Pods that never restart do only where nothing else ran."""
     had_others = not all(one.is_task for one in usual)
     return [one for one in present if not (one.is_task and had_others)]
 

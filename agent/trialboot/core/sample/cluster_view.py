@@ -115,7 +115,7 @@ class NodePod:
 class ClusterView:
     """The result of one poll of the API server."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"left_to_soak", "tasks"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"left_to_soak", "tasks", "agents"})
 
     is_of_this_boot: bool
     """The kubelet has reported in this boot. Until then the rest is empty, except `unready`."""
@@ -126,7 +126,9 @@ class ClusterView:
     """Each allocatable extended resource, with its amount."""
     pods: tuple[NodePod, ...] = ()
     tasks: tuple[NodePod, ...] = ()
-    """The pods that never restart. They are read only if `pods` has no application."""
+    """The pods that never restart, except agents. They count only if `pods` has no application."""
+    agents: tuple[NodePod, ...] = ()
+    """See `is_node_agent`. They start only in service, so a cordoned node does not read them."""
     api_service: Service | None = None
     dns_service: Service | None = None
     left_to_soak: tuple[str, ...] = ()

@@ -794,3 +794,54 @@ def test_work_is_learned_in_service_and_kept_apart_from_that_of_the_boot_set_bef
     assert update_known_workloads(new, failing, "new", {"new"}, NOW) == replace(
         new, usual=old.usual
     )
+
+
+NODE_AGENT = replace(SHOP, name="ns/a", application="ns/Server")
+
+
+def with_agents(*agents: NodePod):
+    return replace(view(), agents=agents)
+
+
+HAD_AGENT = update_known_workloads(KnownWorkloads(), with_agents(NODE_AGENT), "old", (), NOW)
+
+
+@pytest.mark.parametrize(
+    ("agents", "uptime", "given_up", "names"),
+    [
+        ((NODE_AGENT,), 60, (), ["ns/a"]),
+        ((), 7199, (), ["ns/a"]),
+        ((), 7200, (), []),
+        ((), 0, (), []),
+        ((), 60, ("new",), []),
+        ((replace(NODE_AGENT, name="ns/b"),), 60, (), ["ns/b"]),
+        ((replace(NODE_AGENT, name="ns/b", application="ns/x"),), 60, (), ["ns/b", "ns/a"]),
+        ((replace(NODE_AGENT, name="ns/b", bound_at=ago(299)),), 60, (), ["ns/a"]),
+        ((replace(NODE_AGENT, name="ns/b", bound_at=ago(300)),), 60, (), ["ns/b"]),
+        ((unready(NODE_AGENT),), 7200, (), []),
+    ],
+)
+def test_missing_agent_is_awaited_after_a_reboot_but_not_after_a_rollback(
+    agents, uptime, given_up, names
+) -> None:
+    known = replace(HAD_AGENT, fingerprint="new", earlier=HAD_AGENT.usual)
+    after = update_known_workloads(
+        known, with_agents(*agents), "next", given_up, NOW, booted=ago(uptime)
+    )
+    assert [one.name for one in after.usual.agents] == names
+
+
+@pytest.mark.parametrize(("revision", "count"), [(SHOP.revision, 2), ("newer", 1)])
+def test_agent_that_ran_beside_a_newer_one_is_not_awaited(revision: str, count: int) -> None:
+    other = replace(NODE_AGENT, name="ns/b", revision=revision)
+    both = update_known_workloads(
+        KnownWorkloads(), with_agents(NODE_AGENT, other), "old", (), NOW, booted=ago(60)
+    )
+    after = update_known_workloads(both, with_agents(other), "old", (), NOW, booted=ago(60))
+    assert len(after.usual.agents) == count
+
+
+def test_agent_that_an_older_release_stored_as_load_is_forgotten() -> None:
+    stored = learn_usual_application_health(replace(view(), tasks=(NODE_AGENT, SHOP)), NOW)
+    after = learn_usual_application_health(with_agents(NODE_AGENT), NOW, stored)
+    assert [one.name for one in after.applications] == [SHOP.application]

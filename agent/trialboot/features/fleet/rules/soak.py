@@ -55,7 +55,7 @@ class SoakObservation:
     is_vacant: bool = False
     """No application works here, and none usually does."""
     working: tuple[str, ...] = ()
-    """The digests of the applications that work, and of those that are steady."""
+    """The digests of the applications that work or are steady, and the names of working agents."""
     failing: tuple[FailingApplication, ...] = ()
     blamed: tuple[str, ...] = ()
     """As in `Passed`. `compare_with_nodes_without_update` sets it, and `risk`."""

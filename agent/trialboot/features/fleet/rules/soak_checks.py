@@ -14,6 +14,8 @@ from trialboot.core.checks.application_health import (
     START_SECONDS,
     count_recent_crashes,
     group_applications,
+    list_missing_agents,
+    list_working_agents,
     select_applications_that_count_as_load,
 )
 from trialboot.core.checks.cluster_checks import (
@@ -26,6 +28,7 @@ from trialboot.core.checks.cluster_checks import (
 from trialboot.core.remembered_pods import (
     Application,
     UsualApplicationHealth,
+    WorkingAgent,
     list_application_results,
 )
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
@@ -45,7 +48,7 @@ class SoakBaseline:
     workloads: tuple[BaselineWorkload, ...] = ()
     resources: tuple[ExtendedResource, ...] = ()
     passed: tuple[str, ...] = ()
-    """The digests of the applications that have worked here after the soak's time."""
+    """The digests of applications and names of agents that worked here after the soak's time."""
 
 
 def add_passed_applications(baseline: SoakBaseline, seen: SoakObservation) -> SoakBaseline:
@@ -72,7 +75,8 @@ def check_workloads_during_soak(
         return SoakObservation(out_of_service="its Node is not Ready")
     if view.is_cordoned:
         return SoakObservation(out_of_service="it is cordoned, and so gets no load")
-    found = group_applications(view, min(START_SECONDS, soak / 2), now, booted)
+    patience = min(START_SECONDS, soak / 2)
+    found = group_applications(view, patience, now, booted)
     present = {one: pods for one, pods in found.items() if not _is_ignored(one, ignored)}
     had = [one for one in usual.applications if not _is_ignored(one, ignored)] if usual else []
     load = select_applications_that_count_as_load([one for one in present if one.works], had)
@@ -93,6 +97,12 @@ def check_workloads_during_soak(
     troubles = (
         *(words for _, words in find_resource_shortfalls(resources, view)),
         *_describe_lost_workloads(workloads, view),
+        *(
+            f"agent {agent.name} does not stay ready, it did before"
+            for agent in list_missing_agents(usual, view, patience, now)
+            if not line_matches_any_pattern(f"workload: agent {agent.name}", ignored)
+            and not _is_agent_excused(agent, view, workloads, baseline.passed)
+        ),
     )
     return SoakObservation(
         trouble=next(iter(troubles), ""),
@@ -101,6 +111,7 @@ def check_workloads_during_soak(
         working=(
             *(one.digest for one in present if one.works),
             *(one.crash_digest for one in present if one.is_steady),
+            *(one.name for one in list_working_agents(view, patience, now)),
         ),
         failing=failing,
     )
@@ -119,6 +130,31 @@ def _describe_lost_workloads(
             yield (
                 f"{expected.name} is not ready, it was before{describe_container_failure(pods[0])}"
             )
+
+
+def _is_agent_excused(
+    agent: WorkingAgent,
+    view: ClusterView,
+    workloads: Iterable[BaselineWorkload],
+    passed: Collection[str],
+) -> bool:
+    """Return whether it is not the update's fault that an agent does not work.
+
+    Its controller deletes a failed agent at once, so a missing one counts, unlike a DaemonSet's
+    pod. But the controller may also remove it for good. That is assumed once the agent has passed
+    the soak, or if the DaemonSets of its namespace have left the node too.
+    """
+    own = f"daemonset {agent.name.partition('/')[0]}/"
+    has_controller_left = any(one.name.startswith(own) for one in workloads) and not any(
+        pod.workload.startswith(own) for pod in view.pods
+    )
+    lacks_image = any(
+        why_workload_excused(BaselineWorkload(name=pod.name, revision=pod.revision), [pod])
+        for pod in view.agents
+        if pod.application == agent.kind
+    )
+    is_failing = any(pod.name == agent.name and not pod.is_ready for pod in view.agents)
+    return (agent.name in passed and not is_failing) or has_controller_left or lacks_image
 
 
 def _describe_missing_work(load: Collection[Application], usual: Collection[Application]) -> str:
