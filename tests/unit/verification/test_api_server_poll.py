@@ -92,14 +92,14 @@ def test_sound_verdict_adds_node_readiness_to_baseline_that_lacks_it(host: Host)
     assert baseline_store.load_newest_baseline(host).node_ready
 
 
-def test_verification_outside_a_trial_sends_only_three_api_requests(
+def test_verification_outside_a_trial_sends_only_four_api_requests(
     host: Host, server: ApiServer
 ) -> None:
     server.cluster.pods.add("web", "node-a")  # a node without applications sends a fourth
     verify(host)
     server.log.clear()
     assert verify(host).outcome is Outcome.SOUND
-    assert [request.method for request in server.log] == ["GET"] * 3
+    assert [request.method for request in server.log] == ["GET"] * 4
 
 
 def test_no_api_request_is_sent_if_node_integration_is_disabled(
