@@ -25,7 +25,7 @@ class DeliveredNodeState:
 
     STORED_AS: ClassVar[str] = "Delivered"
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"drain", "lacks_room"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"drain", "lacks_room", "is_overruled"})
 
     desired: DesiredNodeState
     cordoned: bool
@@ -37,8 +37,14 @@ class DeliveredNodeState:
     notices: tuple[str, ...] = ()
     lacks_room: bool = False
     """The desired cordon is not set, because pods could not go elsewhere."""
+    is_overruled: bool = False
+    """Somebody has uncordoned the node in the boot of `desired`, although it was broken."""
     drain: Drain | None = None
     """The drain that is being watched in the boot of `desired`."""
+
+    def is_overruled_in_boot(self, boot: str) -> bool:
+        """Return whether a person's uncordon stands: it does until the next boot."""
+        return self.is_overruled and self.desired.boot == boot
 
     def drain_in_boot(self, boot: str) -> Drain | None:
         """Return the drain, unless a reboot has ended it."""
