@@ -49,7 +49,13 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "wants_reboot": "",
     },
     "brought": {"advice": "", "earlier_runs": 0},
-    "cluster": {"blocked_drain": None, "lacks_room": False, "seen_at": NEVER, "whose_cordon": ""},
+    "cluster": {
+        "blocked_drain": None,
+        "cordon_overruled": False,
+        "lacks_room": False,
+        "seen_at": NEVER,
+        "whose_cordon": "",
+    },
     "condemned": {
         "applies": False,
         "control": None,

@@ -228,7 +228,11 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         ],
         "story": [to_json_without_type_tags(moment) for moment in trial.story],
         "cluster": {
-            "cordon_wished": view.desires_cordon,
+            # The decision is stored first: kured's init container must not slip in between.
+            "cordon_wished": view.desires_cordon or trial.cordon,
+            "cordon_overruled": bool(
+                view.delivered and view.delivered.is_overruled_in_boot(trial.boot)
+            ),
             "cordoned": view.delivered.cordoned if view.delivered else None,
             "foreign_cordon": view.delivered.foreign if view.delivered else None,
             "whose_cordon": view.delivered.whose if view.delivered else "",

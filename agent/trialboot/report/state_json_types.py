@@ -358,6 +358,7 @@ class ClusterJson(TypedDict):
     foreign_cordon: bool | None
     whose_cordon: str
     lacks_room: bool
+    cordon_overruled: bool
     blocked_drain: BlockedDrainJson | None
     seen_at: Timestamp
     waiting: bool

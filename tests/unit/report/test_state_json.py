@@ -128,6 +128,7 @@ def test_state_values_are_plain_json_types() -> None:
         "foreign_cordon": None,
         "whose_cordon": "",
         "lacks_room": False,
+        "cordon_overruled": False,
         "blocked_drain": None,
         "seen_at": "",
         "waiting": False,
