@@ -1,5 +1,6 @@
 # The alerts named RebootGate* pause kured, and should page nobody. Those for nodes and DaemonSets
-# need kube-state-metrics. A rule whose metrics Prometheus lacks never fires.
+# need kube-state-metrics. A gate whose metrics Prometheus lacks never fires, so a warning tells of
+# storage that is installed and not scraped.
 # See /usr/share/doc/trialboot/kured.md.
 
 groups:
@@ -70,13 +71,16 @@ groups:
           summary: "{{ $labels.node }} is not Ready: no other node is rebooted"
 
       # Agents of CNIs, kube-proxy and whatever else each node needs. kured's own pod never starts on
-      # a node without trialboot.
+      # a node without trialboot. A manager of Longhorn that is down reports no degraded volume.
       - alert: RebootGateDaemonSetIncomplete
         expr: |
-          kube_daemonset_status_number_unavailable{
-            namespace=~"kube-(system|flannel)|cilium.*|calico-system|tigera-operator|openshift-.*",
-            daemonset!~".*kured.*"
-          } > 0
+          (
+            kube_daemonset_status_number_unavailable{
+              namespace=~"kube-(system|flannel)|cilium.*|calico-system|tigera-operator|openshift-.*",
+              daemonset!~".*kured.*"
+            }
+            or kube_daemonset_status_number_unavailable{daemonset="longhorn-manager"}
+          ) > 0
           unless
           kube_daemonset_status_number_unavailable
           <= on (cluster, namespace, daemonset) group_left ()
@@ -121,6 +125,33 @@ groups:
           severity: none
         annotations:
           summary: "Ceph lacks a replica or a monitor, or has an error: no node is rebooted"
+
+      # Longhorn without a volume reports only its nodes. Rook's manager reports for Ceph. Where every
+      # alert pauses kured, as with its values of 0.4.0, this one would end all reboots.
+      - alert: TrialbootStorageGateBlind
+        expr: |
+          (
+            label_replace(
+              group by (cluster) (
+                kube_daemonset_status_desired_number_scheduled{daemonset="longhorn-manager"} > 0
+              )
+              unless on (cluster) longhorn_volume_robustness
+              unless on (cluster) longhorn_node_count_total,
+              "gate", "RebootGateLonghornDegraded", "", ""
+            )
+            or label_replace(
+              group by (cluster) (kube_deployment_spec_replicas{deployment=~"rook-ceph-mgr-.+"} > 0)
+              unless on (cluster) ceph_health_status,
+              "gate", "RebootGateCephNotClean", "", ""
+            )
+          )
+          unless on (cluster) max_over_time(trialboot_kured_paused_by_alerts[1h]) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.gate }} cannot pause kured: Prometheus gets no metrics of that storage"
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootstoragegateblind
 
       - alert: TrialbootRebootsPaused
         expr: |

@@ -11,7 +11,7 @@ from tests.unit.packaging.alert_rules import GATE, promtool, rules
 
 NODE, AGENT = "RebootGateNodeNotReady", "RebootGateDaemonSetIncomplete"
 LONGHORN, CEPH = "RebootGateLonghornDegraded", "RebootGateCephNotClean"
-PAUSED = "TrialbootRebootsPaused"
+PAUSED, BLIND = "TrialbootRebootsPaused", "TrialbootStorageGateBlind"
 
 READY = 'kube_node_status_condition{node="n1",condition="Ready",status="true"}'
 CILIUM = 'kube_daemonset_status_number_unavailable{namespace="kube-system",daemonset="cilium"}'
@@ -37,6 +37,9 @@ OTHER_PENDING = {PENDING.replace("n1", "n2"): "1x70"}
 OTHER_DOWN = {READY.replace("n1", "n2"): "0x70", CILIUM: "1x70"}
 NO_BOARD = 'trialboot_fleet{instance="n1",answer="off"}'
 CLOSED = [LONGHORN, CEPH]
+MANAGER = '{namespace="longhorn-system",daemonset="longhorn-manager"}'
+HAS_LONGHORN = {f"kube_daemonset_status_desired_number_scheduled{MANAGER}": "3x70"}
+HAS_ROOK = {'kube_deployment_spec_replicas{deployment="rook-ceph-mgr-a"}': "1x70"}
 
 
 def volume(**states: str) -> dict[str, str]:
@@ -61,6 +64,35 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
     "Longhorn by label": (
         volume(unknown="1 0x9", healthy="0 1 0 1x6 0", degraded="0 0 1 0x7", faulted="0x9 1"),
         {1: [], 2: [LONGHORN], 8: [], 10: [LONGHORN]},
+    ),
+    "a manager of Longhorn is down": (
+        {f"kube_daemonset_status_number_unavailable{MANAGER}": "0 3 0"},
+        {0: [], 1: [AGENT], 2: []},
+    ),
+    "the broken node lacks that manager": (
+        {
+            name.replace("cilium", "longhorn-manager").replace("kube-", "longhorn-"): values
+            for name, values in BROKEN.items()
+        },
+        {59: [NODE, AGENT], 61: []},
+    ),
+    "Longhorn is never scraped": (HAS_LONGHORN, {29: [], 31: [BLIND]}),
+    "its scrapes end while a volume is degraded": (
+        HAS_LONGHORN | {VOLUME: "2x10 stale _x40 1x10"},
+        {10: [LONGHORN], 40: [], 42: [BLIND], 55: []},
+    ),
+    "Longhorn has no volume": (HAS_LONGHORN | {"longhorn_node_count_total": "3x70"}, {31: []}),
+    "only another cluster's is scraped": (
+        HAS_LONGHORN | {'longhorn_node_count_total{cluster="other"}': "3x70"},
+        {31: [BLIND]},
+    ),
+    "the warning would pause an old kured": (
+        HAS_LONGHORN | HAS_ROOK | {"trialboot_kured_paused_by_alerts": "1x70"},
+        {31: []},
+    ),
+    "Ceph is scraped late": (
+        HAS_ROOK | {"ceph_health_status": "_x40 0x10"},
+        {29: [], 31: [BLIND], 41: []},
     ),
     "Ceph recovers": (
         {'ceph_pg_total{pool_id="1"}': "32x9", 'ceph_pg_clean{pool_id="1"}': "32 20 stale 32x6"},
