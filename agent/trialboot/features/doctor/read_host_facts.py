@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Final, TypeVar
 
 from trialboot.cluster.api import ApiClient
+from trialboot.cluster.longhorn import is_longhorn_node, why_longhorn_is_unreadable
 from trialboot.config import Config, is_armed, read_config
 from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import Unknown
@@ -153,6 +154,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
             lambda: max(0.0, now - host.path(daemon_paths.STATE_FILE).stat().st_mtime)
         ),
         board=_read_board_status(host, api) if api and not settings.fleet.lock else None,
+        longhorn=_read_longhorn_access(api) if api and is_longhorn_node(host) else None,
         rehearses=(
             None if isinstance(config, Unknown) or not config.rehearsal.enabled else has_qemu(host)
         ),
@@ -291,6 +293,11 @@ def _create_api_client(host: Host, config: Config | Unknown) -> ApiClient | None
         return ApiClient(host, config.node.kubeconfig or None, timeout=_BOARD_SECONDS)
     except ClusterError:
         return None
+
+
+def _read_longhorn_access(api: ApiClient) -> str | Unknown:
+    with api:
+        return _read_or_unknown(lambda: why_longhorn_is_unreadable(api))
 
 
 def _read_board_status(host: Host, api: ApiClient) -> BoardStatus | Unknown:

@@ -11,6 +11,7 @@ import pytest
 from tests.fakes import kubelet, pki
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host
+from tests.fakes.kube_longhorn import run_longhorn_on
 from tests.system.packages import STARTED_BY_BOOT
 from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
@@ -241,6 +242,22 @@ def test_unreachable_api_server_is_not_reported_as_missing_board(
     board = look(node).board
     assert isinstance(board, BoardStatus)
     assert "did not answer" in board.trouble
+
+
+def test_node_that_runs_longhorn_is_warned_if_it_may_not_read_it(
+    node: Debian, server: ApiServer
+) -> None:
+    server.cluster.longhorn.set_node("node-a")
+    server.cluster.longhorn.may_be_read = False
+    assert look(node).longhorn is None
+    run_longhorn_on(node.host)
+    (row,) = (row for row in diagnose(look(node)).rows if row.subject == "Longhorn")
+    assert row.is_warning
+    assert row.found.endswith("nodes have no right to list nodes.longhorn.io")
+    server.cluster.longhorn.may_be_read = True
+    assert look(node).longhorn == ""
+    server.refuse_connections()
+    assert isinstance(look(node).longhorn, Unknown)
 
 
 def test_lost_read_access_to_known_board_is_reported(node: Debian) -> None:

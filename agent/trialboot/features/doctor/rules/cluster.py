@@ -1,4 +1,4 @@
-"""Judges for doctor what a node shares with its cluster: the board, metrics and routes."""
+"""Judges for doctor what a node shares with its cluster: board, storage, metrics and routes."""
 
 from typing import Final
 
@@ -52,6 +52,21 @@ def _recommend_for_working_board(board: BoardStatus) -> DoctorRow:
         text = "any node could write for others: Kubernetes before 1.30 has no admission policies"
         return note(text, f"after an upgrade to 1.30, {_INSTALL_BOARD}")
     return fine("the nodes take turns on the rollout board")
+
+
+def check_longhorn_access(host: DoctorFacts) -> DoctorRow | None:
+    """Judge whether a node that runs Longhorn can see that a volume needs it."""
+    if host.longhorn is None:
+        return None
+    if isinstance(host.longhorn, Unknown):
+        return unknown(host.longhorn.why)
+    if host.longhorn:
+        return warning(
+            f"a reboot could take a volume's last good replica: {host.longhorn}",
+            "upgrade trialboot's Helm chart with readLonghorn=true, or apply this release's "
+            "manifest: see cluster.md",
+        )
+    return fine("«trialboot may-reboot» says no while a volume needs this node's replica")
 
 
 def check_metrics_socket(host: DoctorFacts) -> DoctorRow | None:

@@ -251,6 +251,8 @@ class DoctorFacts:
     """Seconds since the state file was written."""
     board: BoardStatus | Unknown | None = None
     """None if no board is used: without a cluster, or with a FleetLock server."""
+    longhorn: str | Unknown | None = None
+    """Why this node may not read Longhorn; empty if it may. None if it does not run Longhorn."""
     rehearses: bool | None = None
     """Whether QEMU, which rehearsals need, is installed; None if rehearsals are disabled."""
     untried: str = ""

@@ -93,6 +93,7 @@ def test_healthy_host_is_fine_in_every_row() -> None:
         "rpm host",
         "installed files",
         "fleet",
+        "Longhorn",
     }
 
 
@@ -404,6 +405,12 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         ({"secure_boot": None}, None, ""),
         ({"secure_boot": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"secure_boot": True}, Severity.NOTE, "on"),
+    ],
+    "Longhorn": [
+        ({"longhorn": None}, None, ""),
+        ({"longhorn": ""}, Severity.FINE, "while a volume needs"),
+        ({"longhorn": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"longhorn": "no right"}, Severity.NOTE, "last good replica: no right → upgrade"),
     ],
     "rpm host": [
         ({"rpm": True}, Severity.NOTE, "fixtures"),
