@@ -1,7 +1,8 @@
 ---
 # Upgrades nodes and reboots those whose next boot changes. Workers go one by one, or in `batches`
 # that must fit the rollout board's budget. Control plane nodes follow one by one. No node is
-# drained. The play stops if a node does not pass its trial.
+# drained. A node waits for Longhorn's replicas, but not for Ceph's. The play stops if a node does
+# not pass its trial.
 - name: Tell control plane nodes from workers
   hosts: "{{ nodes | default('nodes') }}"
   any_errors_fatal: true
