@@ -42,11 +42,11 @@ def find_drain_and_its_blockers(
     kured_at = host.timestamp() if is_kureds else before.kured_at
     is_expected = is_kureds or wants_rollback
     is_lasting = is_expected and is_cordoned(node) and age >= DRAIN_PATIENCE
-    is_due = (
+    is_still_of_use = before.blockers and (
         is_expected or has_update or must_pause_after_blocked_drain(kured_at, host.timestamp())
     )
     blockers: tuple[DrainBlocker, ...] = ()
-    if is_lasting or (before.blockers and is_due):
+    if is_lasting or is_still_of_use:
         pages = read_pod_pages(api, f"spec.nodeName={node['metadata']['name']}")
         blockers = find_blockers(
             [pod for page in pages for pod in parse_pods_in_drain(page)],
