@@ -34,20 +34,26 @@ class Fault(str, Enum):
     ONE_APP = "one application crashes"
     NOW_AND_THEN = "one application is killed every 17 minutes"
     VOLUMES = "no volume attaches"
+    STORAGE_AGENT = "the storage's agent on the node exits"
     NO_POD_NETWORK = "the pod network does not come up"
     RUNTIME = "the runtime starts no container"
     KUBELET = "the kubelet does not start"
     MOUNT = "a local file system is not mounted"
     GPU = "the GPU has no driver"
+    NO_FORWARDING = "the kernel does not forward packets"
+    NO_ROUTES = "the routes to other nodes' pods are gone"
+    NO_UPLINK = "the uplink is down"
     PANIC = "the kernel panics while it starts"
     KILLS = "the node never comes back"
 
 
 UNDER_CORDON: Final = frozenset({Fault.NEEDS_DRAINED, Fault.EXITS_DRAINED, Fault.DNS_DRAINED})
 OF_DAEMONSET: Final = UNDER_CORDON | {Fault.BUILD, Fault.PULL, Fault.BACKEND_DOWN}
-OF_SOME_PODS: Final = frozenset({Fault.ONE_APP, Fault.NOW_AND_THEN, Fault.VOLUMES})
-OF_APPLICATIONS: Final = OF_SOME_PODS | {Fault.APPS_CRASH}
-STARTS_NO_POD: Final = frozenset({Fault.RUNTIME, Fault.KUBELET})
+OF_SOME_PODS: Final = frozenset(
+    {Fault.ONE_APP, Fault.NOW_AND_THEN, Fault.VOLUMES, Fault.STORAGE_AGENT}
+)
+OF_APPLICATIONS: Final = OF_SOME_PODS - {Fault.STORAGE_AGENT} | {Fault.APPS_CRASH}
+STARTS_NO_POD: Final = frozenset({Fault.RUNTIME, Fault.KUBELET, Fault.NO_UPLINK})
 _WITHOUT_NETWORK: Final = STARTS_NO_POD | {Fault.NO_POD_NETWORK}
 LONG_AGO: Final = Timestamp("2025-12-01T00:00:00Z")
 _SOFT_LOCKUP: Final = 14
