@@ -42,7 +42,7 @@ from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.rules import poll_times
 from trialboot.features.fleet.rules import turn_reservation as reserving
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.board_poll import PollState, build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
 from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
@@ -120,6 +120,11 @@ class Member(Node):
     @property
     def membership(self) -> BoardMembership:
         return self._membership
+
+    @property
+    def watched_update(self) -> LastTakenTurn | None:
+        this = OwnNodeFacts(node=self.name, trial=self.trial, claim=self._membership.claim)
+        return find_watched_update(self._api.board, this)
 
     def installs(self, wanted: BootSetWithEntry, parts: tuple[str, ...]) -> None:
         self._has_flag = True

@@ -371,7 +371,7 @@ class Site:
         """Judge a soak as `judge_soak` does, but with the applications' records in memory."""
         node, soak = host.node, self.api.board.rules.soak
         seen = verdicts.observe_soak(host.learned, self.scene(host), soak)
-        claim = node.membership.claim
+        claim = node.watched_update
         if seen.out_of_service or claim is None:
             return seen
         is_new = is_soak_new(self.api.board, host.name, claim)

@@ -34,6 +34,7 @@ class StoredEntry:
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
         | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
+        | {"blamed_before"}
     )
 
     node: str
@@ -63,6 +64,7 @@ class StoredEntry:
     since: Timestamp = NEVER
     failing: tuple[str, ...] = ()
     blamed: tuple[str, ...] = ()
+    blamed_before: tuple[str, ...] = ()
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
     serves: bool = False
@@ -128,6 +130,8 @@ class Trying(Entry):
     """1 in a second trial."""
     doubted: Timestamp = NEVER
     """When the node's first trial failed inconclusively. Releases up to 0.5.0 omit it."""
+    blamed_before: tuple[str, ...] = ()
+    """The digests of the applications that failed the first trial's soak."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -156,6 +160,8 @@ class Passed(Entry):
     """The digests of the applications that fail here. Nodes without the update report on them."""
     blamed: tuple[str, ...] = ()
     """Those of them that count against the update."""
+    blamed_before: tuple[str, ...] = ()
+    """As in `Trying`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

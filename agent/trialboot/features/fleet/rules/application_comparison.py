@@ -4,6 +4,9 @@ A node with the update lists the digests of its failing applications on the boar
 have run the same revisions without the update, the control group, answer with a
 `ApplicationComparisonReport`. So no node reads another's pods, and a healthy cluster writes
 nothing.
+
+What a node saw on an update that is blamed for an application excuses nothing: two kernels with
+one bug must not excuse each other.
 """
 
 from collections.abc import Iterator
@@ -11,16 +14,17 @@ from dataclasses import replace
 from hashlib import sha256
 from typing import Final
 
+from trialboot.core.boot_set import BootSet
 from trialboot.core.remembered_pods import list_application_results
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import (
     CONTROL,
     ApplicationComparisonReport,
     Entry,
-    Failed,
     Passed,
     Soaking,
 )
+from trialboot.core.status_enums import short_fingerprint
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
@@ -30,6 +34,8 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     find_kernel_release,
     is_entry_about_any_part,
     list_blamed_applications,
+    list_suspected_applications,
+    reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
 
@@ -64,10 +70,11 @@ def compare_with_nodes_without_update(
     confirmed = [
         one for one in seen.failing if one.digest in known or one.digest + update in worked
     ]
-    worse = [one for one in seen.failing if one.worked_before or one in confirmed]
+    regressed = [one for one in seen.failing if one.worked_before or one in confirmed]
+    worse = [one for one in seen.failing if one.is_suspected or one in regressed]
     blamed = [
         one
-        for one in (confirmed if is_past_stale else worse)
+        for one in (confirmed if is_past_stale else regressed)
         if not (one.has_other_cause or one.digest + update in broken)
     ]
     return replace(
@@ -78,6 +85,50 @@ def compare_with_nodes_without_update(
         failing=tuple(sorted(seen.failing, key=lambda one: one not in worse)[:MAX_FAILING]),
         blamed=tuple(sorted(one.digest for one in blamed[:MAX_FAILING])),
     )
+
+
+def withdraw_excuses_of_blamed_applications(
+    board: Board, this: OwnNodeFacts, seen: SoakObservation
+) -> SoakObservation:
+    """Return an observation in which no earlier failure hides a blamed application.
+
+    If the board blames the update before this one for it, the earlier failure says nothing at all.
+    If it blames this update, or did in the first trial, the earlier failure only shows another
+    possible cause, so the node stays at risk until the application works.
+    """
+    if not (seen.failing or seen.failed_before):
+        return seen
+    trial = this.trial
+    void = _list_blamed_on(board, this, trial.previous)
+    reports = _select_reports_on(board, this, trial.previous, trial.known_good)
+    reports += reports_for_change_parts(board, this.claim.candidate.parts) if this.claim else ()
+    suspected = {digest for each in reports for digest in list_suspected_applications(each)}
+    again = (
+        replace(one, has_other_cause=one.has_other_cause or one.digest not in void)
+        for one in seen.failed_before
+        if one.digest in suspected
+    )
+    failing = (replace(e, is_suspected=e.digest in suspected) for e in (*seen.failing, *again))
+    return replace(seen, failing=tuple(failing))
+
+
+def _select_reports_on(board: Board, this: OwnNodeFacts, *sets: BootSet | None) -> list[Entry]:
+    """Return the reports of all nodes on the updates that have led to this node's boot sets."""
+    digits = {short_fingerprint(one.fingerprint) for one in sets if one}
+    kernels = {one.release for one in sets if one}
+    own = (each for each in board.reports_by(this.node) if each.boot_set in digits)
+    parts = {part for each in own for part in each.candidate.parts}
+    return [
+        each
+        for each in board.reports
+        if list_suspected_applications(each)
+        and (find_kernel_release(each.candidate) in kernels or parts >= {*each.candidate.parts})
+    ]
+
+
+def _list_blamed_on(board: Board, this: OwnNodeFacts, *sets: BootSet | None) -> set[str]:
+    reports = _select_reports_on(board, this, *sets)
+    return {digest for each in reports for digest in list_blamed_applications(each)}
 
 
 def is_last_update_long_settled(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -128,23 +179,25 @@ def _list_results_without(
 ) -> dict[str, bool]:
     """Return how applications fared here at a time when the node surely lacked an update."""
     work, trial = this.work, this.trial
+    running = trial.running.boot_set if trial.running else None
     if this.claim and is_entry_about_any_part(report, this.claim.candidate.parts):
         past, is_stale = (
             work.before(this.claim.fingerprint),
             is_last_update_long_settled(board, this, now),
         )
+        has_it = trial.known_good and trial.known_good.fingerprint == this.claim.fingerprint
+        void = _list_blamed_on(board, this, trial.previous if has_it else trial.known_good)
         return {
             one: works
             for one, works in list_application_results(past).items()
-            if not (works and is_stale)
+            if not (is_stale if works else one in void)
         }
-    results = list_application_results(work.usual)
-    for own in board.reports_by(this.node):  # two kernels with one bug must not excuse each other
-        if isinstance(own, Passed) or (isinstance(own, Failed) and own.unwell):
-            results = {one: works for one, works in results.items() if one not in own.blamed}
+    void = _list_blamed_on(board, this, running, trial.known_good)
+    present = list_application_results(work.usual).items()
+    results = {one: works for one, works in present if works or one not in void}
     kernel = find_kernel_release(report.candidate)
-    boot_sets = (trial.running and trial.running.boot_set, trial.known_good, trial.previous)
-    if kernel and trial.running and all(one.release != kernel for one in boot_sets if one):
+    boot_sets = (running, trial.known_good, trial.previous)
+    if kernel and running and all(one.release != kernel for one in boot_sets if one):
         return {
             one: True for one, works in list_application_results(work.earlier).items() if works
         } | results

@@ -71,8 +71,10 @@ from trialboot.features.fleet.rules.reported_suspects import (
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     finalize_success_report,
+    find_resumed_success,
     is_success_still_checked,
     reset_success_age_after_crash,
+    watch_resumed_success,
 )
 from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
 from trialboot.features.fleet.rules.trial_report import (
@@ -182,7 +184,9 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
         result = reset_success_age_after_crash(result, this.reset)
     elif isinstance(result, Failed):  # the trial's record does not have the digests
         before = (
-            list_blamed_applications(each) for each in said if each.boot_set == result.boot_set
+            each.blamed_before if isinstance(each, Trying) else list_blamed_applications(each)
+            for each in said
+            if each.boot_set == result.boot_set
         )
         result = replace(result, blamed=next(before, ()))
     due = (
@@ -192,19 +196,41 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
         else narrow_failure_to_allow_candidate(result, waits),
         this.refused,
     )
-    named = (replace(entry, node=node) for entry in due if entry)
+    named = (_with_first_blame(replace(entry, node=node), said) for entry in due if entry)
     new = list(_drop_redundant_reports(board, this, said, named, now))
     reboots = (
         own_report_on_non_trial_reboot(board, node, trial, now),
         build_boot_report(board, node, trial, now),
     )
-    return merge_reports_into_entry(
-        *new, *select_still_valid_reports(said, new, board, trial, now), *filter(None, reboots)
-    )
+    kept = list(select_still_valid_reports(said, new, board, trial, now))
+    resumed = find_resumed_success(said, trial, this.claim)
+    if resumed and is_success_still_checked(resumed, board.rules, now):
+        watched = watch_resumed_success(resumed, this.observed)
+        kept = [watched if each == finalize_success_report(resumed) else each for each in kept]
+    return merge_reports_into_entry(*new, *kept, *filter(None, reboots))
+
+
+def _with_first_blame(report: Entry, said: Iterable[Entry]) -> Entry:
+    """Return the report of a second trial with the applications that have failed the first."""
+    if not (isinstance(report, Trying | Passed) and report.doubted):
+        return report
+    before = next((each for each in said if each.boot_set == report.boot_set), report)
+    if isinstance(before, Trying | Passed):
+        return replace(report, blamed_before=before.blamed_before)
+    return replace(report, blamed_before=list_blamed_applications(before))
+
+
+def find_watched_update(board: Board, this: OwnNodeFacts) -> LastTakenTurn | None:
+    """Return the update that a node watches: the last it has tried, or the one it returned to."""
+    good = this.trial.known_good
+    resumed = find_resumed_success(board.reports_by(this.node), this.trial, this.claim)
+    if not (resumed and good):
+        return this.claim
+    return LastTakenTurn(fingerprint=good.fingerprint, candidate=resumed.candidate, at=resumed.at)
 
 
 def is_soaking(board: Board, node: str, claim: LastTakenTurn | None, now: Timestamp) -> bool:
-    """Return whether a node's success with its last candidate is still soaking, or watched."""
+    """Return whether a node's success with an update is still soaking, or watched."""
     own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
     return any(
         isinstance(each, Passed)
@@ -235,12 +261,13 @@ def build_entry_for_permitted_trial(
     The result of its last claim may not be on the board yet.
     """
     told = build_own_entry(board, this, now=claim.at)
-    entry = replace(build_trial_started_report(this.trial, claim), node=this.node)
+    entry: Entry = replace(build_trial_started_report(this.trial, claim), node=this.node)
     before = (
         [each for each in told.all_reports if not is_report_on_non_trial_reboot(each)]
         if told
         else []
     )
+    entry = _with_first_blame(entry, before)
     turn = (
         [new_control_plane_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
     )

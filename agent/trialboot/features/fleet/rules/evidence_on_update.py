@@ -182,6 +182,12 @@ def list_blamed_applications(report: Entry) -> tuple[str, ...]:
     return report.blamed if isinstance(report, Passed | Failed) else ()
 
 
+def list_suspected_applications(report: Entry) -> tuple[str, ...]:
+    """Return the digests that a report holds against its change, or did in its first trial."""
+    before = report.blamed_before if isinstance(report, Trying | Passed) else ()
+    return tuple(sorted({*list_blamed_applications(report), *before}))
+
+
 def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts; a deleted node's turn as inconclusive."""
     return tuple(

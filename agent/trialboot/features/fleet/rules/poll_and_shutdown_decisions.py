@@ -14,6 +14,7 @@ from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.application_comparison import (
     compare_with_nodes_without_update,
     is_last_update_long_settled,
+    withdraw_excuses_of_blamed_applications,
 )
 from trialboot.features.fleet.rules.bad_soak import (
     why_bad_soak_rolls_back,
@@ -24,6 +25,7 @@ from trialboot.features.fleet.rules.board_entry import (
     OwnNodeFacts,
     build_entry_for_permitted_trial,
     build_own_entry,
+    find_watched_update,
     is_soaking,
 )
 from trialboot.features.fleet.rules.board_poll import (
@@ -106,12 +108,12 @@ def must_reserve_turn(
 def must_read_pods_for_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a poll needs this node's pods, because it soaks or watches a change."""
     after = board.with_entry(this.node, build_own_entry(board, this, now=now))
-    return is_soaking(after, this.node, this.claim, now)
+    return is_soaking(after, this.node, find_watched_update(after, this), now)
 
 
 def has_soaked(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
-    """Return whether this node has run its last update in service for the time of a soak."""
-    last = _list_successes(board, this.node, this.claim)
+    """Return whether this node has run the watched update in service for the time of a soak."""
+    last = _list_successes(board, this.node, find_watched_update(board, this))
     return any(e.boot and seconds_between(e.at, now) >= board.rules.soak for e in last)
 
 
@@ -142,12 +144,12 @@ def decide_poll(
     )
     if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
         this = replace(this, observed=None)
-    elif this.claim and this.observed:
+    elif this.observed and (watched := find_watched_update(board, this)):
         seen = compare_with_nodes_without_update(
             board,
-            this.claim.candidate,
-            this.observed,
-            is_past_stale=is_last_update_long_settled(board, this, now),
+            watched.candidate,
+            withdraw_excuses_of_blamed_applications(board, this, this.observed),
+            is_past_stale=watched != this.claim or is_last_update_long_settled(board, this, now),
         )
         this = replace(this, observed=seen)
     found = decide_entry_and_permission(board, this, now=now)

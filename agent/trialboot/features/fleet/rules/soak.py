@@ -4,12 +4,13 @@ The soak runs in one boot, from the first poll at which the node is in service. 
 confirms nothing, so its silence holds the fleet. After its confirmation a node keeps watching.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Final, TypeVar
 
-from trialboot.core.rollout.board import Board, BoardSettings
-from trialboot.core.rollout.board_entries import Passed, Proven, Soaking, Stalled
+from trialboot.core.rollout.board import Board, BoardSettings, LastTakenTurn
+from trialboot.core.rollout.board_entries import Entry, Passed, Proven, Soaking, Stalled
 from trialboot.core.status_enums import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.how_boots_ended import BootEnd
@@ -40,6 +41,8 @@ class FailingApplication:
     awaits_volume: bool = False
     is_crash: bool = False
     """`digest` and `worked_before` are about running without crashes."""
+    is_suspected: bool = False
+    """The board has blamed its failure on this update, or on a neighbouring one of this node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,6 +60,8 @@ class SoakObservation:
     working: tuple[str, ...] = ()
     """The digests of the applications that work or are steady, and the names of working agents."""
     failing: tuple[FailingApplication, ...] = ()
+    failed_before: tuple[FailingApplication, ...] = ()
+    """Those that also failed on this node before the update. That usually excuses them."""
     blamed: tuple[str, ...] = ()
     """As in `Passed`. `compare_with_nodes_without_update` sets it, and `risk`."""
     risk: str = ""
@@ -117,6 +122,28 @@ def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Repor
 def finalize_success_report(report: Proven) -> Proven:
     """Return a success without what only a node that still watches it could withdraw."""
     return replace(report, rechecked=report.idle, unwell=False, why="", failing=())
+
+
+def find_resumed_success(
+    own: Iterable[Entry], trial: Trial, claim: LastTakenTurn | None
+) -> Proven | None:
+    """Return a node's success with the update that it has returned to; None if there is none."""
+    good = trial.known_good
+    if not (claim and good) or claim.fingerprint == good.fingerprint:
+        return None
+    digits = "" if _why_change_not_running(trial) else short_fingerprint(good.fingerprint)
+    successes = (e for e in own if isinstance(e, Proven) and e.at > trial.forgiven_at)
+    return next((each for each in successes if digits and each.boot_set == digits), None)
+
+
+def watch_resumed_success(report: Proven, seen: SoakObservation | None) -> Proven:
+    """Return a success after one more poll of a node that has returned to it.
+
+    Failing applications make the node unhealthy. It does not roll back a second time in a row.
+    """
+    if seen is None:
+        return report
+    return replace(_with_failing_applications(report, seen), unwell=bool(seen.risk), why=seen.risk)
 
 
 def reset_success_age_after_crash(report: Passed, reset: BootEnd | None) -> Passed:

@@ -83,8 +83,8 @@ def check_workloads_during_soak(
     is_vacant = usual is not None and not (had or load)
     before = list_application_results(usual)
     failing = (
-        *_list_new_failures(present, before, baseline.passed),
-        *_list_new_crashes(present, before, baseline.passed, now, booted),
+        *_list_failures(present, before, baseline.passed),
+        *_list_crashes(present, before, baseline.passed, now, booted),
     )
     resources = [one for one in baseline.resources if not item_matches_any_pattern(one, ignored)]
     # The baseline of a trial lacks the workloads that it has left to the soak.
@@ -113,7 +113,8 @@ def check_workloads_during_soak(
             *(one.crash_digest for one in present if one.is_steady),
             *(one.name for one in list_working_agents(view, patience, now)),
         ),
-        failing=failing,
+        failing=tuple(one for one in failing if before.get(one.digest, True)),
+        failed_before=tuple(one for one in failing if not before.get(one.digest, True)),
     )
 
 
@@ -166,18 +167,18 @@ def _describe_missing_work(load: Collection[Application], usual: Collection[Appl
     return ""
 
 
-def _list_new_failures(
+def _list_failures(
     present: Mapping[Application, list[NodePod]],
     before: Mapping[str, bool],
     passed: Collection[str],
 ) -> Iterator[FailingApplication]:
-    """Yield the applications that fail, unless they did so on this node before the update.
+    """Yield the applications that fail.
 
     Single tasks fail on any kernel, so they count only until some application has worked here.
     """
     has_worked = bool(passed) or any(one.works for one in present)
     for one, pods in present.items():
-        if one.works or before.get(one.digest) is False or (one.is_task and has_worked):
+        if one.works or (one.is_task and has_worked):
             continue
         lack = why_workload_excused(
             BaselineWorkload(name=one.name, revision=pods[0].revision), pods
@@ -185,26 +186,26 @@ def _list_new_failures(
         yield FailingApplication(
             name=one.name,
             digest=one.digest,
-            worked_before=one.digest in before,
+            worked_before=before.get(one.digest, False),
             has_other_cause=bool(lack) or one.digest in passed,
             awaits_volume=one.has_volumes and all(map(_has_only_uncreated_containers, pods)),
         )
 
 
-def _list_new_crashes(
+def _list_crashes(
     present: Mapping[Application, list[NodePod]],
     before: Mapping[str, bool],
     passed: Collection[str],
     now: Timestamp,
     booted: Timestamp,
 ) -> Iterator[FailingApplication]:
-    """Yield the applications that have just crashed, unless they did so before the update too."""
+    """Yield the applications that have just crashed."""
     for one, pods in present.items():
-        if one.has_just_crashed and before.get(one.crash_digest) is not False:
+        if one.has_just_crashed:
             yield FailingApplication(
                 name=one.name,
                 digest=one.crash_digest,
-                worked_before=one.crash_digest in before,
+                worked_before=before.get(one.crash_digest, False),
                 has_other_cause=one.crash_digest in passed
                 or max(count_recent_crashes(pod, now, booted) for pod in pods) == 1,
                 is_crash=True,

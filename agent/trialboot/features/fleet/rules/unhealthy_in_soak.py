@@ -3,7 +3,7 @@
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import Entry, Proven, Soaking, Stalled
 from trialboot.features.fleet.rules.application_comparison import compare_with_nodes_without_update
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
 
 
 def describe_soak_trouble(report: Entry) -> str:
@@ -15,8 +15,9 @@ def describe_soak_trouble(report: Entry) -> str:
 
 
 def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
-    """Return `LastBoardAnswer.soak_trouble`: the trouble with this node's last tried update."""
-    tried = this.claim.candidate if this.claim else None
+    """Return `LastBoardAnswer.soak_trouble`: the trouble with this node's watched update."""
+    watched = find_watched_update(board, this)
+    tried = watched.candidate if watched else None
     reports = (each for each in board.reports_by(this.node) if each.candidate == tried)
     trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
     if trouble and tried and this.observed:  # the board has no names before the soak ends

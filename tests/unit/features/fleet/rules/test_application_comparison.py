@@ -7,14 +7,21 @@ import pytest
 from tests.unit.core.checks.cluster_views import view
 from tests.unit.features.fleet.rules.applications import BASELINE, FALL, apps, broken
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, this_node, waiting_node
-from tests.unit.features.fleet.rules.own_entries import SOUND
+from tests.unit.features.fleet.rules.own_entries import SOUND, TRYING
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled, Trying
+from trialboot.core.trial.events import Recalled
+from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.features.fleet.rules.application_comparison import (
     MAX_FAILING,
     build_comparison_report,
+)
+from trialboot.features.fleet.rules.board_entry import (
+    build_entry_for_permitted_trial,
+    find_watched_update,
 )
 from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_settings import SHIPPED
@@ -24,10 +31,12 @@ from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_shutdown,
     has_soaked,
     is_soak_new,
+    must_read_pods_for_soak,
 )
 from trialboot.features.fleet.rules.soak import boot_id_on_board
 from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
 from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
 
 NOW = at(100)
 WORKED, BROKEN = (
@@ -140,6 +149,93 @@ def test_only_what_ran_without_the_update_is_a_control(this, part, counts):
 def test_two_kernels_with_one_bug_do_not_excuse_each_other(own):
     found = board(replace(own, blamed=ASKING.failing), replace(ASKING, node="a", candidate=NEXT))
     assert not build_comparison_report(found, this_node(BLESSED, work=WORK), NOW).broken
+
+
+(DB,) = ASKING.failing
+PREVIOUS = replace(NEW, parts=(f"kernel {BLESSED.previous.release} #1",))
+FAILED = SOAKING.as_kind(Failed, node="a", blamed=(DB,), boot_set="other")
+
+
+def test_failure_on_a_kernel_that_another_node_blames_is_no_answer():
+    running = replace(NEW, parts=(f"kernel {BLESSED.known_good.release} #1",))
+    found = board(replace(FAILED, candidate=running), replace(ASKING, node="b", candidate=NEXT))
+    assert build_comparison_report(found, this_node(BLESSED, work=WORK), NOW) is None
+
+
+@pytest.mark.parametrize(("blamed", "answer"), [((), 1), ((DB,), None)])
+def test_past_on_a_blamed_kernel_is_no_answer(blamed, answer):
+    found = board(replace(FAILED, candidate=PREVIOUS, blamed=blamed), replace(ASKING, node="b"))
+    this = this_node(BLESSED, work=replace(WORK, earlier=BROKEN))
+    report = build_comparison_report(found, this, NOW)
+    assert (report and len(report.broken)) == answer
+
+
+def test_past_on_a_blamed_kernel_excuses_nothing():
+    earlier = replace(FAILED, candidate=PREVIOUS)
+    alone = canary(PASSED, earlier, past=BROKEN)
+    assert (alone.unwell, alone.blamed) == (True, ())
+    assert canary(alone, earlier, control("b", WORKED, ASKING), past=BROKEN).blamed == (DB,)
+
+
+def test_blame_of_an_unrelated_kernel_withdraws_no_excuse():
+    assert canary(PASSED, replace(FAILED, candidate=NEXT), past=BROKEN) == PASSED
+
+
+def test_application_that_failed_the_first_trial_keeps_the_node_at_risk_in_the_second():
+    second = TRYING.as_kind(Trying, doubts=1, doubted=at(5), blamed_before=(DB,))
+    found = canary(canary(second, past=BROKEN, now=at(60)), past=BROKEN, now=at(60))
+    found = canary(found, YES, past=BROKEN)
+    assert (type(found), found.why, found.blamed) == (Proven, f"{FALL}d", ())
+    assert not canary(found, failing="", past=BROKEN).unwell
+
+
+def test_second_trial_remembers_what_has_failed_the_first():
+    doubt = Recalled(
+        at=at(60), fingerprint=CLAIM.fingerprint, why="x", in_soak=True, in_doubt=True
+    )
+    trial = step(BLESSED, doubt, TrialSettings(armed=True)).trial
+    failed = poll(this_node(trial), replace(SOAKING, blamed=(DB,)))
+    second = build_entry_for_permitted_trial(
+        shipped(failed), this_node(trial), replace(CLAIM, at=NOW)
+    )
+    assert second.blamed_before == (DB,)
+    assert poll(this_node(trial), second).blamed == (DB,), "the reboot was called off"
+
+
+LATER = replace(CLAIM, fingerprint="given up", candidate=NEXT, at=at(70))
+
+
+def returned(*entries, failing="d", trial=BLESSED, now=NOW):
+    """Return the entry of a node that is back on its earlier update."""
+    pods = view(*broken(failing), gpus=2)
+    seen = check_workloads_during_soak(
+        pods, BASELINE, usual=WORKED, ignored=(), soak=1800, now=NOW
+    )
+    return poll(this_node(trial, claim=LATER, observed=seen), *entries, now=now)
+
+
+def test_node_watches_the_update_that_it_has_returned_to():
+    this = this_node(BLESSED, claim=LATER)
+    assert find_watched_update(shipped(PASSED), this).fingerprint == CLAIM.fingerprint
+    assert must_read_pods_for_soak(shipped(PASSED), this, NOW)
+    found = returned(PASSED)
+    assert (type(found), found.unwell, found.failing, found.blamed) == (Proven, True, (DB,), ())
+    assert find_own_soak_trouble(shipped(found), this) == f"{FALL}d"
+    assert poll(this, found) == found
+    assert returned(found, YES) == replace(found, blamed=(DB,))
+    assert returned(found, failing="") == PASSED
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"now": "2026-01-17T00:00:00Z"},
+        {"trial": replace(BLESSED, forgiven_at=at(80))},
+        {"trial": replace(BLESSED, judged=None)},
+    ],
+)
+def test_that_watch_ends_with_time_or_retry_and_needs_a_verdict(change):
+    assert not returned(returned(PASSED), **change).unwell
 
 
 def test_applications_pass_only_after_the_time_of_this_updates_soak():
