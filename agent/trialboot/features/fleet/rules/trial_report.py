@@ -39,6 +39,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     count_inconclusive_failures,
     find_kernel_release,
     is_confirmed_success,
+    list_blamed_applications,
 )
 from trialboot.features.fleet.rules.reported_suspects import limit_report_to_suspects
 from trialboot.features.fleet.rules.soak import (
@@ -138,6 +139,7 @@ def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry |
         shared=failed.is_shared,
         serves=failed.is_shared and trial.phase is not Phase.STRANDED,
         doubts=doubts,
+        blamed=list_blamed_applications(entry),
         local=bool(doubts) and any(map(is_finding_specific_to_node_pool, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
         unwell=is_last

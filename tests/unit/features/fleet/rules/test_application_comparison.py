@@ -159,7 +159,7 @@ FAILED = SOAKING.as_kind(Failed, node="a", blamed=(DB,), boot_set="other")
 def test_failure_on_a_kernel_that_another_node_blames_is_no_answer():
     running = replace(NEW, parts=(f"kernel {BLESSED.known_good.release} #1",))
     found = board(replace(FAILED, candidate=running), replace(ASKING, node="b", candidate=NEXT))
-    assert build_comparison_report(found, this_node(BLESSED, work=WORK), NOW) is None
+    assert not build_comparison_report(found, this_node(BLESSED, work=WORK), NOW).broken
 
 
 @pytest.mark.parametrize(("blamed", "answer"), [((), 1), ((DB,), None)])
@@ -193,13 +193,14 @@ def test_second_trial_remembers_what_has_failed_the_first():
     doubt = Recalled(
         at=at(60), fingerprint=CLAIM.fingerprint, why="x", in_soak=True, in_doubt=True
     )
-    trial = step(BLESSED, doubt, TrialSettings(armed=True)).trial
+    trial = step(BLESSED, doubt, TrialSettings(armed=True, second_trial=True)).trial
     failed = poll(this_node(trial), replace(SOAKING, blamed=(DB,)))
     second = build_entry_for_permitted_trial(
         shipped(failed), this_node(trial), replace(CLAIM, at=NOW)
     )
     assert second.blamed_before == (DB,)
     assert poll(this_node(trial), second).blamed == (DB,), "the reboot was called off"
+    assert poll(this_node(trial, claim=None), failed).blamed == (DB,), "it outlasts the turn"
 
 
 LATER = replace(CLAIM, fingerprint="given up", candidate=NEXT, at=at(70))
