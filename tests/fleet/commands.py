@@ -12,11 +12,9 @@ from tests.fakes.folder import Clock, folder_host, write
 from tests.fleet.member import Member
 from trialboot.cli.kured import kured_command
 from trialboot.cli.may_reboot import may_reboot_command
-from trialboot.core.rollout.armed_update import find_fleet_refusal
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.host.host import Host
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.state_json import build_state_json
 from trialboot.writers import reboot_required_file
 
 
@@ -64,28 +62,6 @@ class CommandMember(Member):
     def _answer(self, *words: Any, **_: Any) -> str:
         if words[3] == "LookAtBoard":
             self.poll(reserve=self._host.exists(REBOOT_INTENT), was_yes=True)
-        return json.dumps(build_state_json(self._list_sources())) if words[3] == "Status" else ""
-
-    def _list_sources(self) -> StateFileInputs:
-        trial, asked, is_member = self.trial, self.asked, self.membership.seen
-        no_permission = find_fleet_refusal(trial, asked, seen=is_member)
-        return StateFileInputs(
-            at=self._agenda.timestamp(),
-            mode="armed",
-            trial=trial,
-            next_boot=self.next_boot,
-            behind=self.behind,
-            asked=asked,
-            is_member=is_member,
-            no_permission=no_permission,
-            against_reboot=reboot_obstacles(
-                trial,
-                self.next_boot,
-                package_run="",
-                unfinished=bool(self.decision.todo),
-                stale=False,
-                no_permission=no_permission,
-                armed=True,
-                reboot_waits=asked.reboot_waits if asked else "",
-            ),
-        )
+        if words[3] != "Status":
+            return ""
+        return json.dumps(build_state_json(self._list_facts(self.asked)))

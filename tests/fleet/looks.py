@@ -10,6 +10,7 @@ from trialboot.config import Config
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import TrialbootError
 from trialboot.core.record_codec import stored_class_name
+from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -73,6 +74,10 @@ class Looks:
     def on_worker_ended(self) -> None:
         """End with the daemon, at shutdown."""
         self._has_ended = True
+
+    @property
+    def last_answer(self) -> LastBoardAnswer | None:
+        return self._looks.last_answer
 
     @property
     def refusal(self) -> FleetRefusal | None:

@@ -17,6 +17,7 @@ from tests.unit.core.trial.samples import target
 from trialboot.cluster.api import STRATEGIC, ApiClient
 from trialboot.config import read_config
 from trialboot.core.errors import ClusterError, HostError
+from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardUpdate,
@@ -117,13 +118,13 @@ class Machine(Node):
         self._looks.on_worker_ended()
 
     def may_reboot(self, *, reserve: bool = False) -> bool:
-        if not self._is_reboot_useful_and_safe(None):
+        if not (candidate_if_armed(self.trial) or self.trial.wants_reboot):
             return False
         self._looks.poll()
         if reserve and not self._looks.refusal:
             request_records.REBOOT_INTENT.save(self.host, self.host.timestamp())
             self._looks.poll()
-        return self._is_reboot_useful_and_safe(self._looks.refusal)
+        return self._is_reboot_useful_and_safe(self._looks.last_answer)
 
     def is_reboot_required(self) -> bool:
         return self.host.exists(reboot_required_file.FLAG)

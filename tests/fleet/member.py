@@ -17,7 +17,6 @@ from trialboot.core.checks.application_health import update_known_workloads
 from trialboot.core.remembered_pods import KnownWorkloads, list_application_results
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
-    find_fleet_refusal,
     wanted_update_as_named_on_board,
 )
 from trialboot.core.rollout.board import (
@@ -35,7 +34,7 @@ from trialboot.core.rollout.board_entries import (
     Soaking,
 )
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.status_enums import BoardAnswer, BoardReportKind, FleetRefusal
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
@@ -160,11 +159,11 @@ class Member(Node):
             return False
         self._api.count_days_with_update(now)
         asked = self.poll(reserve=reserve)
-        quorum = FleetRefusal(asked.quorum_waits) if asked.quorum_waits else None
-        if refusal := find_fleet_refusal(self.trial, asked, seen=True) or quorum:
+        is_yes = self._is_reboot_useful_and_safe(asked)
+        if self._list_facts(asked).no_permission or asked.quorum_waits:
             has_failed = asked.permission.answer is BoardAnswer.FAILED
             self._api.refused[kind] = now + (6 * HOUR if has_failed else 9 * MINUTE)
-        return self._is_reboot_useful_and_safe(refusal)
+        return is_yes
 
     def is_reboot_required(self) -> bool:
         has_flag = self._has_flag or self.is_reboot_requested

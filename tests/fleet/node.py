@@ -22,15 +22,16 @@ from trialboot.core.rollout.turn_at_shutdown import (
     ShutdownFacts,
     decide_candidate_at_shutdown,
 )
-from trialboot.core.status_enums import FleetRefusal, Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Event, Judgement, Recalled, SnapshotTaken
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.next_boot_summary import NextBoot, make_booted_event
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.queries.may_reboot import list_reboot_holds
 from trialboot.core.trial.queries.next_reboot import will_next_boot_set_differ
 from trialboot.core.trial.queries.pending_update import PendingUpdate, track_pending_update
+from trialboot.core.trial.queries.reboot_holds import classify_reasons_against_reboot
 from trialboot.core.trial.state import Decision, Trial, desired_loader_state
 from trialboot.core.trial.state_machine.probation_one_shot import (
     snapshot_after_probation_one_shot_ended,
@@ -202,19 +203,25 @@ class Node(ABC):
     @abstractmethod
     def _ask_at_shutdown(self) -> LastBoardAnswer | None: ...
 
-    def _is_reboot_useful_and_safe(self, refusal: FleetRefusal | None) -> bool:
-        trial, next_boot = self.trial, self.next_boot
-        if will_next_boot_set_differ(trial, next_boot, no_permission=refusal) is not True:
-            return False
-        unfinished = bool(self.decision.todo)
-        return not reboot_obstacles(
-            trial,
-            next_boot,
-            package_run="",
-            unfinished=unfinished,
-            stale=False,
-            no_permission=refusal,
+    def _list_facts(self, asked: LastBoardAnswer | None) -> StateFileInputs:
+        """Return what this node's daemon knows. All that follows from it is the product's."""
+        return StateFileInputs(
+            at=self._agenda.timestamp(),
+            mode="armed",
+            trial=self.trial,
+            next_boot=self.next_boot,
+            unfinished=bool(self.decision.todo),
+            behind=self.behind,
+            asked=asked,
+            is_member=self.membership.seen,
         )
+
+    def _is_reboot_useful_and_safe(self, asked: LastBoardAnswer | None) -> bool:
+        facts = self._list_facts(asked)
+        differs = will_next_boot_set_differ(
+            self.trial, self.next_boot, no_permission=facts.no_permission
+        )
+        return differs is True and not classify_reasons_against_reboot(list_reboot_holds(facts))
 
     def _is_waiting(self) -> bool:
         membership = self.membership

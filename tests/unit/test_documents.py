@@ -20,7 +20,8 @@ from trialboot.config import Config
 from trialboot.core import errors
 from trialboot.core.errors import TrialbootError
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.status_enums import Phase, ProtectionLevel
+from trialboot.core.status_enums import Phase, ProtectionLevel, RebootRefusal
+from trialboot.core.trial.queries.reboot_holds import REBOOT_HOLDS
 from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal_logging
 from trialboot.features.doctor.rules.diagnosis import ROWS
@@ -156,6 +157,20 @@ def test_documented_metrics_table_matches_code() -> None:
     )
     table = f"| metric | labels | says |\n|---|---|---|\n{rows}"
     compare_block(ROOT / "docs/operations/metrics.md", "metrics", table)
+
+
+def test_documented_holds_of_a_reboot_match_code() -> None:
+    def link(alerts: str) -> str:
+        return ", ".join(f"[{name}](alerts.md#{name.lower()})" for name in alerts.split(", "))
+
+    codes = {RebootRefusal.OTHER: "1", RebootRefusal.NONE: "0"}
+    rows = "".join(
+        f"| `{one.name}` | {one.meaning} | {codes.get(one.refusal, '3')} | {one.ends_with} "
+        f"| {link(one.alert)} | {one.overruled_by} |\n"
+        for one in REBOOT_HOLDS
+    )
+    head = "| hold | means | exit code | ends with | alert | overruled by |\n" + "|---" * 6 + "|"
+    compare_block(ROOT / "docs/operations/kured.md", "holds", f"{head}\n{rows}")
 
 
 def test_every_journal_message_id_is_documented() -> None:

@@ -24,13 +24,12 @@ from trialboot.core.checks.accepted_losses import ignore_patterns_for_losses
 from trialboot.core.checks.network.pings import baseline_lines_for_pings
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.sample.network_facts import empty_if_unknown
-from trialboot.core.status_enums import FleetRefusal, Outcome
+from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Verdict
-from trialboot.features.fleet.stored_board_answers import read_fleet_refusal
+from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.features.load_test.verdict import (
     add_notes_on_bpf_verifier_limit,
     verify_with_load_test,
@@ -42,6 +41,7 @@ from trialboot.host.host import Host
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.records import accepted_loss_records, trial_records
 from trialboot.records.baseline_records import BASELINES
+from trialboot.records.fleet_records import load_fleet_membership
 from trialboot.report import state_json as report
 from trialboot.report.common_screen_rows import format_mm_ss
 from trialboot.report.metrics import render_metrics_page
@@ -174,16 +174,14 @@ def compute_state_without_daemon(host: Host) -> StateJson:
     next_boot = take_snapshot_and_read_next_boot(host, trial)
     config = read_config(host)
     # A FleetLock server is only asked at shutdown.
-    no_permission = None if config.fleet.lock else read_fleet_refusal(host, trial)
-    return _build_state_from_next_boot(host, str(config.mode), trial, next_boot, no_permission)
+    is_member = not config.fleet.lock and load_fleet_membership(host).seen
+    return _build_state_from_next_boot(
+        host, str(config.mode), trial, next_boot, is_member=is_member
+    )
 
 
 def _build_state_from_next_boot(
-    host: Host,
-    mode: str,
-    trial: Trial,
-    next_boot: NextBoot | None,
-    no_permission: FleetRefusal | None = None,
+    host: Host, mode: str, trial: Trial, next_boot: NextBoot | None, *, is_member: bool = False
 ) -> StateJson:
     """Return the state with this next-boot summary, as if no package manager ran."""
     return report.build_state_json(
@@ -192,15 +190,8 @@ def _build_state_from_next_boot(
             mode=mode,
             trial=trial,
             next_boot=next_boot,
-            against_reboot=reboot_obstacles(
-                trial,
-                next_boot,
-                package_run="",
-                unfinished=False,
-                stale=False,
-                no_permission=no_permission,
-                without_change=read_config_ignoring_errors(host).may_reboot.without_change,
-            ),
-            no_permission=no_permission,
+            without_change=read_config_ignoring_errors(host).may_reboot.without_change,
+            asked=read_last_fleet_answer(host) if is_member else None,
+            is_member=is_member,
         )
     )

@@ -19,11 +19,10 @@ from trialboot.cli.refresh_daemon_state import (
     read_state_after_board_poll,
     read_state_with_rate_limited_board_poll,
 )
-from trialboot.core.drain_blockers import LOOK_LATER, must_pause_after_blocked_drain
+from trialboot.core.drain_blockers import LOOK_LATER
 from trialboot.core.errors import HostError
-from trialboot.core.rollout.board_answer_age import has_permission_expired
-from trialboot.core.status_enums import BoardAnswer, Phase
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.status_enums import BoardAnswer, Phase, RebootRefusal
+from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host
 from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
 from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
@@ -70,38 +69,13 @@ def kured_command(
 def _read_for_sentinel(host: Host, read: Callable[[], StateJson]) -> StateJson:
     """Return the sentinel's answer after a poll, if one is due."""
     state = read_state_with_rate_limited_board_poll(host, read)
-    state, seen_at = (
-        decide_kured_sentinel_answer(state, host.timestamp()),
-        state["cluster"]["seen_at"],
-    )
+    answer, seen_at = state["may_reboot"], state["cluster"]["seen_at"]
+    if answer["answer"] and answer["drain_waits"]:
+        return with_reasons_against_reboot(state, *answer["drain_waits"])
     is_old = seen_at and abs(seconds_between(seen_at, host.timestamp())) >= LOOK_LATER
-    if state["may_reboot"]["answer"] and is_old:  # nothing else tells the node of kured's drain
+    if answer["answer"] and is_old:  # nothing else tells the node of kured's drain
         with suppress(HostError):
             call_daemon(host, "LookAtNode")
-    return state
-
-
-def decide_kured_sentinel_answer(state: StateJson, now: Timestamp) -> StateJson:
-    """Answer as `decide_if_kured_should_reboot` does, but no if a drain would be in vain."""
-    if not state["may_reboot"]["answer"]:
-        return state
-    drain = state["cluster"]["blocked_drain"]
-    if drain and must_pause_after_blocked_drain(drain["kured_at"], now):
-        return with_reasons_against_reboot(
-            state, "this node's drain is blocked, so other nodes go first"
-        )
-    fleet = state["fleet"]
-    if (
-        fleet
-        and fleet["at"]
-        and fleet["answer"] == BoardAnswer.GO
-        and state["phase"] == Phase.ARMED
-    ):
-        age = seconds_between(fleet["at"], now)
-        if has_permission_expired(spacing=fleet["spacing"], age=age):
-            return with_reasons_against_reboot(
-                state, "this node offers its reboot again after its next poll"
-            )
     return state
 
 
@@ -115,7 +89,8 @@ def decide_if_kured_should_reboot(state: StateJson, *, is_requested: bool) -> St
 
     Such a request waits with a change that will get its turn, but not with one that has failed.
     """
-    if state["may_reboot"]["answer"]:
+    is_turn = state["may_reboot"]["refusal"] == RebootRefusal.TURN
+    if state["may_reboot"]["answer"] or (is_turn and state["phase"] != Phase.ARMED):
         is_of_use = is_requested or (state["next"] and state["next"]["boots_another"])
         return state if is_of_use else with_reasons_against_reboot(state, CHANGES_NOTHING)
     fleet = state["fleet"]

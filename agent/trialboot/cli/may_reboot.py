@@ -20,7 +20,7 @@ from trialboot.core.rollout.may_reboot_polls import (
     count_may_reboot_poll,
     is_may_reboot_polled,
 )
-from trialboot.core.status_enums import BoardAnswer, Phase, RebootRefusal
+from trialboot.core.status_enums import Phase, RebootRefusal
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.host import Host
 from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
@@ -28,7 +28,7 @@ from trialboot.records.may_reboot_records import QUESTIONS
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.report import screen_frame
 from trialboot.report.older_state_files import add_missing_state_keys
-from trialboot.report.state_json_types import FleetJson, StateJson
+from trialboot.report.state_json_types import StateJson
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. Only a control plane node polls so often."""
@@ -58,12 +58,12 @@ def print_may_reboot_answer(state: StateJson, *, as_json: bool = False) -> None:
     print_text_or_json(lines, state["may_reboot"], for_tools=as_json)
 
 
-def with_reasons_against_reboot(
-    state: StateJson, *reasons: str, refusal: RebootRefusal = RebootRefusal.OTHER
-) -> StateJson:
+def with_reasons_against_reboot(state: StateJson, *reasons: str) -> StateJson:
     """Return the state with these reasons against a reboot instead of its own."""
-    kind = str(refusal if reasons else RebootRefusal.NONE)
-    return {**state, "may_reboot": {"answer": not reasons, "reasons": [*reasons], "refusal": kind}}
+    answer = state["may_reboot"].copy()
+    answer["answer"], answer["reasons"], answer["holds"] = not reasons, [*reasons], {}
+    answer["refusal"] = str(RebootRefusal.OTHER if reasons else RebootRefusal.NONE)
+    return {**state, "may_reboot": answer}
 
 
 def _ask(host: Host, *, reserve: bool) -> StateJson:
@@ -88,10 +88,7 @@ def _ask(host: Host, *, reserve: bool) -> StateJson:
 def confirm_and_reserve_turn(
     host: Host, state: StateJson, read: Callable[[], StateJson], *, reserve: bool
 ) -> StateJson:
-    """Check a yes against the other control plane nodes, and reserve the turn if that is wanted.
-
-    Return the state after that: a no if either fails.
-    """
+    """Return the state after a poll that is recent enough, with a reserved turn if wanted."""
     began, end = host.timestamp(), host.monotonic() + RESERVE_PATIENCE
     while _needs_poll(state, began, reserve=reserve):
         if host.monotonic() >= end:
@@ -108,48 +105,29 @@ def confirm_and_reserve_turn(
     if reserve and host.exists(REBOOT_INTENT):  # a later poll must not reserve for nobody
         with suppress(StoreError):
             REBOOT_INTENT.remove(host)
-    why = (fleet := state["fleet"]) and (fleet["quorum_waits"] or _why_blind(state, fleet))
-    if why and state["may_reboot"]["answer"]:
-        return with_reasons_against_reboot(state, why, refusal=RebootRefusal.TURN)
     return state
 
 
-def _why_blind(state: StateJson, fleet: FleetJson) -> str:
-    """Return why a node without an update waits for the API server: it may be broken itself."""
-    is_voluntary = state["phase"] != Phase.ARMED and not (state["broken"] or state["wants_reboot"])
-    if state["mode"] == "armed" and is_voluntary and fleet["answer"] == BoardAnswer.AWAY:
-        return f"whether other nodes are broken is not known: {fleet['why']}"
-    return ""
-
-
 def _needs_poll(state: StateJson, now: Timestamp, *, reserve: bool) -> bool:
-    """Return whether an answer lacks a look at the control plane, or a reservation.
+    """Return whether an answer rests on too old a poll, or lacks a reservation.
 
     `now` is the time of the question, so that a slow poll still counts.
     """
-    fleet = state["fleet"]
+    fleet, answer, is_armed = state["fleet"], state["may_reboot"], state["phase"] == Phase.ARMED
     if not fleet:
         return False
-    is_stale = fleet["control_plane"] and not (
-        fleet["at"] and -FRESH < seconds_between(fleet["at"], now) < PAUSE
-    )
-    if not state["may_reboot"]["answer"]:
-        return reserve and is_stale and bool(fleet["quorum_waits"])  # it may be drained already
     if not fleet["at"]:  # the node's role is not known; with a candidate the daemon has polled
-        return bool(state["phase"] != Phase.ARMED)
-    if is_stale or _may_have_missed_broken_nodes(state, fleet, now, reserve=reserve):
+        return answer["answer"] and not is_armed
+    age = seconds_between(fleet["at"], now)
+    is_stale = fleet["control_plane"] and not -FRESH < age < PAUSE
+    if not answer["answer"] and (is_armed or answer["refusal"] != RebootRefusal.TURN):
+        return reserve and is_stale and bool(fleet["quorum_waits"])  # it may be drained already
+    # Without an update a node polls once a day, and may have missed nodes that are broken.
+    is_old = abs(age) >= (FRESH if reserve else max(FRESH, fleet["spacing"]))
+    if is_stale or (is_old and not is_armed and not state["broken"]):
         return True
-    wants_turn = reserve and fleet["must_reserve"] and not fleet["quorum_waits"]
-    return bool(wants_turn) and not _is_recent(fleet["reserved_at"], now)
-
-
-def _may_have_missed_broken_nodes(
-    state: StateJson, fleet: FleetJson, now: Timestamp, *, reserve: bool
-) -> bool:
-    """Return whether a yes rests on an old poll. Without an update, a node polls once a day."""
-    lasts = FRESH if reserve else max(FRESH, fleet["spacing"])
-    is_old = fleet["at"] is not None and abs(seconds_between(fleet["at"], now)) >= lasts
-    return is_old and state["phase"] != Phase.ARMED and not state["broken"]
+    wants_turn = reserve and answer["answer"] and fleet["must_reserve"]
+    return wants_turn and not _is_recent(fleet["reserved_at"], now)
 
 
 def _is_recent(at: Timestamp | None, now: Timestamp) -> bool:

@@ -12,7 +12,7 @@ from trialboot.core.rollout.board_answer_age import (
     SENTINEL_PATIENCE,
     sentinel_poll_interval,
 )
-from trialboot.core.status_enums import Phase
+from trialboot.core.status_enums import Phase, RebootRefusal
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.host import Host
 from trialboot.report import state_file
@@ -97,8 +97,7 @@ def _read_state_after_poll(
 def _last_board_poll_time_if_waiting(state: StateJson) -> Timestamp | None:
     """Return when the fleet was asked about a reboot that waits; None if none does."""
     fleet = state["fleet"]
-    is_held = fleet and (fleet["return_waits"] or fleet["reboot_waits"])
-    waits = is_held or state["phase"] == Phase.ARMED
+    waits = state["may_reboot"]["refusal"] == RebootRefusal.TURN or state["phase"] == Phase.ARMED
     return fleet["at"] if fleet and waits else None
 
 

@@ -122,8 +122,6 @@ class FleetRefusal(NamedTuple):
 
     why: str
     """It is shown, never compared."""
-    is_for_broken_nodes: bool = False
-    """Broken nodes use up the budget, which also keeps this node from any other reboot."""
 
 
 class BoardAnswer(TextEnum):

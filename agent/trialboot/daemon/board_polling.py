@@ -4,7 +4,6 @@ The boot loader is never touched from here: each reboot asks for permission itse
 """
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config
@@ -19,7 +18,7 @@ from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot_summary import NextBoot
-from trialboot.core.trial.state import Decision, is_exempt_from_permission
+from trialboot.core.trial.state import Decision
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.features.fleet.rules.poll_times import (
@@ -130,7 +129,7 @@ class FleetPollScheduler:
         if self.is_member:  # its entry depends on what runs
             return trial.boot == self._boot or candidate_if_armed(trial) is not None
         return (
-            self._needs_fleetlock_slot
+            self.needs_fleetlock_slot
             if self._current_config.fleet.lock
             else self._current_config.node.enabled
         )
@@ -165,7 +164,7 @@ class FleetPollScheduler:
             candidate = candidate_if_armed(known.trial)
             if (
                 candidate
-                and self._needs_fleetlock_slot
+                and self.needs_fleetlock_slot
                 and not has_fleet_answer_for_candidate(candidate, known.asked)
             ):
                 return 0.0
@@ -182,18 +181,8 @@ class FleetPollScheduler:
     @property
     def last_answer(self) -> LastBoardAnswer | None:
         """The fleet's last answer in this boot; None if there is nobody to ask yet."""
-        asked = (
-            read_last_fleet_answer(self._host)
-            if self.is_member or self._needs_fleetlock_slot
-            else None
-        )
-        trial = self._present()[0].trial
-        is_exempt = is_exempt_from_permission(trial) or trial.wants_reboot
-        return (
-            replace(asked, must_reserve=False)
-            if asked and is_exempt and not asked.control_plane
-            else asked
-        )
+        is_asked = self.is_member or self.needs_fleetlock_slot
+        return read_last_fleet_answer(self._host) if is_asked else None
 
     def _handle_board_errors_and_recall(self) -> None:
         """Report mistakes on the board, and pass a recall on to the trial."""
@@ -211,11 +200,11 @@ class FleetPollScheduler:
     @property
     def refusal(self) -> FleetRefusal | None:
         """Why a reboot would not try the armed candidate; None if it would, or none is armed."""
-        needs_answer = self.is_member or self._needs_fleetlock_slot
+        needs_answer = self.is_member or self.needs_fleetlock_slot
         return find_fleet_refusal(self._present()[0].trial, self.last_answer, seen=needs_answer)
 
     @property
-    def _needs_fleetlock_slot(self) -> bool:
+    def needs_fleetlock_slot(self) -> bool:
         """Whether `may-reboot` needs a FleetLock slot, because a reboot missed the candidate."""
         trial, host = self._present()[0].trial, self._host
         if not self._current_config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:

@@ -10,11 +10,10 @@ from typing import Final
 
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, StoreError, TrialbootError
-from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, Repair
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.next_boot_summary import NextBoot
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles, why_next_boot_outdated
+from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
 from trialboot.core.trial.state import Decision
 from trialboot.daemon import journal_logging
 from trialboot.daemon.action_retries import TRY_AGAIN
@@ -49,8 +48,7 @@ from trialboot.records import (
 )
 from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failures
 from trialboot.report.accepted_losses_json import losses_to_json
-from trialboot.report.idle_node import is_node_idle
-from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.state_json import StateFileInputs
 
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0
@@ -143,18 +141,10 @@ class Daemon:
     def _sleep(self, seconds: float) -> None:
         """Wait for an event. Meanwhile an idle node's sentinel has its answer without asking."""
         until = self._host.monotonic() + seconds
-        is_idle = seconds > 0 and self._is_idle()
+        trial, next_boot = self._runner.decision.trial, self._runner.next_boot
+        is_idle = seconds > 0 and is_reboot_of_no_use(trial, next_boot)
         with hold_idle_lock(str(self._host.root), until=until) if is_idle else nullcontext():
             self._loop.wait(seconds)
-
-    def _is_idle(self) -> bool:
-        # These cases need no state, which may be large then, and events may come in bursts.
-        if self._runner.decision.trial.phase is not Phase.STEADY or self._snapshots.stale:
-            return False
-        try:
-            return is_node_idle(build_state_json(self._collect_data_for_state_file()))
-        except (OSError, TrialbootError):
-            return False
 
     def _subscribe_to_events(self) -> None:
         """Subscribe to everything else that wakes the daemon."""
@@ -279,9 +269,6 @@ class Daemon:
             node_object_records.load_delivered_state(self._host),
         )
         boot_duration = duration_and_counter_records.BOOT_DURATION.load(self._host)
-        no_permission, asked = self._fleet.refusal, self._fleet.last_answer
-        # After «disarm» the loader is still ours, until the next snapshot.
-        unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
         return StateFileInputs(
             at=self._host.timestamp(),
             mode=str(runner.mode),
@@ -289,10 +276,9 @@ class Daemon:
             boot_duration=boot_duration if isinstance(boot_duration, float) else None,
             away=duration_and_counter_records.load_downtime_seconds(self._host, runner.boot),
             next_boot=runner.next_boot,
-            outdated=why_next_boot_outdated(
-                snapshots.runs.active_package_manager, stale=snapshots.stale
-            ),
-            awaits_package_run=bool(snapshots.runs.active_package_manager),
+            package_run=snapshots.runs.active_package_manager,
+            stale=snapshots.stale,
+            without_change=self._settings.config.may_reboot.without_change,
             verifying=self._judging.worker.run is not None,
             desires_cordon=isinstance(desired, DesiredNodeState) and desired.cordoned,
             delivered=delivered
@@ -302,17 +288,6 @@ class Daemon:
             waiting=runner.node.is_delivery_pending,
             trouble=self._publisher.trouble_lines,
             counters=self._publisher.counters,
-            against_reboot=reboot_obstacles(
-                trial,
-                runner.next_boot,
-                package_run=snapshots.runs.active_package_manager,
-                unfinished=unfinished,
-                stale=snapshots.stale,
-                no_permission=no_permission,
-                armed=runner.mode is Mode.ARMED,
-                without_change=self._settings.config.may_reboot.without_change,
-                reboot_waits=asked.reboot_waits if asked else "",
-            ),
             transactions=snapshots.runs.journal,
             ends=next_and_past_boot_records.load_boot_ends(self._host),
             probation_seconds=runner.policy.probation_seconds,
@@ -326,10 +301,11 @@ class Daemon:
                 accepted_loss_records.load_accepted_losses(self._host),
             ),
             second_trial_at=runner.second_trial_at,
-            asked=asked,
+            asked=self._fleet.last_answer,
             is_member=self._fleet.is_member,
-            no_permission=no_permission,
-            unfinished=unfinished,
+            needs_slot=self._fleet.needs_fleetlock_slot,
+            # After «disarm» the loader is still ours, until the next snapshot.
+            unfinished=bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned),
             being_kept=any(
                 isinstance(action, Keep | Repair) and action.boot_set == trial.known_good
                 for action in decision.todo

@@ -24,11 +24,12 @@ _NOT_ASKED: Final = LastBoardAnswer(
 
 
 def fleet_answer_to_json(
-    asked: LastBoardAnswer | None, *, is_member: bool = False
+    asked: LastBoardAnswer | None, *, is_member: bool = False, is_exempt: bool = False
 ) -> FleetJson | None:
     """Return the fleet's last answer and its subject; None on a node without a board.
 
-    A member that got no answer in this boot has neither an answer nor its time.
+    A member that got no answer in this boot has neither an answer nor its time. A worker
+    that `is_exempt` from the board's answer on an update has no turn to reserve.
     """
     if asked is None and not is_member:
         return None
@@ -48,7 +49,7 @@ def fleet_answer_to_json(
         "entries": [_board_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
         "mistakes": list(asked.mistakes),
         "return_waits": turn.why if turn and not turn.is_granted else "",
-        "must_reserve": asked.must_reserve,
+        "must_reserve": asked.must_reserve and (asked.control_plane or not is_exempt),
         "reserved_at": asked.reserved_at or None,
         "was_missed": asked.was_missed,
         "control_plane": asked.control_plane,

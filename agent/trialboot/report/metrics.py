@@ -359,6 +359,12 @@ METRICS: Final = (
         lambda state: bool(state["may_reboot"]["answer"]),
     ),
     Metric(
+        "trialboot_reboot_hold",
+        "1 for each thing that holds a reboot now",
+        lambda state: {(name,): 1 for name in state["may_reboot"]["holds"]},
+        ("hold",),
+    ),
+    Metric(
         "trialboot_kured_paused_by_alerts",
         "1 if trialboot's own alerts would pause kured, as with the values of 0.4.0",
         lambda state: state["is_kured_paused"],

@@ -81,6 +81,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "was_missed": False,
     },
     "fleet.entries": dict.fromkeys(("idle", "in_doubt", "shared", "silent", "soaking"), False),
+    "may_reboot": {"holds": {}, "drain_waits": []},
     "next": {
         "arming_due": False,
         "boot_shortfall_bytes": None,

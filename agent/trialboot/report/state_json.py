@@ -3,8 +3,8 @@
 The JSON has a format number. Format 1 has all keys that `trialboot(1)` lists.
 """
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from trialboot import __version__
@@ -18,8 +18,7 @@ from trialboot.core.packages.transaction import (
     describe_transaction,
 )
 from trialboot.core.protection_level import Protection
-from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.status_enums import FleetRefusal, KnownGoodComparison, Phase
+from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.blame import describe_new_dependency_version
@@ -28,9 +27,10 @@ from trialboot.core.trial.checks_of_this_boot import (
 )
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnds
-from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.may_reboot import (
+    RebootFacts,
     current_half_installed_packages,
+    list_reboot_holds,
 )
 from trialboot.core.trial.queries.next_reboot import (
     is_arming_due,
@@ -38,15 +38,16 @@ from trialboot.core.trial.queries.next_reboot import (
     will_next_boot_set_differ,
 )
 from trialboot.core.trial.queries.pending_update import PendingUpdate
+from trialboot.core.trial.queries.reboot_holds import classify_reasons_against_reboot, find_hold
 from trialboot.core.trial.queries.wait_reasons import (
     WaitReason,
-    classify_reasons_against_reboot,
     find_wait_reason_of_stranded_node,
 )
 from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state import (
     Trial,
     desired_loader_state,
+    is_exempt_from_permission,
     is_network_drill_active,
 )
 from trialboot.core.trial.state_machine.drill import CUT_OFF
@@ -76,6 +77,7 @@ from trialboot.report.state_json_types import (
     DrillJson,
     KeptEntryJson,
     LossesJson,
+    MayRebootJson,
     NextBootJson,
     ObservedBootJson,
     ObservedJson,
@@ -114,16 +116,9 @@ _COMPARED: Final[Mapping[tuple[Phase, KnownGoodComparison | None], str]] = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StateFileInputs:
+class StateFileInputs(RebootFacts):
     """What the state file is made from."""
 
-    at: Timestamp
-    mode: str
-    trial: Trial
-    next_boot: NextBoot | None
-    outdated: str = ""
-    """Why the next-boot summary lacks the latest change; empty if it is up to date."""
-    awaits_package_run: bool = False
     verifying: bool = False
     """This boot is being verified: the verdict of `trial`, if it has one, is an older one."""
     boot_duration: float | None = None
@@ -138,11 +133,8 @@ class StateFileInputs:
     """The API server has not accepted the desired state yet."""
     trouble: tuple[str, ...] = ()
     counters: Mapping[str, int] = field(default_factory=dict)
-    against_reboot: tuple[WaitReason, ...] = ()
     being_kept: bool = False
     """The known-good is not in the boot store yet."""
-    unfinished: bool = False
-    """Actions of the last decision are not performed yet."""
     transactions: tuple[Transaction, ...] = ()
     """Package transactions, newest last."""
     last_sound_start: Timestamp = NEVER
@@ -151,14 +143,8 @@ class StateFileInputs:
     """What the history says that the last failed boot set changed."""
     losses: LossesJson | None = None
     """What the operator has accepted or could accept, by `accepted_losses_json`."""
-    asked: LastBoardAnswer | None = None
-    """The fleet's last answer in this boot; None if there is none."""
-    is_member: bool = False
-    """This node asks the fleet's board before it tries a change."""
     ends: BootEnds | None = None
     probation_seconds: float = 0.0
-    no_permission: FleetRefusal | None = None
-    """Why the armed candidate has no permission; empty if it has, or none is armed."""
     behind: PendingUpdate | None = None
     observed: ObservedBoots | None = None
     second_trial_at: Timestamp = NEVER
@@ -168,6 +154,7 @@ class StateFileInputs:
 def build_state_json(view: StateFileInputs) -> StateJson:
     """Return the whole state as plain JSON values."""
     trial = view.trial
+    drain = view.delivered.drain_in_boot(trial.boot) if view.delivered else None
     return {
         "format": FORMAT,
         "version": __version__,
@@ -214,11 +201,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "broken": trial.broken,
         "verifying": view.verifying,
         "next": _next_boot_to_json(view),
-        "may_reboot": {
-            "answer": not view.against_reboot,
-            "reasons": [describe_reason_against_reboot(reason) for reason in view.against_reboot],
-            "refusal": str(classify_reasons_against_reboot(view.against_reboot)),
-        },
+        "may_reboot": reboot_holds_to_json(list_reboot_holds(replace(view, drain=drain))),
         "half_installed": [
             to_json_without_type_tags(row)
             for row in current_half_installed_packages(view.next_boot, view.outdated)
@@ -241,8 +224,24 @@ def build_state_json(view: StateFileInputs) -> StateJson:
             "seen_at": view.node_seen_at,
             "waiting": view.waiting,
         },
-        "fleet": fleet_answer_to_json(view.asked, is_member=view.is_member),
+        "fleet": fleet_answer_to_json(
+            view.asked,
+            is_member=view.is_member,
+            is_exempt=is_exempt_from_permission(trial) or bool(trial.wants_reboot),
+        ),
         "counters": dict(view.counters),
+    }
+
+
+def reboot_holds_to_json(reasons: Sequence[WaitReason]) -> MayRebootJson:
+    """Return the answer that follows from the reasons against a reboot."""
+    for_all = [reason for reason in reasons if find_hold(reason).refusal]
+    return {
+        "answer": not for_all,
+        "reasons": [*dict.fromkeys(map(describe_reason_against_reboot, for_all))],
+        "refusal": str(classify_reasons_against_reboot(for_all)),
+        "holds": {find_hold(x).name: describe_reason_against_reboot(x) for x in for_all[::-1]},
+        "drain_waits": [describe_reason_against_reboot(x) for x in reasons if x not in for_all],
     }
 
 
@@ -431,7 +430,7 @@ def _next_boot_to_json(view: StateFileInputs) -> NextBootJson | None:
     return {
         "at": next_boot.taken_at,
         "outdated": view.outdated,
-        "awaits_package_run": view.awaits_package_run,
+        "awaits_package_run": bool(view.package_run),
         "sentence": next_boot.sentence,
         "loads": None if isinstance(next_boot.next_entry, Unknown) else next_boot.next_entry,
         "once": next_boot.once_pending,

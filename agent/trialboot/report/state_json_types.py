@@ -312,6 +312,8 @@ class MayRebootJson(TypedDict):
     answer: bool
     reasons: list[str]
     refusal: str
+    holds: dict[str, str]
+    drain_waits: list[str]
 
 
 class HalfInstalledJson(TypedDict):

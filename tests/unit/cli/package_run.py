@@ -14,6 +14,6 @@ def seen(*changes: Change, outdated: str = "") -> dict[str, Any]:
     return state(
         trial(phase),
         next_boot=next_boot(changes=changes),
-        outdated=outdated,
-        awaits_package_run=outdated == PACKAGE_RUN,
+        stale=bool(outdated),
+        package_run="apt" if outdated == PACKAGE_RUN else "",
     )

@@ -18,7 +18,17 @@ from tests.unit.boot_hosts import controlled_fedora, controlled_systemd_boot
 from tests.unit.cli.shell import BUS, Shell
 from tests.unit.core.checks.samples import baseline
 from tests.unit.features.fleet.rules.nodes import CRASHED
-from tests.unit.report.states import NEW, PROVEN, REFUSED, condemned, next_boot, state, told, trial
+from tests.unit.report.states import (
+    NEW,
+    PROVEN,
+    REFUSED,
+    condemned,
+    next_boot,
+    state,
+    told,
+    trial,
+    unchanged,
+)
 from tests.unit.workers.debian_host import NEW as NEW_RELEASE
 from tests.unit.workers.debian_host import OLD as OLD_RELEASE
 from tests.unit.workers.debian_host import debian
@@ -220,7 +230,7 @@ def test_next_command_with_now_option_reads_host_without_saving_state(shell: She
 
 
 def test_may_reboot_exit_code_shows_whether_reboot_is_safe(shell: Shell) -> None:
-    shell.daemon = state(trial(Phase.STEADY))
+    shell.daemon = state(trial(Phase.STEADY), next_boot=unchanged())
     assert shell.run("may-reboot") == 0
     assert shell.out == "yes: nothing speaks against a reboot\n"
     shell.daemon = state(trial(Phase.TRIAL), against_reboot=("this boot is on trial",))
@@ -233,6 +243,8 @@ def test_may_reboot_exit_code_shows_whether_reboot_is_safe(shell: Shell) -> None
         "answer": False,
         "reasons": ["this boot is on trial"],
         "refusal": "other",
+        "holds": {"next_boot": "this boot is on trial"},
+        "drain_waits": [],
     }
 
 

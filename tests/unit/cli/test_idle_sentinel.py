@@ -17,11 +17,9 @@ from trialboot.cli.idle_sentinel import print_no_if_idle
 from trialboot.core.daemon_paths import KURED_NOTE, RUN
 from trialboot.core.status_enums import Phase
 from trialboot.host.idle_lock import IDLE_LOCK, hold_idle_lock, is_daemon_idle
-from trialboot.report.idle_node import is_node_idle
 from trialboot.writers.reboot_required_file import FLAG
 
 SENTINEL: Final = kured.sentinel()[1:]
-QUIET_FLEET: Final = {"reboot_waits": "", "return_waits": "", "soak_trouble": ""}
 
 
 @pytest.fixture
@@ -102,29 +100,3 @@ def test_damaged_or_unwritable_lock_means_not_idle(idle: str) -> None:
     assert not is_daemon_idle(idle, now=0)
     with hold_idle_lock(f"{idle}/missing", until=60):
         assert not is_daemon_idle(f"{idle}/missing", now=0)
-
-
-@pytest.mark.parametrize(
-    ("key", "value"),
-    [
-        ("mode", "observe"),
-        ("phase", "armed"),
-        ("next", None),
-        ("verdict", None),
-        ("verdict.outcome", "unsure"),
-        ("may_reboot.answer", False),
-        ("next.changes", None),
-        ("probation", {"holds_fleet": True}),
-        *((f"next.{key}", True) for key in ("boots_another", "damage", "baseline_wait")),
-        *((key, True) for key in ("half_installed", "trouble", "refused", "report_only")),
-        *((key, True) for key in ("broken", "wants_reboot", "hold", "drill")),
-        ("cluster.blocked_drain", True),
-        *((f"fleet.{key}", "why") for key in QUIET_FLEET),
-    ],
-)
-def test_node_is_not_idle_if_anything_waits_or_needs_advice(key: str, value: object) -> None:
-    made = idle_state() | {"fleet": dict(QUIET_FLEET)}
-    assert is_node_idle(made)
-    part, _, name = key.rpartition(".")
-    (made[part] if part else made)[name] = value
-    assert not is_node_idle(made)

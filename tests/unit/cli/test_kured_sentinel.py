@@ -6,12 +6,13 @@ import pytest
 
 from tests.fakes import kured
 from tests.unit.cli.shell import Shell
-from tests.unit.report.states import NEW, state, trial
+from tests.unit.report.states import AT, NEW, blocked_drain, state, trial
 from trialboot.core.drain_blockers import DRAIN_PAUSE, LOOK_LATER
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.rollout.board_answer_age import SENTINEL_PATIENCE
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.timestamp import add_seconds
 from trialboot.records.package_records import JOURNAL
@@ -83,6 +84,7 @@ def test_sentinel_of_a_large_cluster_offers_a_reboot_only_after_its_own_polls(
     shell.daemon = state(
         trial(Phase.ARMED, candidate=NEW),
         asked=LastBoardAnswer(at=at, permission=go, spacing=3600),
+        at=shell.host.timestamp(),
     )
     shell.daemon["next"]["boots_another"] = True
     assert (shell.run("kured", step), "LookAtBoard" in shell.asked) == (code, polls)
@@ -91,7 +93,9 @@ def test_sentinel_of_a_large_cluster_offers_a_reboot_only_after_its_own_polls(
 def test_sentinel_says_no_if_the_poll_for_an_old_yes_does_not_end(shell: Shell) -> None:
     at, go = add_seconds(shell.host.timestamp(), -61), Permission(answer=BoardAnswer.GO, why="go")
     shell.daemon = state(
-        trial(Phase.ARMED, candidate=NEW), asked=LastBoardAnswer(at=at, permission=go)
+        trial(Phase.ARMED, candidate=NEW),
+        asked=LastBoardAnswer(at=at, permission=go),
+        at=add_seconds(shell.host.timestamp(), SENTINEL_PATIENCE),
     )
     shell.daemon["next"]["boots_another"] = True
     assert shell.run("kured", "sentinel") == 1
@@ -104,10 +108,10 @@ def test_sentinel_says_no_if_the_poll_for_an_old_yes_does_not_end(shell: Shell) 
 def test_sentinel_leaves_the_lock_to_others_after_a_blocked_drain(
     shell: Shell, step: str, age: float, code: int
 ) -> None:
-    shell.daemon = state(trial(Phase.ARMED, candidate=NEW))
+    shell.daemon = state(
+        trial(Phase.ARMED, candidate=NEW), delivered=blocked_drain(add_seconds(AT, -age))
+    )
     shell.daemon["next"]["boots_another"] = True
-    at = add_seconds(shell.host.timestamp(), -age)
-    shell.daemon["cluster"]["blocked_drain"] = {"blockers": [], "kured_at": at}
     assert shell.run("kured", step) == code
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.report.states import NEW, state, trial
+from tests.unit.report.states import NEW, state, trial, unchanged
 from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
@@ -39,7 +39,9 @@ class Daemon(Shell):
         armed = trial(Phase.ARMED, candidate=NEW)
         why = self.says if waits else ""
         against = tuple(filter(None, (self.more, why)))
-        return json.dumps(state(armed, no_permission=why, is_member=True, against_reboot=against))
+        return json.dumps(
+            state(armed, no_permission=why, at=self.host.timestamp(), against_reboot=against)
+        )
 
 
 @pytest.mark.parametrize("says", [FIRST, AWAY])
@@ -124,7 +126,12 @@ class ControlPlane(Shell):
         super().__init__(root)
         self.reaches_board = reaches_board
         go = Permission(answer=BoardAnswer.GO, why="this node tries it first")
-        self.answer = LastBoardAnswer(at=self.host.timestamp(), permission=go, must_reserve=True)
+        self.answer = LastBoardAnswer(
+            at=self.host.timestamp(),
+            permission=go,
+            must_reserve=True,
+            fingerprint=NEW.boot_set.fingerprint,
+        )
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words and self.reaches_board and self.host.exists(REBOOT_INTENT):
@@ -196,10 +203,8 @@ class IdleServer(Shell):
                 reserved_at=now if takes else "",
                 quorum_waits=self.waits,
             )
-        made = state(trial(Phase.STEADY), asked=self.answer, is_member=True)
+        made = state(trial(Phase.STEADY), asked=self.answer, is_member=True, next_boot=unchanged())
         made["next"]["boots_another"] = self.has_change
-        if self.has_change and self.answer and self.answer.quorum_waits:
-            made["may_reboot"] = {"answer": False, "reasons": [self.answer.quorum_waits]}
         return json.dumps(made)
 
 
@@ -212,6 +217,8 @@ def test_idle_server_waits_for_another_with_exit_code_3(tmp_path: Path) -> None:
         "answer": False,
         "reasons": [daemon.waits],
         "refusal": "turn",
+        "holds": {"control_plane": daemon.waits},
+        "drain_waits": [],
     }
     assert not daemon.host.exists(REBOOT_INTENT)
     daemon.waits = ""
@@ -249,18 +256,17 @@ class BesideBrokenNodes(Shell):
     """The daemon of a worker without an update. Others have broken since its last poll."""
 
     asked_at = OLD
+    spacing = 0.0
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words:
             self.asked_at = self.host.timestamp()
         why = "" if self.asked_at == OLD else "the budget is in use by worker-1 (broken)"
-        asked = LastBoardAnswer(at=self.asked_at, permission=TURN, reboot_waits=why)
-        view = {
-            "asked": asked,
-            "is_member": True,
-            "against_reboot": (WaitReason(WaitKind.TURN, why),) if why else (),
-        }
-        return json.dumps(state(trial(Phase.STEADY), **view))
+        asked = LastBoardAnswer(
+            at=self.asked_at, permission=TURN, reboot_waits=why, spacing=self.spacing
+        )
+        made = state(trial(Phase.STEADY), asked=asked, is_member=True, next_boot=unchanged())
+        return json.dumps(made)
 
 
 @pytest.mark.parametrize(
@@ -285,5 +291,20 @@ def test_healthy_worker_waits_for_the_api_server(
     away = LastBoardAnswer(
         at=shell.host.timestamp(), permission=Permission(answer=BoardAnswer.AWAY, why="down")
     )
-    shell.daemon = state(trial(Phase.STEADY, broken=broken), asked=away, is_member=True, mode=mode)
+    shell.daemon = state(
+        trial(Phase.STEADY, broken=broken, pinned=mode == "armed"),
+        asked=away,
+        is_member=True,
+        mode=mode,
+        next_boot=unchanged(),
+    )
     assert shell.run("may-reboot") == code
+
+
+@pytest.mark.parametrize(("option", "code"), [((), 3), (("--no-reserve",), 0)])
+def test_large_cluster_spaces_its_polls_unless_a_reboot_follows(
+    tmp_path: Path, option: tuple[str, ...], code: int
+) -> None:
+    daemon = BesideBrokenNodes(tmp_path)
+    daemon.spacing = 3600
+    assert daemon.run("may-reboot", *option) == code

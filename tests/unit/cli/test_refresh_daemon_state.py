@@ -78,11 +78,10 @@ def test_next_command_refreshes_stale_fleet_permission(tmp_path: Path) -> None:
         permission = Permission(
             answer=BoardAnswer.GO if go else BoardAnswer.WAIT, why="another node tries it first"
         )
-        view = {
-            "asked": LastBoardAnswer(at=at, permission=permission),
-            "no_permission": "" if go else permission.why,
-        }
-        found = state(armed, next_boot=next_boot(changes=(CHANGE,)), is_member=True, **view)
+        asked = LastBoardAnswer(
+            at=at, permission=permission, fingerprint=CANDIDATE.boot_set.fingerprint
+        )
+        found = state(armed, next_boot=next_boot(changes=(CHANGE,)), is_member=True, asked=asked)
         state_file.write_state_and_login_message(clock, found)
 
     def call(*words: object, **_options: object) -> None:

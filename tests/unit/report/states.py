@@ -6,14 +6,15 @@ from typing import Any, Final
 
 from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
+from tests.unit.core.trial.next_boots import refusing
 from trialboot.core.basic_host_facts import BootId, EntryId
+from trialboot.core.drain_blockers import Drain, DrainBlocker
 from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.protection_level import Protection
 from trialboot.core.status_enums import (
     WAITS_FOR_BASELINE,
     ChangeArea,
     ChangeRisk,
-    FleetRefusal,
     Outcome,
     Phase,
     ProtectionLevel,
@@ -33,6 +34,7 @@ from trialboot.core.trial.state_types import (
 )
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
+from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report import state_json as report
 
 AT: Final = "2026-01-01T00:00:00Z"
@@ -75,6 +77,11 @@ def next_boot(*rows: Change, **other: Any) -> NextBoot:
     return NextBoot(**{**parts, **other})
 
 
+def unchanged() -> NextBoot:
+    """Give the next boot of a node without an update."""
+    return next_boot(wanted=GOOD, next_entry=GOOD.entry, changes=())
+
+
 def change(  # noqa: PLR0917  the columns of a row have one order
     area: ChangeArea,
     subject: str,
@@ -106,6 +113,13 @@ def trial(phase: Phase, **other: Any) -> Trial:
     return flat_trial(**{**parts, **other})
 
 
+def blocked_drain(kured_at: str) -> DeliveredNodeState:
+    """Give the Node's state while a disruption budget blocks kured's drain."""
+    drain = Drain(blockers=(DrainBlocker(namespace="shop", pod="db-0"),), kured_at=kured_at)
+    wish = replace(WISH, boot="boot-1", cordoned=False)
+    return DeliveredNodeState(desired=wish, cordoned=True, foreign=True, drain=drain)
+
+
 def told(*texts: str) -> tuple[TimelineEntry, ...]:
     return tuple(
         TimelineEntry(
@@ -133,10 +147,11 @@ def view(made: Trial, **other: Any) -> report.StateFileInputs:
         "trouble": (),
         "counters": {"blessed": 1},
     }
-    against = (_as_reason(why, other) for why in other.get("against_reboot", ()))
-    why = other.get("no_permission")
-    typed = {"against_reboot": tuple(against), "no_permission": FleetRefusal(why) if why else None}
-    return report.StateFileInputs(**{**parts, **other, **typed})
+    if why := other.pop("no_permission", None):
+        other["is_member"] = True
+        if not other.get("asked"):
+            other["asked"] = replace(refusing(made, why), at=other.get("at", AT), return_turn=None)
+    return report.StateFileInputs(**{**parts, **other})
 
 
 def _as_reason(why: str | WaitReason, other: dict[str, Any]) -> WaitReason:
@@ -148,8 +163,11 @@ def _as_reason(why: str | WaitReason, other: dict[str, Any]) -> WaitReason:
 
 
 def state(made: Trial, **other: Any) -> dict[str, Any]:
-    """Give the state as a reader of the file has it."""
+    """Give the state as a reader of the file has it. `against_reboot` replaces its answer."""
+    against = other.pop("against_reboot", None)
     found: dict[str, Any] = json.loads(json.dumps(report.build_state_json(view(made, **other))))
+    if against is not None:
+        found["may_reboot"] = report.reboot_holds_to_json([_as_reason(x, other) for x in against])
     return found
 
 

@@ -16,7 +16,8 @@ from tests.unit.report.states import (
     state,
     trial,
 )
-from trialboot.core.status_enums import Phase
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.update.update import MAX_VERSIONS
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
@@ -62,8 +63,13 @@ def test_state_tells_a_trial_from_any_other_one_shot(
 
 
 def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
-    armed = state(trial(Phase.ARMED, candidate=NEW), is_member=True)
-    armed["fleet"]["control_plane"] = True
+    asked = LastBoardAnswer(
+        at="",
+        permission=Permission(answer=BoardAnswer.GO, why="go"),
+        fingerprint=NEW.boot_set.fingerprint,
+        control_plane=True,
+    )
+    armed = state(trial(Phase.ARMED, candidate=NEW), is_member=True, asked=asked)
     assert choose_most_urgent_status(armed).command == "trialboot may-reboot && systemctl reboot"
 
 

@@ -74,3 +74,10 @@ def test_node_that_has_not_confirmed_by_end_of_its_soak_is_reported_as_silent() 
     )
     found = [(each["trying_since"], each["entries"][0]["silent"]) for each in states if each]
     assert found == [(None, False), (at(30), True), (None, False)]
+
+
+def test_worker_that_goes_alone_or_rolls_back_reserves_nothing() -> None:
+    asked = replace(LAST_ANSWER, must_reserve=True)
+    assert fleet_answer_to_json(asked)["must_reserve"]
+    assert not fleet_answer_to_json(asked, is_exempt=True)["must_reserve"]
+    assert fleet_answer_to_json(replace(asked, control_plane=True), is_exempt=True)["must_reserve"]

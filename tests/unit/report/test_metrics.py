@@ -174,7 +174,7 @@ def test_metrics_show_damaged_known_good_refused_candidate_and_reboot_safety() -
     )
     assert of(found, "trialboot_known_good_whole") == {"": 0}
     assert of(found, "trialboot_candidate_refused") == {"": 1}
-    assert of(found, "trialboot_may_reboot") == {"": 1}
+    assert of(found, "trialboot_may_reboot") == {"": 0}
 
 
 def test_check_without_verdict_is_omitted_from_success_metric() -> None:

@@ -7,7 +7,7 @@ import pytest
 from tests.unit.report import shown
 from tests.unit.report.states import AT, NEW, PROVEN, condemned, next_boot, state, told, trial
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
-from trialboot.core.status_enums import NOT_LOOKED_AT, BoardAnswer, Phase
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
 from trialboot.report.advice import WATCH
 from trialboot.report.headline_and_advice import choose_most_urgent_status
@@ -16,7 +16,7 @@ from trialboot.report.headline_and_advice import choose_most_urgent_status
 def test_snapshot_from_before_a_blessing_shows_no_change_without_a_trial():
     story = told("blessed: 6.1-new has passed")
     kept = trial(Phase.STEADY, known_good=NEW.boot_set, running=NEW, judged=PROVEN, story=story)
-    stale = state(kept, outdated=NOT_LOOKED_AT)
+    stale = state(kept, stale=True)
     assert "next boot the same as this boot" in shown.status(stale)
     assert not any("→" in line for line in shown.following(stale))
     assert shown.why(stale)[0].startswith("OK: 6.1-new passed its trial")

@@ -21,6 +21,7 @@ from tests.unit.report.states import (
     next_boot,
     state,
     trial,
+    unchanged,
 )
 from trialboot import __version__
 from trialboot.core.basic_host_facts import Unknown
@@ -87,9 +88,17 @@ def test_may_reboot_command_warns_of_reduced_protection_before_a_trial() -> None
     assert screen_frame.format_may_reboot_answer(weaker)[1:] == [
         "Protection is userspace-only: no panic= (and 1 more: trialboot doctor)."
     ]
-    assert screen_frame.format_may_reboot_answer(state(trial(Phase.STEADY)))[1:] == []
     assert (
-        screen_frame.format_may_reboot_answer(state(trial(Phase.ARMED), next_boot=None))[1:] == []
+        screen_frame.format_may_reboot_answer(state(trial(Phase.STEADY), next_boot=unchanged()))[
+            1:
+        ]
+        == []
+    )
+    assert (
+        screen_frame.format_may_reboot_answer(
+            state(trial(Phase.ARMED), next_boot=None, against_reboot=())
+        )[1:]
+        == []
     )
     unknown = next_boot(changes=Unknown("no menu"), sentence="It is not known.")
     assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=unknown))[0] == (
@@ -226,5 +235,5 @@ def test_may_reboot_command_shows_how_long_change_will_wait_for_baseline() -> No
 def test_unarmed_change_is_held_back_only_once_the_daemon_has_decided_on_it() -> None:
     decided = state(trial(Phase.STEADY))["next"]
     assert (decided["held_back"], decided["boots_another"]) == ("it is not armed yet", False)
-    early = state(trial(Phase.STEADY), outdated="a package run is under way")["next"]
+    early = state(trial(Phase.STEADY), package_run="apt")["next"]
     assert (early["held_back"], early["boots_another"]) == ("", True)

@@ -38,7 +38,8 @@ def test_written_states_have_the_declared_keys_and_types():
 
 def test_missing_and_extra_keys_and_wrong_types_are_found():
     found = mismatches(
-        {"spoken": True, "reasons": [1], "refusal": ""}, state_json_types.MayRebootJson
+        {"spoken": True, "reasons": [1], "refusal": "", "holds": {}, "drain_waits": []},
+        state_json_types.MayRebootJson,
     )
     assert list(found) == ["state.answer", "state.spoken", "state.reasons[]"]
 

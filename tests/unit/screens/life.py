@@ -49,7 +49,6 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.execution.observe_mode import observe_boot, observe_verdict
 from trialboot.core.trial.next_boot_summary import NextBoot, make_booted_event
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
 from trialboot.core.trial.queries.pending_update import PendingUpdate, track_pending_update
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_machine.operator_requests import why_request_refused
@@ -505,16 +504,6 @@ class Life(Node):
                 desires_cordon=self.desired is not None and self.desired.cordoned,
                 delivered=delivered,
                 trouble=self.trouble,
-                against_reboot=reboot_obstacles(
-                    trial,
-                    self.next_boot,
-                    package_run="",
-                    unfinished=bool(todo),
-                    stale=False,
-                    no_permission=no_permission,
-                    armed=self.mode == "armed",
-                    reboot_waits=asked.reboot_waits if asked else "",
-                ),
                 verifying=self.verifying,
                 ends=next_and_past_boot_records.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
@@ -526,7 +515,6 @@ class Life(Node):
                 second_trial_at=due,
                 asked=asked,
                 is_member=self.board is not None,
-                no_permission=no_permission,
                 unfinished=bool(todo),
                 being_kept=any(
                     isinstance(action, Keep) and action.boot_set == trial.known_good

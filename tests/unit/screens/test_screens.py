@@ -52,21 +52,19 @@ from trialboot.cli import (  # noqa: F401  nobody may not load them
     may_reboot,
 )
 from trialboot.cli import commands as cli
-from trialboot.cli.idle_sentinel import CHANGES_NOTHING
 from trialboot.cli.kured import decide_if_kured_should_reboot
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_screen import render_verdict_screen
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import Held, Recalled, Retried
+from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
 from trialboot.core.trial.state_types import MAX_TIMELINE
 from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
-from trialboot.report.idle_node import is_node_idle
-from trialboot.report.screen_frame import format_may_reboot_answer
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80
@@ -726,7 +724,7 @@ def test_screens_match_recorded_text_and_predict_next_boot_correctly(
     for command in COMMANDS[:3]:
         assert_reads_at_a_glance(run(node, command))
     assert_word_fits_exit_code(node)
-    assert_idle_node_has_no_advice(node)
+    assert_quick_sentinel_is_right(node)
     for command in COMMANDS[:4]:
         assert_told_once(node.state(), run(node, command, io.StringIO()))
     node.go_down()
@@ -779,11 +777,11 @@ def assert_reads_at_a_glance(said: str) -> None:
     )
 
 
-def assert_idle_node_has_no_advice(node: Life) -> None:
-    """Hold that the sentinel's short answer leaves nothing out."""
-    if is_node_idle(state := node.state()):
-        lines = format_may_reboot_answer(decide_if_kured_should_reboot(state, is_requested=False))
-        assert lines == ["no:", f"  {CHANGES_NOTHING}"]
+def assert_quick_sentinel_is_right(node: Life) -> None:
+    """Hold that the sentinel's short answer is that of the whole command."""
+    if is_reboot_of_no_use(node.decision.trial, node.next_boot):
+        state = decide_if_kured_should_reboot(node.state(), is_requested=False)
+        assert not state["may_reboot"]["answer"]
 
 
 def assert_word_fits_exit_code(node: Life) -> None:

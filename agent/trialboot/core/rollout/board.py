@@ -142,7 +142,7 @@ class Permission:
     is_queued: bool = field(default=False, compare=False)
     """The node only waits for a free turn."""
     is_for_broken_nodes: bool = False
-    """As in `FleetRefusal`."""
+    """Only 0.8.0 has written this, and nothing reads it."""
 
     @property
     def is_granted(self) -> bool:
@@ -152,7 +152,7 @@ class Permission:
     @property
     def refusal(self) -> FleetRefusal | None:
         """The answer as a refusal; None if it is granted."""
-        return None if self.is_granted else FleetRefusal(self.why, self.is_for_broken_nodes)
+        return None if self.is_granted else FleetRefusal(self.why)
 
 
 # --- what this node remembers -------------------------------------------------------------------

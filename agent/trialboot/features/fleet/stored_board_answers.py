@@ -7,11 +7,9 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.armed_update import (
-    find_fleet_refusal,
     wanted_update_as_named_on_board,
 )
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
@@ -88,16 +86,6 @@ def read_change_for_armed_candidate(host: Host, armed: BootSetWithEntry) -> Boar
     is_same = isinstance(wanted, BootSetWithEntry) and wanted.boot_set == armed.boot_set
     candidate = wanted_update_as_named_on_board(next_boot) if is_same else None
     return candidate or Unknown("what it changes was not read since it was armed")
-
-
-def read_fleet_refusal(host: Host, trial: Trial) -> FleetRefusal | None:
-    """Return why a reboot would not try the armed candidate; None if it would, or none is armed.
-
-    A FleetLock server gives its answer only to the reboot itself.
-    """
-    return find_fleet_refusal(
-        trial, read_last_fleet_answer(host), seen=fleet_records.load_fleet_membership(host).seen
-    )
 
 
 def _read_machine_or_boot_id(host: Host) -> str:

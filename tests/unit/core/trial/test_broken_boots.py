@@ -28,7 +28,8 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.config import parse_config
 from trialboot.core.packages.package_changes import PackageChange
-from trialboot.core.status_enums import FleetRefusal, KnownGoodComparison
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, FleetRefusal, KnownGoodComparison
 from trialboot.core.trial.checks_of_this_boot import (
     EVERY_CHECK,
     find_latest_time_of_suspect_packages,
@@ -241,11 +242,12 @@ def test_broken_node_may_reboot_for_its_fix():
 
 
 def test_broken_peers_are_one_reason_against_a_reboot():
-    assert obstacles(WAITING, reboot_waits="full") == ("full",)
-    same = FleetRefusal("full, in other words", is_for_broken_nodes=True)
-    assert obstacles(WAITING, no_permission=same, reboot_waits="full") == (same.why,)
+    full = LastBoardAnswer(at="", permission=Permission(answer=BoardAnswer.GO, why=""))
+    full = replace(full, reboot_waits="full")
+    assert obstacles(WAITING, asked=full) == ("full",)
+    assert obstacles(WAITING, no_permission=FleetRefusal("full"), asked=full) == ("full",)
     other = FleetRefusal("paused")
-    assert obstacles(WAITING, no_permission=other, reboot_waits="full") == ("paused", "full")
+    assert obstacles(WAITING, no_permission=other, asked=full) == ("paused", "full")
 
 
 SHARED = (

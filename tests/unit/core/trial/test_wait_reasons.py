@@ -1,6 +1,7 @@
 """`status`, the metrics, the plugin and `may-reboot` name the same reason first."""
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -17,13 +18,13 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.status_enums import FleetRefusal, RebootRefusal
-from trialboot.core.trial.queries.may_reboot import reboot_obstacles
+from trialboot.core.trial.queries.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason, track_pending_update
+from trialboot.core.trial.queries.reboot_holds import REBOOT_HOLDS, classify_reasons_against_reboot
 from trialboot.core.trial.queries.wait_reasons import (
     WaitKind,
     WaitReason,
-    classify_reasons_against_reboot,
 )
 from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state_types import Hold
@@ -73,7 +74,9 @@ HOLD = Hold(at=AT, why="freeze")
     ],
 )
 def test_all_answers_begin_with_the_same_reason(trial, kind, label, refusal):
-    against = reboot_obstacles(trial, NEXT_BOOT, package_run="", unfinished=False, stale=False)
+    against = list_reboot_holds(
+        RebootFacts(at="", mode="observe", trial=trial, next_boot=NEXT_BOOT)
+    )
     assert against[0].kind is find_held_back_reason(trial, NEXT_BOOT).kind
     assert (against[0].kind, track_pending_update(None, trial, NEXT_BOOT).reason) == (kind, label)
     assert classify_reasons_against_reboot(against) is refusal
@@ -115,3 +118,15 @@ def test_armed_candidate_waits_for_the_fleet_even_if_the_next_boot_is_unknown():
     next_boot = replace(NEXT_BOOT, wanted=Unknown("no menu"))
     reason = find_held_back_reason(WAITING, next_boot, no_permission=FleetRefusal("b goes first"))
     assert reason == WaitReason(WaitKind.FLEET, "b goes first")
+
+
+@pytest.mark.parametrize("kind", WaitKind)
+def test_each_kind_is_in_one_row_of_the_holds(kind):
+    assert [kind in hold.kinds for hold in REBOOT_HOLDS].count(True) == 1
+
+
+@pytest.mark.parametrize("hold", REBOOT_HOLDS, ids=lambda hold: hold.name)
+def test_each_hold_says_what_ends_it_and_names_an_alert_that_exists(hold):
+    rules = (Path(__file__).parents[4] / "packaging/prometheus/trialboot.rules.yml").read_text()
+    assert all((hold.meaning, hold.ends_with, hold.overruled_by))
+    assert all(f"- alert: {name}\n" in rules for name in hold.alert.split(", "))

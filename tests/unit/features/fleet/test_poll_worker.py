@@ -25,12 +25,13 @@ from tests.unit.features.fleet.rules.own_entries import BLESSED
 from tests.unit.features.fleet.rules.samples import NEW, says
 from trialboot.core import daemon_paths
 from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
+from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, LastTakenTurn
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_poll import PollState
-from trialboot.features.fleet.stored_board_answers import LOOKED, read_fleet_refusal
+from trialboot.features.fleet.stored_board_answers import LOOKED, read_last_fleet_answer
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import fleet_records, next_and_past_boot_records
@@ -82,6 +83,11 @@ def has_called(host: Host, server: ApiServer) -> bool:
 
 
 # --- is there a board? --------------------------------------------------------------------------
+
+
+def read_fleet_refusal(host, trial):
+    seen = fleet_records.load_fleet_membership(host).seen
+    return find_fleet_refusal(trial, read_last_fleet_answer(host), seen=seen)
 
 
 def test_node_needs_no_permission_if_board_rbac_was_never_applied(

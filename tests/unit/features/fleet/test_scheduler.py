@@ -317,17 +317,6 @@ def test_recalled_node_sets_reboot_required_only_in_its_turn(
     assert desk.host.exists(reboot_required_file.FLAG) is is_raised
 
 
-def test_node_needs_no_reservation_if_operator_lets_it_bypass_the_fleet(desk: FleetDesk) -> None:
-    desk.arms()
-    desk.more = {"must_reserve": True}
-    desk.later(20)
-    before = desk.fleet.last_answer
-    desk.decision = Decision(trial=flat_replace(trials.WAITING, alone=CLAIM.fingerprint))
-    assert before is not None
-    assert before.must_reserve
-    assert desk.fleet.last_answer == replace(before, must_reserve=False)
-
-
 @pytest.mark.parametrize(("armed_at", "is_raised"), [(719, True), (0, False)])
 def test_node_without_a_board_asks_once_for_its_second_trial(
     desk: FleetDesk, armed_at: int, *, is_raised: bool

@@ -28,7 +28,8 @@ NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this upda
 
 
 def lines(phase: Phase = Phase.ARMED, **view: Any) -> list[str]:
-    made = trial(phase, candidate=None if phase is Phase.STEADY else NEW)
+    own = {key: view.pop(key) for key in ("wants_reboot", "alone") if key in view}
+    made = trial(phase, candidate=None if phase is Phase.STEADY else NEW, **own)
     return render_blocks(render_fleet_screen(state(made, **view), "4 minutes"), TerminalStyle())
 
 
@@ -119,7 +120,8 @@ def test_headline_says_what_holds_back_a_change_that_has_permission() -> None:
     asked = replace(
         LAST_ANSWER, permission=Permission(answer=BoardAnswer.GO, why="this node tries it first")
     )
-    found = lines(asked=asked, is_member=True, no_permission="a is to be rebooted first")
+    wait = Permission(answer=BoardAnswer.WAIT, why="a is to be rebooted first")
+    found = lines(asked=replace(asked, return_turn=wait), is_member=True, wants_reboot="recalled")
     assert found[0] == "WAITING: a is to be rebooted first"
 
 
@@ -139,7 +141,7 @@ def test_each_part_of_a_change_is_shown_without_its_digest(part: str, shown: str
 
 
 def test_headline_says_cleared_if_operator_lets_node_bypass_the_fleet() -> None:
-    reboot = lines(asked=LAST_ANSWER, is_member=True)[0]
+    reboot = lines(asked=LAST_ANSWER, is_member=True, alone=NEW.boot_set.fingerprint)[0]
     assert reboot == f"CLEARED: by the operator's decision, although {FIRST}"
 
 

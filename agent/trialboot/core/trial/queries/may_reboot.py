@@ -1,4 +1,4 @@
-"""Decides whether a reboot is safe now, for people, scripts and reboot daemons such as kured.
+"""Decides whether a node may reboot now. Commands, screens and metrics all use this answer.
 
 If the known-good would boot and leave the change waiting, that counts as one reason against a
 reboot, whatever holds the change back: see `find_held_back_reason`. The setting
@@ -7,14 +7,26 @@ that a boot has broken may always reboot, because its fix may need that.
 """
 
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.drain_blockers import Drain, must_pause_after_blocked_drain
 from trialboot.core.packages.half_installed import (
     InterruptedInstallation,
     list_half_installed_packages,
 )
-from trialboot.core.status_enums import ChangeArea, ChangeRisk, FleetRefusal, Outcome, Phase
+from trialboot.core.rollout.armed_update import find_fleet_refusal
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.rollout.board_answer_age import has_permission_expired
+from trialboot.core.status_enums import (
+    BoardAnswer,
+    ChangeArea,
+    ChangeRisk,
+    FleetRefusal,
+    Outcome,
+    Phase,
+)
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason
@@ -36,48 +48,63 @@ from trialboot.core.trial.state import (
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 
 
-def reboot_obstacles(
-    trial: Trial,
-    next_boot: NextBoot | None,
-    *,
-    package_run: str,
-    unfinished: bool,
-    stale: bool,
-    no_permission: FleetRefusal | None = None,
-    armed: bool = False,
-    without_change: bool = False,
-    reboot_waits: str = "",
-) -> tuple[WaitReason, ...]:
-    """Return the reasons against a reboot; empty if it is safe. Missing information is a reason.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RebootFacts:
+    """All that decides whether a node may reboot."""
 
-    - `package_run`: the name of the running package manager, or empty.
-    - `unfinished`: a decision has not been fully performed yet.
-    - `stale`: something has changed since the next-boot summary was taken.
-    - `no_permission`: why the fleet makes an armed candidate wait; None if it may be tried. For
-      a node that wants a reboot without a trial: why it is not its turn.
-    - `armed`: the operator wants each change tried.
-    - `without_change`: the setting of that name.
-    - `reboot_waits`: why broken nodes keep this node from any reboot; or empty.
-    """
-    outdated = why_next_boot_outdated(package_run, stale=stale)
-    reasons = (
-        *_pending_work_obstacles(package_run, unfinished=unfinished, stale=stale),
-        *_package_obstacles(next_boot, outdated),
-        *_phase_obstacles(trial),
-        *_verdict_obstacles(trial),
-        *(_unprotected_boot_obstacles(trial, next_boot) if armed else ()),
-        *_next_boot_obstacles(
-            trial, next_boot, no_permission, without_change=without_change, is_current=not outdated
-        ),
-        *_turn_obstacles(trial, no_permission, reboot_waits),
-    )
-    return sort_wait_reasons(reasons)
+    at: Timestamp
+    mode: str
+    trial: Trial
+    next_boot: NextBoot | None
+    package_run: str = ""
+    """The name of the running package manager, or empty."""
+    stale: bool = False
+    """Something has changed since the next-boot summary was taken."""
+    unfinished: bool = False
+    """Actions of the last decision are not performed yet."""
+    without_change: bool = False
+    """The setting of that name."""
+    asked: LastBoardAnswer | None = None
+    """The fleet's last answer in this boot; None if there is none."""
+    is_member: bool = False
+    """This node asks the fleet's board before it tries a change."""
+    needs_slot: bool = False
+    """It asks a FleetLock server before it reboots."""
+    drain: Drain | None = None
+    """The drain of this node in this boot."""
+
+    @property
+    def no_permission(self) -> FleetRefusal | None:
+        """Why the fleet makes the candidate or the wanted reboot wait; None if it does not."""
+        return find_fleet_refusal(self.trial, self.asked, seen=self.is_member or self.needs_slot)
+
+    @property
+    def outdated(self) -> str:
+        """Why the next-boot summary may lack the latest change; empty if it is up to date."""
+        return next(map(describe_reason_against_reboot, _unseen_change_obstacles(self)), "")
 
 
-def why_next_boot_outdated(package_run: str, *, stale: bool) -> str:
-    """Return why a next-boot summary may lack the latest change; empty if it is up to date."""
-    return next(
-        map(describe_reason_against_reboot, _pending_work_obstacles(package_run, stale=stale)), ""
+def list_reboot_holds(facts: RebootFacts) -> tuple[WaitReason, ...]:
+    """Return the reasons against a reboot, in their order. Missing information is a reason."""
+    trial, next_boot, refusal = facts.trial, facts.next_boot, facts.no_permission
+    is_armed = facts.mode == "armed"
+    half_installed = current_half_installed_packages(next_boot, facts.outdated)
+    return sort_wait_reasons(
+        (
+            *_unseen_change_obstacles(facts),
+            *((WaitReason(WaitKind.LOADER_NOT_SET),) if facts.unfinished else ()),
+            *(
+                WaitReason(WaitKind.HALF_INSTALLED, f"{row.what}: «{row.command}» first")
+                for row in half_installed
+            ),
+            *_phase_obstacles(trial),
+            *_verdict_obstacles(trial),
+            *(_unprotected_boot_obstacles(trial, next_boot) if is_armed else ()),
+            *_next_boot_obstacles(facts),
+            *((WaitReason(WaitKind.TURN, refusal.why),) if trial.wants_reboot and refusal else ()),
+            *(list_cluster_holds(trial, facts.asked, is_armed=is_armed) if facts.asked else ()),
+            *_drain_obstacles(facts),
+        )
     )
 
 
@@ -90,20 +117,11 @@ def current_half_installed_packages(
     )
 
 
-def _package_obstacles(next_boot: NextBoot | None, outdated: str) -> Iterator[WaitReason]:
-    for row in current_half_installed_packages(next_boot, outdated):
-        yield WaitReason(WaitKind.HALF_INSTALLED, f"{row.what}: «{row.command}» first")
-
-
-def _pending_work_obstacles(
-    package_run: str, *, stale: bool, unfinished: bool = False
-) -> Iterator[WaitReason]:
-    if package_run:
-        yield WaitReason(WaitKind.PACKAGE_RUN, package_run)
-    elif stale:
+def _unseen_change_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:
+    if facts.package_run:
+        yield WaitReason(WaitKind.PACKAGE_RUN, facts.package_run)
+    elif facts.stale:
         yield WaitReason(WaitKind.OUTDATED)
-    if unfinished:
-        yield WaitReason(WaitKind.LOADER_NOT_SET)
 
 
 def _phase_obstacles(trial: Trial) -> Iterator[WaitReason]:
@@ -115,13 +133,29 @@ def _phase_obstacles(trial: Trial) -> Iterator[WaitReason]:
         yield reason
 
 
-def _turn_obstacles(
-    trial: Trial, no_permission: FleetRefusal | None, reboot_waits: str
+def list_cluster_holds(
+    trial: Trial, asked: LastBoardAnswer, *, is_armed: bool = True
 ) -> Iterator[WaitReason]:
-    if trial.wants_reboot and no_permission:
-        yield WaitReason(WaitKind.TURN, no_permission.why)
-    if reboot_waits and not (no_permission and no_permission.is_for_broken_nodes):
-        yield WaitReason(WaitKind.TURN, reboot_waits)
+    """Yield what holds a reboot of any purpose, by a poll's answer or by a shutdown's."""
+    is_needed = trial.phase is Phase.ARMED or trial.broken or trial.wants_reboot
+    if asked.reboot_waits:
+        yield WaitReason(WaitKind.BROKEN_NODES, asked.reboot_waits)
+    if asked.quorum_waits:
+        yield WaitReason(WaitKind.CONTROL_PLANE, asked.quorum_waits)
+    elif asked.permission.answer is BoardAnswer.AWAY and is_armed and not is_needed:
+        yield WaitReason(WaitKind.BOARD_AWAY, asked.permission.why)
+
+
+def _drain_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:
+    """Yield the reasons for which kured would drain this node in vain."""
+    drain = facts.drain
+    if drain and drain.blockers and must_pause_after_blocked_drain(drain.kured_at, facts.at):
+        yield WaitReason(WaitKind.DRAIN_BLOCKED)
+    asked = facts.asked if facts.trial.phase is Phase.ARMED else None
+    if asked and asked.permission.answer is BoardAnswer.GO:
+        age = seconds_between(asked.at, facts.at)
+        if has_permission_expired(spacing=asked.spacing, age=age):
+            yield WaitReason(WaitKind.OLD_ANSWER)
 
 
 def _may_reboot_for_fix(trial: Trial) -> bool:
@@ -150,22 +184,16 @@ def _unprotected_boot_obstacles(trial: Trial, next_boot: NextBoot | None) -> Ite
         yield WaitReason(WaitKind.NO_FALLBACK, why)
 
 
-def _next_boot_obstacles(
-    trial: Trial,
-    next_boot: NextBoot | None,
-    no_permission: FleetRefusal | None,
-    *,
-    without_change: bool,
-    is_current: bool,
-) -> Iterator[WaitReason]:
+def _next_boot_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:
+    trial, next_boot = facts.trial, facts.next_boot
     if next_boot is None:
         yield WaitReason(WaitKind.NO_SNAPSHOT)
         return
     held_back = find_held_back_reason(
-        trial, next_boot, no_permission=no_permission, is_current=is_current
+        trial, next_boot, no_permission=facts.no_permission, is_current=not facts.outdated
     )
     if held_back and not isinstance(next_boot.next_entry, Unknown):
-        is_waived = without_change and _is_change_on_hold_or_failed(trial, next_boot)
+        is_waived = facts.without_change and _is_change_on_hold_or_failed(trial, next_boot)
         # In the other phases, `_phase_obstacles` has a reason.
         if trial.phase in AT_REST and not (is_waived or _may_reboot_for_fix(trial)):
             yield held_back

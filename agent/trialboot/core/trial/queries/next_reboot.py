@@ -139,6 +139,11 @@ def will_next_boot_set_differ(
     return None if trial.running is None else trial.running.boot_set != loads
 
 
+def is_reboot_of_no_use(trial: Trial, next_boot: NextBoot | None) -> bool:
+    """Return whether no trial is due and a reboot boots what runs, so that kured gets a no."""
+    return trial.phase is Phase.STEADY and will_next_boot_set_differ(trial, next_boot) is False
+
+
 def _boot_set_of_foreign_one_shot(next_boot: NextBoot) -> BootSet | None:
     """Return what a one-shot boots that is not for the wanted boot set; None without one."""
     rows = () if isinstance(next_boot.changes, Unknown) else next_boot.changes

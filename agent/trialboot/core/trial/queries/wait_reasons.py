@@ -1,15 +1,16 @@
 """Lists, in one order, the reasons why a node does not try its update or must not reboot.
 
 `pending_update`, `next_reboot` and `may_reboot` all take their answers from this list, so that
-they name the same reason first. `wait_sentences` has the words.
+they name the same reason first. `wait_sentences` has the words, and `reboot_holds` the
+remedies.
 """
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.status_enums import FleetRefusal, Phase, RebootRefusal
+from trialboot.core.status_enums import FleetRefusal, Phase
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.state_types import BootSetWithEntry, Failure, Hold
@@ -53,6 +54,12 @@ class WaitKind(IntEnum):
     LOADER_DANGER = auto()
     # A reboot of any purpose waits for other nodes.
     TURN = auto()
+    BROKEN_NODES = auto()
+    CONTROL_PLANE = auto()
+    BOARD_AWAY = auto()
+    # kured would drain the node in vain.
+    DRAIN_BLOCKED = auto()
+    OLD_ANSWER = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,14 +74,6 @@ class WaitReason:
     hold: Hold | None = None
     failure: Failure | None = None
     """The failure that stops the update, also while its rollback is under way."""
-
-
-def classify_reasons_against_reboot(reasons: Collection[WaitReason]) -> RebootRefusal:
-    """Return what the reasons against a reboot amount to."""
-    rest = {x.kind for x in reasons if not WaitKind.UPDATE_UNKNOWN <= x.kind <= WaitKind.FLEET}
-    if not rest:
-        return RebootRefusal.HELD_BACK if reasons else RebootRefusal.NONE
-    return RebootRefusal.TURN if rest == {WaitKind.TURN} else RebootRefusal.OTHER
 
 
 def sort_wait_reasons(reasons: Iterable[WaitReason]) -> tuple[WaitReason, ...]:

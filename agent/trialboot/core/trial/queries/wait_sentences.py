@@ -14,10 +14,8 @@ _SENTENCES: Final[Mapping[WaitKind, str]] = {
     WaitKind.PACKAGE_RUN: "a package run is under way ({detail})",
     WaitKind.OUTDATED: NOT_LOOKED_AT,
     WaitKind.LOADER_NOT_SET: "the boot loader is not set as decided yet",
-    WaitKind.HALF_INSTALLED: "{detail}",
     WaitKind.DRILL_RUNS: CUT_OFF,
     WaitKind.DRILL_WAITS: "a drill waits: the next boot ends in a {detail} on purpose",
-    WaitKind.REPORT_ONLY: "{detail}",
     WaitKind.STRANDED: "no working fallback is left: this node needs a human",
     WaitKind.STRANDED_OFF_KNOWN_GOOD: "the known-good has not booted: this node needs a human",
     WaitKind.TRIAL: "this boot is on trial and has not passed: a reboot counts against it",
@@ -32,15 +30,15 @@ _SENTENCES: Final[Mapping[WaitKind, str]] = {
     WaitKind.OBSTACLE: "this host cannot try {release}",
     WaitKind.REFUSED: "a pre-check refuses {release}",
     WaitKind.NOT_ARMED: "it is not armed yet",
-    WaitKind.FLEET: "{detail}",
     WaitKind.NO_SNAPSHOT: "what the next boot loads was not looked at yet",
     WaitKind.NEXT_BOOT_UNKNOWN: "what the next boot loads is not known: {detail}",
-    WaitKind.NEXT_BOOT_UNFIT: "{detail}",
     WaitKind.NEXT_BOOT_FAILED: "the next boot loads {release}, which failed its trial: {detail}",
     WaitKind.KNOWN_GOOD_DAMAGED: "the known-good is not whole: {detail}",
-    WaitKind.LOADER_DANGER: "{detail}",
-    WaitKind.TURN: "{detail}",
+    WaitKind.BOARD_AWAY: "whether other nodes are broken is not known: {detail}",
+    WaitKind.DRAIN_BLOCKED: "this node's drain is blocked, so other nodes go first",
+    WaitKind.OLD_ANSWER: "this node offers its reboot again after its next poll",
 }
+"""For any other kind, the detail is the whole sentence."""
 _NOTHING_IS_TRIED: Final = "nothing else is tried until somebody has looked at this node"
 _AS_HELD_BACK: Final[Mapping[WaitKind, str]] = {
     WaitKind.STRANDED: _NOTHING_IS_TRIED,
@@ -65,7 +63,7 @@ def describe_reason_against_reboot(reason: WaitReason) -> str:
     if reason.failure and reason.kind is not WaitKind.ROLLBACK:
         return _describe_failure(reason.failure, reason.release)
     until = f" until {reason.hold.until}" if reason.hold and reason.hold.until else ""
-    return _SENTENCES[reason.kind].format(
+    return _SENTENCES.get(reason.kind, "{detail}").format(
         detail=reason.detail, release=reason.release, until=until
     )
 

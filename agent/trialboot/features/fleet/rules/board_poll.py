@@ -14,6 +14,7 @@ from trialboot.core.rollout.board import (
     Board,
     BoardSettings,
     BoardUpdate,
+    LastBoardAnswer,
     LastTakenTurn,
     NodeObjectFacts,
     Permission,
@@ -26,7 +27,7 @@ from trialboot.core.rollout.board_entries import (
     RollbackRequested,
 )
 from trialboot.core.status_enums import BoardAnswer
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.features.fleet.rules.application_comparison import (
     build_comparison_report,
@@ -66,18 +67,14 @@ WORKER: Final = "worker"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PollDecision:
-    """What follows from the board."""
+class PollDecision(LastBoardAnswer):
+    """What follows from the board: the answer, and what the node has to do."""
 
+    at: Timestamp = NEVER
     entry: Entry | None
     """This node's entry. It is written before anything else is done."""
-    permission: Permission
     calls: bool = False
     """As in `PollState`."""
-    return_turn: Permission | None = None
-    quorum_waits: str = ""
-    reboot_waits: str = ""
-    """`return_turn`, `quorum_waits` and `reboot_waits` are as in `LastBoardAnswer`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,8 +20,10 @@ from trialboot.core.status_enums import FleetRefusal, Phase, phase_display_name,
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.queries.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.queries.pending_update import PendingUpdate
+from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
@@ -54,7 +56,7 @@ class NodeSummary:
     waits: bool = False
     """That boot set has not been tried yet."""
     held: str = ""
-    """Why a reboot would not try it, whatever the board says."""
+    """Why a reboot would not try it or is not safe, whatever the board says."""
     alone: bool = False
     """The board has no say: the operator has exempted it, or a FleetLock server decides."""
     since: Timestamp = NEVER
@@ -121,6 +123,11 @@ def build_node_summary(
     is_exempt = is_exempt_from_permission(trial)
     refusal = FleetRefusal(in_vain) if in_vain and not is_exempt else None
     held = why_change_held_back(trial, next_boot, no_permission=refusal)
+    # The plugin adds the board's holds, which would be outdated here.
+    holds = list_reboot_holds(
+        RebootFacts(at=NEVER, mode="armed", trial=trial, next_boot=next_boot)
+    )
+    held = held or next(map(describe_reason_against_reboot, holds if next_boot else ()), "")
     return replace(
         summary,
         waits=True,

@@ -8,6 +8,8 @@ from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, 
 from trialboot.core.rollout.board_entries import Entry, Passed
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.queries.may_reboot import list_cluster_holds
+from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update_on_board import BoardUpdate
@@ -201,7 +203,10 @@ def decide_shutdown(
     board: Board, this: OwnNodeFacts, claim: LastTakenTurn
 ) -> tuple[Permission, Entry | None]:
     """Return the answer for a reboot at the claim's time, and the entry to write before it."""
-    permission = decide_entry_and_permission(board, this, now=claim.at).permission
+    found = decide_entry_and_permission(board, this, now=claim.at)
+    permission, hold = found.permission, next(list_cluster_holds(this.trial, found), None)
+    if hold and permission.is_granted:
+        permission = Permission(answer=BoardAnswer.WAIT, why=describe_reason_against_reboot(hold))
     permission = apply_go_alone(this.trial, permission)
     if permission.claims or (this.is_control_plane and permission.is_granted):
         return permission, build_entry_for_permitted_trial(board, this, claim)

@@ -29,6 +29,7 @@ from trialboot.core.status_enums import (
     short_fingerprint,
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.queries.may_reboot import list_cluster_holds
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_machine.second_trial import (
@@ -136,7 +137,7 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot:
         yield SOON
-    if known.asked and known.asked.reboot_waits:
+    if known.asked and any(list_cluster_holds(trial, known.asked)):
         yield max(spacing, SOON)
     if last and last.has_quorum_turn:
         yield _WITH_QUORUM_TURN

@@ -121,7 +121,7 @@ def decide_non_trial_reboot_permission(
         is_rolling_back_after_soak(trial, each) for each in trial.condemned[-1:]
     )
     if not unwell and (why := why_reboot_waits(board, node, now)):
-        return Permission(answer=BoardAnswer.WAIT, why=why, is_for_broken_nodes=True), None
+        return Permission(answer=BoardAnswer.WAIT, why=why), None
     is_open = board.rules.gate is Gate.OPEN
     if not is_open and (first := _find_node_to_return_first(board, node, now, unwell=unwell)):
         return BoardWaitReason.REQUESTED.answer(first), None

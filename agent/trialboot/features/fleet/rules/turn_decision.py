@@ -364,7 +364,7 @@ def is_named_as_canary(rules: BoardSettings, node: str) -> bool:
 def _keep_budget(asked: _Question) -> Iterator[Permission]:
     board = asked.board
     if why := why_reboot_waits(board, asked.node, asked.now):
-        yield Permission(answer=BoardAnswer.WAIT, why=why, is_for_broken_nodes=True)
+        yield Permission(answer=BoardAnswer.WAIT, why=why)
     if board.rules.budget is None:
         return
     users = find_nodes_at_risk(board, asked.candidate, asked.now)

@@ -139,10 +139,10 @@ def test_poll_holds_only_the_voluntary_reboots_of_healthy_nodes(node, why):
     assert decide_entry_and_permission(FULL, node, now=at(20)).reboot_waits == why
 
 
-def test_refusals_of_a_trial_and_a_rollback_say_that_they_are_for_broken_nodes():
+def test_broken_nodes_hold_a_trial_and_a_rollback_with_the_same_words():
     trial = decide_entry_and_permission(FULL, this(WAITING, wanted=NEW), now=at(20))
     rollback = decide_entry_and_permission(FULL, this(RECALLED), now=at(20))
-    expected = FleetRefusal(WHY, is_for_broken_nodes=True)
+    expected = FleetRefusal(WHY)
     assert (trial.permission.refusal, rollback.return_turn.refusal) == (expected, expected)
 
 
