@@ -531,6 +531,22 @@ groups:
             nodes to repair.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootsheld
 
+      # The rebuild of a large volume takes hours.
+      - alert: TrialbootRebootWaitsForStorage
+        expr: |
+          count by (cluster) (trialboot_reboot_hold{hold="storage"} == 1)
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Nodes do not reboot, because a Longhorn volume lacks a replica"
+          description: >-
+            For six hours a volume has lacked a replica, and {{ $value }} nodes with a good one may
+            not reboot. 'trialboot may-reboot --no-reserve' on such a node names the volume, and the
+            node that lacks the replica.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootwaitsforstorage
+
       # Nodes at rest read the board once a day. One that has seen a budget ends the alert.
       - alert: TrialbootNoBudget
         expr: |

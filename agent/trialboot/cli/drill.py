@@ -1,8 +1,10 @@
 """Implements `trialboot drill`: this host fails on purpose, and has to come back by itself."""
 
+from functools import partial
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon, raise_if_daemon_refuses, require_root
+from trialboot.cli.may_reboot import confirm_and_reserve_turn
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.config import read_config
 from trialboot.core.errors import HostError
@@ -36,15 +38,16 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
         return _cancel_drill(host)
     require_root()
     kind = DrillFault(failure)
-    state = state_file.read_state(host)
+    read = partial(state_file.read_state, host)
+    state = confirm_and_reserve_turn(host, read(), read, reserve=False)
     if against := _why_drill_impossible(host, kind, state):
         raise HostError(f"no drill was started: {against}")
     raise_if_daemon_refuses(host, "drill", failure)
     _announce_drill(host, kind, state)
     if (fleet := state["fleet"]) and fleet["control_plane"]:
         print_message_to_stderr(
-            "WARNING: a drill takes no turn. If another control plane node is down, etcd can lose "
-            "its quorum: ask «trialboot may-reboot» first."
+            "WARNING: a drill takes no turn. If another control plane node reboots meanwhile, etcd "
+            "can lose its quorum: ask «trialboot may-reboot» first."
         )
     require_confirmation(yes=yes)
     call_daemon(host, "Drill", failure)

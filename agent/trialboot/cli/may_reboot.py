@@ -47,9 +47,22 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
     note_whether_alerts_pause_kured(host)
     state = wait_until_reboot_is_safe(host, wait, partial(_ask, host, reserve=not no_reserve))
     print_may_reboot_answer(state, as_json=as_json)
+    if state["may_reboot"]["answer"] and (why := _why_storage_is_unseen(host, state)):
+        print_message_to_stderr(
+            f"this node runs Longhorn, and cannot see whether a volume needs it: {why}. "
+            "«trialboot doctor» says what to do"
+        )
     if state["may_reboot"]["answer"]:
         return 0
     return NO if state["may_reboot"]["refusal"] == RebootRefusal.OTHER else IDLE
+
+
+def _why_storage_is_unseen(host: Host, state: StateJson) -> str:
+    if (fleet := state["fleet"]) and fleet["answer"]:
+        return fleet["storage_unknown"]
+    from trialboot.cluster.longhorn import is_longhorn_node  # noqa: PLC0415  it loads TLS and YAML
+
+    return "it uses no rollout board" if is_longhorn_node(host) else ""
 
 
 def print_may_reboot_answer(state: StateJson, *, as_json: bool = False) -> None:
@@ -72,14 +85,14 @@ def _ask(host: Host, *, reserve: bool) -> StateJson:
     boots_another = state["next"] and state["next"]["boots_another"]
     if not (reserve and state["fleet"]) or boots_another:
         return confirm_and_reserve_turn(host, state, read, reserve=reserve)
-    # Idle nodes whose sentinel is this command would hold the control plane's turn for ever.
+    # Idle nodes whose sentinel is this command would hold their turn for ever.
     stored = QUESTIONS.load(host)
     before = stored if isinstance(stored, MayRebootPolls) else MayRebootPolls()
     state = confirm_and_reserve_turn(
         host, state, read, reserve=not is_may_reboot_polled(before, host.timestamp())
     )
     after = count_may_reboot_poll(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
-    if (fleet := state["fleet"]) and fleet["control_plane"]:
+    if (fleet := state["fleet"]) and fleet["must_reserve"]:
         with suppress(StoreError):
             QUESTIONS.save(host, after)
     return state

@@ -104,7 +104,8 @@ class Daemon:
             lambda: (runner.decision, runner.next_boot, settings.config),
             runner.handle_recall,
         )
-        self._fleet.on_poll = self._look_again_if_firmware_has_failed
+        self._fleet.on_poll = self._pass_on_news_of_poll
+        self._storage_waits = ""
         self._rehearsals = RehearsalScheduler(
             tools,
             lambda: not runner.verdict_can_wait or snapshots.has_unsettled_changes,
@@ -213,8 +214,12 @@ class Daemon:
 
     # --- workers that have ended
 
-    def _look_again_if_firmware_has_failed(self) -> None:
-        """Take a snapshot if the poll has news of failed firmware: the candidate depends on it."""
+    def _pass_on_news_of_poll(self) -> None:
+        """Tell the plugin of a wait for storage, and the snapshot of firmware that has failed."""
+        asked, before = self._fleet.last_answer, self._storage_waits
+        self._storage_waits = asked.storage_waits if asked else ""
+        if self._storage_waits != before:
+            self._runner.node.update_labels()
         failures = load_fleet_firmware_failures(self._host)
         if failures != self._failed_firmware:
             self._failed_firmware = failures

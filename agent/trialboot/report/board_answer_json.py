@@ -28,8 +28,8 @@ def fleet_answer_to_json(
 ) -> FleetJson | None:
     """Return the fleet's last answer and its subject; None on a node without a board.
 
-    A member that got no answer in this boot has neither an answer nor its time. A worker
-    that `is_exempt` from the board's answer on an update has no turn to reserve.
+    A member that got no answer in this boot has neither an answer nor its time. A node that
+    `is_exempt` from the answer on an update reserves only as a server, or for its replicas.
     """
     if asked is None and not is_member:
         return None
@@ -49,12 +49,14 @@ def fleet_answer_to_json(
         "entries": [_board_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
         "mistakes": list(asked.mistakes),
         "return_waits": turn.why if turn and not turn.is_granted else "",
-        "must_reserve": asked.must_reserve and (asked.control_plane or not is_exempt),
+        "must_reserve": asked.must_reserve
+        and (asked.control_plane or asked.has_replicas or not is_exempt),
         "reserved_at": asked.reserved_at or None,
         "was_missed": asked.was_missed,
         "control_plane": asked.control_plane,
         "quorum_waits": asked.quorum_waits,
         "reboot_waits": asked.reboot_waits,
+        "storage_unknown": asked.storage_unknown,
         "has_given_up": asked.has_given_up,
         "lacks_budget": asked.lacks_budget,
         "soak_trouble": asked.soak_trouble,

@@ -78,6 +78,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "return_waits": "",
         "soak_trouble": "",
         "spacing": 0,
+        "storage_unknown": "",
         "was_missed": False,
     },
     "fleet.entries": dict.fromkeys(("idle", "in_doubt", "shared", "silent", "soaking"), False),

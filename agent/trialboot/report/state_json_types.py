@@ -402,6 +402,7 @@ class FleetJson(TypedDict):
     control_plane: bool
     quorum_waits: str
     reboot_waits: str
+    storage_unknown: str
     has_given_up: bool
     lacks_budget: bool
     soak_trouble: str

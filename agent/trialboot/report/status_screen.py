@@ -60,7 +60,7 @@ _TOLD_ABOVE: Final = {
     "recalled": "the update is recalled",
 }
 """The reasons for being behind whose details have rows of their own."""
-_OTHERS_FIRST: Final = frozenset({"control_plane", "board_away"})
+_OTHERS_FIRST: Final = frozenset({"control_plane", "board_away", "storage"})
 """The holds of a reboot that no other line tells of."""
 _CHECK_LINES: Final = 13
 """The lines that a console of 24 has left for the checks of a trial."""

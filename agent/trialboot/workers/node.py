@@ -44,7 +44,7 @@ from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_r
 from trialboot.features.fleet.read_other_nodes import would_enough_nodes_stay_in_service
 from trialboot.features.fleet.rules.node_summary import NodeSummary, build_node_summary
 from trialboot.features.fleet.rules.turn_reservation import why_stop_requesting_reboots
-from trialboot.features.fleet.stored_board_answers import read_reservation
+from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer, read_reservation
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
@@ -212,6 +212,7 @@ def _read_node_summary(
         has_lock=bool(config.fleet.lock),
         in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
         behind=duration_and_counter_records.load_pending_update(host),
+        storage_waits=asked.storage_waits if (asked := read_last_fleet_answer(host)) else "",
     )
 
 

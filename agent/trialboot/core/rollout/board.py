@@ -229,6 +229,9 @@ class LastBoardAnswer:
             "soak_trouble",
             "spacing",
             "reboot_waits",
+            "storage_waits",
+            "storage_unknown",
+            "has_replicas",
         }
     )
 
@@ -258,6 +261,12 @@ class LastBoardAnswer:
     """Why that turn is not free; or empty."""
     reboot_waits: str = ""
     """Why broken nodes keep this node from any reboot; or empty."""
+    storage_waits: str = ""
+    """Which replicated volumes cannot spare this node; or empty."""
+    storage_unknown: str = ""
+    """Why this node runs Longhorn and cannot see that; or empty."""
+    has_replicas: bool = False
+    """This node has a replica of such a volume, so each of its reboots is reserved."""
     has_given_up: bool = False
     """Reboots keep missing the candidate, so this node asks for no more."""
     lacks_budget: bool = False

@@ -144,6 +144,8 @@ def list_cluster_holds(
         yield WaitReason(WaitKind.CONTROL_PLANE, asked.quorum_waits)
     elif asked.permission.answer is BoardAnswer.AWAY and is_armed and not is_needed:
         yield WaitReason(WaitKind.BOARD_AWAY, asked.permission.why)
+    if asked.storage_waits:
+        yield WaitReason(WaitKind.STORAGE, asked.storage_waits)
 
 
 def _drain_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:

@@ -65,6 +65,8 @@ REBOOT_HOLDS: Final = (
         "its return or deletion", "TrialbootNotBack, TrialbootGone", "nothing"),
     RebootHold("board_away", _TURN, (Kind.BOARD_AWAY,), "The board cannot be reached.",
         "an answer of the API server", "TrialbootTrouble", "`trialboot disarm`"),
+    RebootHold("storage", _TURN, (Kind.STORAGE,), "A Longhorn volume needs this node's replica.",
+        "the rebuild of the other replica", "TrialbootRebootWaitsForStorage", _GATE),
     RebootHold("drain_blocked", RebootRefusal.NONE, (Kind.DRAIN_BLOCKED,),
         "kured's drain was blocked.", "an hour, or the blocker's end",
         "TrialbootRollbackOverdue, TrialbootNodeBehind", "a reboot by hand"),

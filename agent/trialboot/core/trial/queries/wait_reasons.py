@@ -57,6 +57,7 @@ class WaitKind(IntEnum):
     BROKEN_NODES = auto()
     CONTROL_PLANE = auto()
     BOARD_AWAY = auto()
+    STORAGE = auto()
     # kured would drain the node in vain.
     DRAIN_BLOCKED = auto()
     OLD_ANSWER = auto()

@@ -12,6 +12,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.remembered_pods import KnownWorkloads
+from trialboot.core.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     wanted_update_as_named_on_board,
@@ -129,16 +130,23 @@ class OwnNodeFacts:
     in_vain: str = ""
     """Why no further reboot is requested for the candidate; or empty."""
     leaves: bool = False
-    """`may-reboot` asks for the control plane's turn."""
+    """`may-reboot` asks for its turn, because a reboot follows."""
     is_undrainable: bool = False
     """A drain of this node was given up, and its blockers are still there."""
     second_trial: bool = True
     """The setting `boot.second_trial`."""
     last: Entry | None = None
     """As `PollState.entry`."""
+    volumes: tuple[ReplicatedVolume, ...] | Unknown = ()
+    """The replicated volumes that its reboot would concern."""
     work: KnownWorkloads = field(default_factory=KnownWorkloads)
     ends: tuple[BootEnd, ...] = ()
     """How its last boots have ended."""
+
+    @property
+    def has_replicas(self) -> bool:
+        """Whether it is known to have a replica of a replicated volume."""
+        return not isinstance(self.volumes, Unknown) and bool(self.volumes)
 
     @property
     def reset(self) -> BootEnd | None:

@@ -25,9 +25,11 @@ from trialboot.core.rollout.board_entries import (
     Proven,
     RebootRequested,
     RollbackRequested,
+    Trying,
 )
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.queries.may_reboot import list_cluster_holds
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.features.fleet.rules.application_comparison import (
     build_comparison_report,
@@ -57,6 +59,7 @@ from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
     is_report_on_non_trial_reboot,
 )
+from trialboot.features.fleet.rules.storage import is_leaving, why_storage_holds_reboot
 from trialboot.features.fleet.rules.turn_decision import (
     decide_permission,
     find_worker_waiting_for_same_update,
@@ -141,6 +144,9 @@ def decide_entry_and_permission(
     board: Board, this: OwnNodeFacts, *, now: Timestamp
 ) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
+    storage = why_storage_holds_reboot(board, this.node, this.trial, this.volumes)
+    if storage:  # it asks for nothing, because the node that it waits for may need the turn
+        this = replace(this, must_call=False, leaves=False, reserved=NEVER, is_undrainable=True)
     result = _decide_candidate_permission(board, this, now)
     turn, report = decide_non_trial_reboot_permission(
         _with_own_failures(board, this, result.entry),
@@ -162,7 +168,36 @@ def decide_entry_and_permission(
         )
     result = replace(result, entry=entry, return_turn=turn)
     result = replace(result, reboot_waits=_why_reboot_waits(board, this, result, now))
-    return _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
+    if storage:
+        result = _as_refused(replace(result, storage_waits=storage), this, storage)
+    result = _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
+    return _with_reboot_announced(result, board, this, now)
+
+
+def _as_refused(result: PollDecision, this: OwnNodeFacts, why: str) -> PollDecision:
+    """Return a result without the permissions that it had for a trial or a rollback."""
+    wait = Permission(answer=BoardAnswer.WAIT, why=why)
+    if candidate_if_armed(this.trial) and result.permission.is_granted:
+        result = replace(result, permission=wait)
+    turn = result.return_turn
+    return replace(result, return_turn=wait) if turn and turn.is_granted else result
+
+
+def _with_reboot_announced(
+    result: PollDecision, board: Board, this: OwnNodeFacts, now: Timestamp
+) -> PollDecision:
+    """Report that a node with replicas goes down, if nothing holds it and no report says so."""
+    if not (this.leaves and this.has_replicas) or any(list_cluster_holds(this.trial, result)):
+        return result
+    turn = result.return_turn or result.permission
+    if not turn.is_granted and not is_exempt_from_permission(this.trial):
+        return result
+    settled = board.with_entry(this.node, result.entry)
+    if not any(isinstance(e, Trying) and is_leaving(e) for e in settled.reports_by(this.node)):
+        result = replace(
+            result, entry=build_entry_for_plain_reboot(settled, this.node, this.trial, now)
+        )
+    return replace(result, reserved_at=now)
 
 
 def _why_reboot_waits(

@@ -90,6 +90,7 @@ def build_node_summary(
     has_lock: bool = False,
     in_vain: str = "",
     behind: PendingUpdate | None = None,
+    storage_waits: str = "",
 ) -> NodeSummary:
     """Return a node's summary. `in_vain` is why no reboot is requested for its candidate."""
     good = trial.known_good if trial.pinned else None
@@ -127,7 +128,9 @@ def build_node_summary(
     holds = list_reboot_holds(
         RebootFacts(at=NEVER, mode="armed", trial=trial, next_boot=next_boot)
     )
-    held = held or next(map(describe_reason_against_reboot, holds if next_boot else ()), "")
+    held = held or next(
+        map(describe_reason_against_reboot, holds if next_boot else ()), storage_waits
+    )
     return replace(
         summary,
         waits=True,

@@ -102,9 +102,10 @@ def must_reserve_turn(
     this: OwnNodeFacts, held: TurnReservation | None, *, was_missed: bool, is_armed: bool
 ) -> bool:
     """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
+    is_scarce = bool(this.is_control_plane) or this.has_replicas
     if candidate_if_armed(this.trial):
-        return bool(this.is_control_plane or held or was_missed)
-    return bool(this.is_control_plane) and is_armed
+        return is_scarce or bool(held or was_missed)
+    return is_scarce and is_armed
 
 
 def must_read_pods_for_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -161,7 +162,8 @@ def decide_poll(
         this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
         found = decide_entry_and_permission(board, this, now=now)
     settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
-    has_turn = renews and this.is_control_plane and not found.quorum_waits
+    is_free = this.is_control_plane and not (found.quorum_waits or found.storage_waits)
+    has_turn = renews and (is_free or found.reserved_at)
     recall = (
         find_recall_of_known_good(board.rules, trial, this.claim)
         or interrupted
@@ -182,6 +184,9 @@ def decide_poll(
         control_plane=bool(this.is_control_plane),
         quorum_waits=found.quorum_waits,
         reboot_waits=found.reboot_waits,
+        storage_waits=found.storage_waits,
+        storage_unknown=this.volumes.why if isinstance(this.volumes, Unknown) else "",
+        has_replicas=this.has_replicas,
     )
     return PollResult(
         entry=found.entry,

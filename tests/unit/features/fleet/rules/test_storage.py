@@ -1,0 +1,101 @@
+"""A reboot waits for a volume that cannot spare the node, also if two nodes ask at once."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WAITING
+from tests.unit.features.fleet.rules.samples import NEW, at, board
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
+from trialboot.core.rollout.board import BoardSettings, Budget, Gate
+from trialboot.core.rollout.board_entries import REBOOT, Broken, Rebooting, Trying
+from trialboot.core.trial.queries.may_reboot import list_cluster_holds
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    decide_poll,
+    must_reserve_turn,
+)
+
+EMPTY = replace(board(), rules=BoardSettings(budget=Budget(2)))
+HEALTHY = replace(STEADY, judged=SOUND)
+RECALLED = flat_replace(HEALTHY, wants_reboot="recalled")
+ALONE = flat_replace(WAITING, alone=WAITING.candidate.boot_set.fingerprint)
+WHOLE = ReplicatedVolume(name="shop/db", wanted=2, replicas=(Replica(node="a"), Replica(node="b")))
+DEGRADED = replace(WHOLE, replicas=(Replica(node="a"), Replica(node="b", state=ReplicaState.LOST)))
+EVERY_REBOOT = pytest.mark.parametrize("trial", [HEALTHY, WAITING, RECALLED, ALONE])
+
+
+def poll(trial, volume, *, node="a", on=EMPTY, renews=True, **more):
+    volumes = volume if isinstance(volume, Unknown) else (volume,)
+    this = OwnNodeFacts(node=node, trial=trial, claim=None, wanted=NEW, volumes=volumes, **more)
+    return decide_poll(on, this, None, renews=renews, boot=HERE, clock=at(1), now=at(1))
+
+
+@EVERY_REBOOT
+@pytest.mark.parametrize("is_server", [False, True])
+def test_last_replica_waits_and_keeps_no_turn(trial, is_server):
+    found = poll(trial, DEGRADED, is_control_plane=is_server, must_call=True)
+    assert "the last good replica of Longhorn's volume shop/db" in found.asked.storage_waits
+    assert any(list_cluster_holds(trial, found.asked))
+    assert (found.entry, found.reservation, found.asked.reserved_at) == (None, None, "")
+    assert not found.looked.calls
+
+
+def test_play_sees_the_wait_as_the_answer_of_the_board():
+    assert not poll(WAITING, DEGRADED).asked.permission.is_granted
+    assert not poll(RECALLED, DEGRADED).asked.return_turn.is_granted
+    assert poll(HEALTHY, DEGRADED).asked.permission.is_granted
+
+
+@EVERY_REBOOT
+def test_node_that_lacks_the_replica_is_not_held(trial):
+    assert not poll(trial, DEGRADED, node="b").asked.storage_waits
+
+
+def test_open_gate_overrules_the_wait():
+    opened = replace(EMPTY, rules=BoardSettings(gate=Gate.OPEN))
+    assert not poll(HEALTHY, DEGRADED, on=opened).asked.storage_waits
+
+
+def test_node_that_may_not_read_longhorn_says_so_and_is_not_held():
+    found = poll(HEALTHY, Unknown("no right"))
+    assert (found.asked.storage_waits, found.asked.storage_unknown) == ("", "no right")
+    assert found.entry is None
+
+
+@EVERY_REBOOT
+def test_yes_for_one_replica_holds_the_other_before_longhorn_sees_it(trial):
+    first = poll(trial, WHOLE)
+    assert (first.asked.reserved_at, first.asked.storage_waits) == (at(1), "")
+    assert poll(
+        HEALTHY, WHOLE, node="b", on=EMPTY.with_entry("a", first.entry)
+    ).asked.storage_waits
+
+
+def test_mere_question_holds_no_other_node():
+    assert poll(HEALTHY, WHOLE, renews=False).entry is None
+
+
+def test_refused_node_announces_no_reboot():
+    closed = replace(EMPTY, rules=BoardSettings(gate=Gate.CLOSED))
+    assert poll(WAITING, WHOLE, on=closed).entry is None
+    assert isinstance(poll(ALONE, WHOLE, on=closed).entry, Rebooting)
+    full = EMPTY
+    for name in "xy":
+        full = full.with_entry(name, Broken(node=name, at=at(0), candidate=REBOOT, why="no runc"))
+    assert poll(HEALTHY, WHOLE, on=full).entry is None
+
+
+def test_node_that_is_up_with_a_fault_does_not_count_as_leaving():
+    faulty = Trying(node="b", at=at(0), candidate=NEW, why="its applications fail")
+    assert not poll(RECALLED, WHOLE, on=EMPTY.with_entry("b", faulty)).asked.storage_waits
+
+
+@pytest.mark.parametrize("trial", [HEALTHY, WAITING])
+def test_only_a_worker_with_replicas_reserves_each_reboot(trial):
+    this = OwnNodeFacts(node="a", trial=trial, claim=None)
+    for volumes, must in (((WHOLE,), True), ((), False), (Unknown("no right"), False)):
+        found = replace(this, volumes=volumes)
+        assert must_reserve_turn(found, None, was_missed=False, is_armed=True) is must
