@@ -1,8 +1,18 @@
-"""Decides what the screens say and advise about a node that a boot has broken."""
+"""Decides what the screens say and advise about a fault that no rollback can undo."""
 
+from typing import Final
+
+from trialboot.core.check_table import CheckName
+from trialboot.core.verdict import CheckAnswer
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, WHY, StatusWithAdvice
 from trialboot.report.common_screen_rows import text_if_in_cluster
 from trialboot.report.state_json_types import StateJson
+
+_OF_THE_CNI: Final = {CheckName.ROLES, CheckName.PODS, CheckName.NEIGHBOURS, CheckName.POLICY}
+_ALSO_OF_THE_CNI: Final = {CheckName.LINKS, CheckName.ROUTES, CheckName.RULES}
+"""What these checks miss is taken for the CNI's work if packets are lost too."""
+_SYMPTOMS: Final = {CheckName.PROOF, CheckName.WORKLOADS, CheckName.NODE}
+_SYSCTL_FILE: Final = "/etc/sysctl.d/99-node.conf"
 
 
 def advise_on_broken_node(state: StateJson) -> StatusWithAdvice:
@@ -10,29 +20,58 @@ def advise_on_broken_node(state: StateJson) -> StatusWithAdvice:
     if not state["verdict"]:
         text = "the last boot had broken this node; this one is being checked"
         return StatusWithAdvice(WAITING, text, command=WATCH)
-    return advise_undoing_package_changes(
-        state, f"this boot has broken the node{_describe_consequence(state)}"
-    )
+    text = f"this boot has broken the node{describe_whether_cordoned(state, 'it')}"
+    todo = f"repair the fault. {_advise_reboot(state)}"
+    return with_known_remedy(state, StatusWithAdvice(NEEDS_YOU, text, todo, WHY))
 
 
-def advise_undoing_package_changes(state: StateJson, text: str) -> StatusWithAdvice:
-    """Return a broken node's situation, with the command that undoes its package changes."""
-    others = state["other_packages"]
-    undo = others["undo"] if others else ""
-    then = "If the checks do not pass then, reboot this node"
-    if not undo:
-        return StatusWithAdvice(NEEDS_YOU, text, f"repair the fault. {then}", WHY)
-    peers = text_if_in_cluster(state, ", first on the other nodes that have them")
-    todo = f"install fixed packages or put the previous versions back{peers}. {then}"
-    return StatusWithAdvice(NEEDS_YOU, text, todo, undo)
+def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWithAdvice:
+    """Return a situation with the advice that fits its fault; unchanged if none does."""
+    others, steps, command = state["other_packages"], [], WHY
+    peers = text_if_in_cluster(state, ", also on the other nodes that have this update")
+    for lost in others["settings"][:1] if others else ():
+        kind, _, name = lost["subject"].partition(" ")
+        todo = f"put the setting back{peers}"
+        if kind == "sysctl":
+            line, load = f"{name} = {lost['before']}", f"sysctl -p {_SYSCTL_FILE}"
+            todo += f": add «{line}» to {_SYSCTL_FILE}, and run «{load}»"
+        return situation._replace(todo=todo, command=WHY)
+    if _lacks_only_work_of_cni(state):
+        steps.append("restart the CNI's agent on this node")
+    if others and any(source["likely"] for source in others["sources"]):
+        how = "put the previous versions back" if others["undo"] else "undo the changes by hand"
+        steps.append(f"install fixed packages or {how}{peers}")
+        command = others["undo"] or WHY
+    if not steps:
+        return situation
+    todo = ". If the fault stays, ".join(steps)
+    return situation._replace(todo=f"{todo}. {_advise_reboot(state)}", command=command)
 
 
-def _describe_consequence(state: StateJson) -> str:
+def _lacks_only_work_of_cni(state: StateJson) -> bool:
+    """Return whether the CNI's agent runs, and only what it sets up at its start is missing."""
+    checks = state["verdict"]["checks"] if state["verdict"] else {}
+    failed = {name for name, answer in checks.items() if answer == CheckAnswer.FAIL}
+    fitting = _OF_THE_CNI | _ALSO_OF_THE_CNI if CheckName.PROOF in failed else _OF_THE_CNI
+    return bool(failed & fitting) and failed <= _OF_THE_CNI | _ALSO_OF_THE_CNI | _SYMPTOMS
+
+
+def _advise_reboot(state: StateJson) -> str:
+    drain = "drain this node, and " if state["cluster"]["cordoned"] is False else ""
+    return f"If the checks do not pass then, {drain}reboot when «trialboot may-reboot» agrees"
+
+
+def describe_whether_cordoned(state: StateJson, node: str = "the node") -> str:
+    """Return whether a node with a fault is cordoned, as the end of a sentence; or empty."""
     cluster = state["cluster"]
-    if state["mode"] == "observe":
-        return text_if_in_cluster(state, "; an armed node would have cordoned itself")
+    if cluster["cordoned"]:
+        return f"; {node} {'stays' if cluster['cordon_wished'] else 'is'} cordoned"
+    if cluster["cordon_overruled"]:
+        return f"; somebody has uncordoned {node}, which stands until its next boot"
     if cluster["lacks_room"]:
-        return "; it is not cordoned, because too few nodes would stay in service"
-    if cluster["cordon_wished"]:
-        return text_if_in_cluster(state, ", which stays cordoned until its checks pass")
-    return ""
+        return f"; {node} is not cordoned, because too few nodes would stay in service"
+    if cluster["cordon_wished"] and cluster["waiting"]:
+        return "; the API server has not confirmed the cordon yet"
+    if state["mode"] == "observe":
+        return text_if_in_cluster(state, "; observe mode cordons nothing")
+    return "" if cluster["cordoned"] is None else f"; {node} is not cordoned"

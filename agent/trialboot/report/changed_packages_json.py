@@ -1,5 +1,6 @@
 """Turns the packages that have changed since a node was last sound into plain JSON values."""
 
+from collections.abc import Sequence
 from typing import Final
 
 from trialboot.core.packages.package_commands import (
@@ -7,18 +8,22 @@ from trialboot.core.packages.package_commands import (
     build_undo_command,
     why_no_undo_command,
 )
-from trialboot.core.packages.suspect_packages import list_changed_packages
+from trialboot.core.packages.suspect_packages import (
+    list_changed_packages,
+    select_settings_named_by_verdict,
+)
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
 from trialboot.core.trial.state import Trial
+from trialboot.core.update.next_boot_change import Change
 from trialboot.report.state_json_types import OtherPackagesJson
 
 MAX_PACKAGES: Final = 50
 
 
 def changed_packages_to_json(
-    trial: Trial, runs: Journal, since: Timestamp, now: Timestamp
+    trial: Trial, runs: Journal, since: Timestamp, now: Timestamp, foreseen: Sequence[Change]
 ) -> OtherPackagesJson | None:
     """Return what has changed since the node was last sound, if no update explains a fault."""
     until = find_latest_time_of_suspect_packages(trial, now)
@@ -42,4 +47,8 @@ def changed_packages_to_json(
         "undo": build_undo_command(changed) if is_current else "",
         "why_no_undo": why_no_undo_command(changed) if is_current else "a package run came later",
         "hold": build_hold_command(changed),
+        "settings": [
+            {"subject": x.subject, "before": x.before, "after": x.after}
+            for x in select_settings_named_by_verdict(foreseen, trial.judged)
+        ],
     }

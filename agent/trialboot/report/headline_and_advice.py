@@ -37,7 +37,7 @@ from trialboot.report.advice import (
     StatusWithAdvice,
 )
 from trialboot.report.blocked_drain_advice import advise_on_own_blocked_drain
-from trialboot.report.broken_node import advise_on_broken_node
+from trialboot.report.broken_node import advise_on_broken_node, with_known_remedy
 from trialboot.report.common_screen_rows import (
     AT_REST,
     REST_IS_TRIED,
@@ -165,13 +165,11 @@ def _worse_verdict_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
     elif require_present(state["verdict"])["elsewhere"]:
         text = "checks fail, but the cause may lie outside this node"
         yield StatusWithAdvice(NEEDS_YOU, text, _look_elsewhere_advice(state), VERIFY)
-    elif state["phase"] == Phase.ARMED:
-        todo = "repair it before the reboot: a trial cannot test what is already broken"
-        yield StatusWithAdvice(NEEDS_YOU, text, todo, VERIFY)
     else:
-        yield StatusWithAdvice(
-            NEEDS_YOU, text, "repair it; there is no update to roll back", VERIFY
-        )
+        todo = "repair it; there is no update to roll back"
+        if state["phase"] == Phase.ARMED:
+            todo = "repair it before the reboot: a trial cannot test what is already broken"
+        yield with_known_remedy(state, StatusWithAdvice(NEEDS_YOU, text, todo, VERIFY))
 
 
 def _look_elsewhere_advice(state: StateJson) -> str:

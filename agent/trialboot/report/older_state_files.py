@@ -99,7 +99,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "next.protection": {"this_boot_only": []},
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
-    "other_packages": {"hold": "", "undo": "", "why_no_undo": ""},
+    "other_packages": {"hold": "", "settings": [], "undo": "", "why_no_undo": ""},
     "verdict": {"elsewhere": False, "idle": []},
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""

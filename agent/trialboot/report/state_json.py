@@ -139,6 +139,8 @@ class StateFileInputs(RebootFacts):
     """Package transactions, newest last."""
     last_sound_start: Timestamp = NEVER
     """Since when package changes may have caused a fault; empty if that is not known."""
+    foreseen_settings: tuple[Change, ...] = ()
+    """The changes of settings that `next` showed in the last sound boot."""
     failed_differences: BootSetDifferences | None = None
     """What the history says that the last failed boot set changed."""
     losses: LossesJson | None = None
@@ -193,7 +195,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         ),
         "losses": view.losses,
         "other_packages": changed_packages_to_json(
-            trial, view.transactions, view.last_sound_start, view.at
+            trial, view.transactions, view.last_sound_start, view.at, view.foreseen_settings
         ),
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),

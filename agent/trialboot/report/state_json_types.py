@@ -217,6 +217,14 @@ class SourceChangeJson(TypedDict):
     likely: bool
 
 
+class LostSettingJson(TypedDict):
+    """A setting whose change was foreseen, and which a failed check misses."""
+
+    subject: str
+    before: str
+    after: str
+
+
 class OtherPackagesJson(TypedDict):
     """The package changes that a rollback does not undo."""
 
@@ -228,6 +236,7 @@ class OtherPackagesJson(TypedDict):
     undo: str
     why_no_undo: str
     hold: str
+    settings: list[LostSettingJson]
 
 
 class ProgramSizeJson(TypedDict):

@@ -15,7 +15,7 @@ from trialboot.report.advice import (
     NothingToDo,
     StatusWithAdvice,
 )
-from trialboot.report.broken_node import advise_undoing_package_changes
+from trialboot.report.broken_node import describe_whether_cordoned, with_known_remedy
 from trialboot.report.common_screen_rows import (
     boot_set_display_name,
     format_mm_ss,
@@ -127,24 +127,18 @@ def describe_as_failed_or_inconclusive(state: StateJson) -> str:
 
 
 def _stranded_situation(state: StateJson) -> StatusWithAdvice:
-    stays = text_if_in_cluster(state, "; the node stays cordoned")
-    ends = text_if_in_cluster(state, ". Passing checks uncordon the node")
-    is_shared = shared_fault_status_of_last_failure(state) == KnownGoodComparison.NODE
-    if (others := state["other_packages"]) and others["undo"]:
-        fails = "has the same fault" if is_shared else "fails too"
-        return advise_undoing_package_changes(state, f"the known-good {fails}{stays}")
-    if is_shared:
-        return StatusWithAdvice(
-            NEEDS_YOU,
-            f"the known-good has the same fault{stays}",
+    stays = describe_whether_cordoned(state)
+    ends = ". Passing checks uncordon the node" if state["cluster"]["cordoned"] else ""
+    if shared_fault_status_of_last_failure(state) == KnownGoodComparison.NODE:
+        text = f"the known-good has the same fault{stays}"
+        todo = (
             f"look for the cause on this node{other_packages_hint(state)}; a device may "
-            f"need a power cycle{ends}",
-            WHY,
+            f"need a power cycle{ends}"
         )
+        return with_known_remedy(state, StatusWithAdvice(NEEDS_YOU, text, todo, WHY))
     if is_verdict_worse(state) and is_same_boot_set(state["known_good"], state["running"]):
-        text = f"the known-good fails too{stays}"
-        todo = "repair this boot" + text_if_in_cluster(state, ". Passing checks uncordon it")
-        return StatusWithAdvice(NEEDS_YOU, text, todo, WHY)
+        text, todo = f"the known-good fails too{stays}", f"repair this boot{ends}"
+        return with_known_remedy(state, StatusWithAdvice(NEEDS_YOU, text, todo, WHY))
     good, running = state["known_good"], state["running"]
     if good and running and not is_same_boot_set(good, running):
         text = f"the known-good has not booted{stays}"
@@ -156,6 +150,7 @@ def _stranded_situation(state: StateJson) -> StatusWithAdvice:
 
 
 def other_packages_hint(state: StateJson) -> str:
-    """Return a clause that points to other changed packages; empty if there are none."""
+    """Return a clause that points to other changed packages; empty if none fits the fault."""
     others = state["other_packages"]
-    return ", or in the other packages" if others and others["count"] != 0 else ""
+    may_fit = others and (others["unknown"] or any(x["likely"] for x in others["sources"]))
+    return ", or in the other packages" if may_fit else ""

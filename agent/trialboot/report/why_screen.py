@@ -9,7 +9,6 @@ from trialboot.core.failure_cause import (
     is_refused_probe,
     strip_count_of_other_findings,
 )
-from trialboot.core.packages.package_changes import describe_versions
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import format_short_time
@@ -23,6 +22,8 @@ from trialboot.report.advice import (
     WATCH,
     StatusWithAdvice,
 )
+from trialboot.report.broken_node import describe_whether_cordoned
+from trialboot.report.changed_package_rows import changed_package_rows
 from trialboot.report.common_screen_rows import (
     AT_REST,
     REST_IS_TRIED,
@@ -41,7 +42,6 @@ from trialboot.report.common_screen_rows import (
     rehearsal_warning_rows,
     rows_on_why_change_is_not_tried,
     second_trial_rows,
-    text_if_in_cluster,
     truncate_value_list,
 )
 from trialboot.report.headline_and_advice import choose_most_urgent_status
@@ -88,7 +88,6 @@ from trialboot.report.why_boot_failed import (
 )
 
 _MAX_MOMENTS: Final = 5
-_MAX_PACKAGES: Final = 6
 _NO_TRIAL: Final = "No trial has run on this host yet."
 _STEPS: Final[Mapping[str, Cell]] = {
     TimelineTag.ARMED: "prepared",  # on screens, «armed» is only the mode
@@ -143,7 +142,7 @@ def build_why_screen(
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failure_and_origin_rows(state, failed, situation, verbose=verbose)
-        rows += _other_package_rows(state, verbose=verbose, is_beside_update=True)
+        rows += changed_package_rows(state, verbose=verbose, is_beside_update=True)
     elif turn and (tag := turn["tag"]) in BLESSINGS and _is_calm(state, situation):
         how = "was blessed by hand" if tag == TimelineTag.BLESSED_BY_HAND else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
@@ -155,7 +154,7 @@ def build_why_screen(
         rows += _main_cause_and_other_reason_rows(
             verdict_reasons_and_evidence(state["verdict"]), verbose=verbose
         )
-        rows += _other_package_rows(state, verbose=verbose, is_beside_update=False)
+        rows += changed_package_rows(state, verbose=verbose, is_beside_update=False)
     rows += [
         *_crash_rows(state, verbose=verbose),
         *second_trial_rows(state, verbose=verbose),
@@ -306,7 +305,7 @@ def _describe_rollback_result(state: StateJson) -> Cell:
         return error_text("no rollback", ": there is no known-good")
     if not _is_known_good_running(state):
         if state["phase"] == Phase.STRANDED:
-            stays = text_if_in_cluster(state, ", and the node stays cordoned")
+            stays = describe_whether_cordoned(state)
             return error_text("no rollback", f": {name} does not run{stays}")
         return warning_text("rollback pending", f": {name} boots next")
     if not verdict:
@@ -340,32 +339,6 @@ def _package_change_rows(
     yield from labeled_rows("undo", undo if may_undo else ())
     if verbose and brought and brought["advice"] and brought["hold"]:
         yield "hold", f"«{brought['hold']}»"
-
-
-def _other_package_rows(
-    state: StateJson, *, verbose: bool, is_beside_update: bool
-) -> Iterator[Row]:
-    others = state["other_packages"]
-    if not others or not (is_beside_update or is_verdict_worse(state)):
-        return
-    other = " other" * is_beside_update
-    if others["count"] is None:
-        yield "packages", f"which{other} packages changed is not known: {others['unknown']}"
-        return
-    if not others["count"]:
-        yield "packages", f"no{other} package has changed since this node was last sound"
-        return
-    shown = others["sources"][: None if verbose else _MAX_PACKAGES]
-    how = "also changed, and not rolled back" if other else "changed since it was last sound"
-    lines = [
-        f"{describe_versions(x['name'], x['before'], x['after'])}{', likely' * x['likely']}"
-        for x in shown
-    ]
-    lines += [f"and {left} more"] if (left := others["source_count"] - len(shown)) else []
-    lines += [f"this list is incomplete: {others['unknown']}"] if others["unknown"] else []
-    yield from labeled_rows("packages", [f"{how}:", *lines])
-    if others["why_no_undo"]:
-        yield "undo", f"no command is safe, because {others['why_no_undo']}"
 
 
 def _passed_trial_rows(
@@ -407,9 +380,9 @@ def _downtime_and_cordon_rows(state: StateJson) -> Iterator[Row]:
             f"{format_mm_ss(seconds)} minutes, from the reboot to the uncordon",
         )
     cluster = state["cluster"]
-    if cluster["foreign_cordon"] or (
-        cluster["cordoned"] and (state["phase"] == Phase.STRANDED or state["broken"])
-    ):
+    is_worse = state["phase"] in AT_REST and is_verdict_worse(state)
+    has_fault = state["phase"] == Phase.STRANDED or state["broken"] or is_worse
+    if cluster["foreign_cordon"] or (has_fault and cluster["cordoned"] is not None):
         yield "cluster", describe_cordon(state)
 
 

@@ -65,6 +65,7 @@ from trialboot.features.fleet.rules.board_poll import decide_entry_and_permissio
 from trialboot.features.fleet.rules.evidence_on_update import is_entry_about_any_part
 from trialboot.features.history.history_file import (
     read_changes_of_failed_update,
+    read_foreseen_settings,
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host import records
@@ -510,6 +511,7 @@ class Life(Node):
                 transactions=self.journal,
                 failed_differences=read_changes_of_failed_update(self.host, trial),
                 last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
+                foreseen_settings=read_foreseen_settings(self.host, trial),
                 behind=self.behind,
                 observed=duration_and_counter_records.load_observed_boots(self.host),
                 second_trial_at=due,

@@ -11,6 +11,7 @@ import shutil
 import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import redirect_stdout
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -83,7 +84,8 @@ PANIC: Final = (
     "Kernel panic - not syncing: Fatal exception in interrupt",
 )
 NO_ROUTES: Final = worse_by("no IPv4 route of protocol 17 is left, 2 before")
-NO_CONTAINERS: Final = worse_by("no container of the pod network starts, 3 of its pods ran before")
+_REFUSED: Final = worse_by("no container of the pod network starts, 3 of its pods ran before")
+NO_CONTAINERS: Final = replace(_REFUSED, checks=(replace(_REFUSED.checks[0], name="workloads"),))
 CUT_OFF: Final = worse_by("the API server has not answered in this boot", elsewhere=True)
 
 Story = Callable[[Path], Life]

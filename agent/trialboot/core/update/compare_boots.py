@@ -20,7 +20,13 @@ from trialboot.core.update.host_snapshot import BootSetDetails, FactsOutsideBoot
 from trialboot.core.update.kernel_config import CNI_OPTIONS
 from trialboot.core.update.module_changes import dkms_changes, driver_changes, module_changes
 from trialboot.core.update.modules_and_devices import BootTimeSetting, Module
-from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change, sort_by_risk
+from trialboot.core.update.next_boot_change import (
+    NOT_SET,
+    Change,
+    ChangeKind,
+    make_change,
+    sort_by_risk,
+)
 from trialboot.core.update.part import GONE
 from trialboot.core.update.pre_checks import (
     BLACKLISTED,
@@ -305,4 +311,4 @@ def _format_before_and_after(
 
 
 def _format_setting_value(setting: BootTimeSetting | None) -> str:
-    return "not set" if setting is None else setting.value or "set"
+    return NOT_SET if setting is None else setting.value or "set"

@@ -10,6 +10,9 @@ from trialboot.core.status_enums import ChangeArea, ChangeRisk
 MAX_OF_A_KIND: Final = 5000
 """The maximum number of stored changes of one kind and risk: the daemon holds them in memory."""
 
+NOT_SET: Final = "not set"
+"""The value of a setting that no file has."""
+
 
 class ChangeKind(TextEnum):
     """The kind of a change: its area, then the difference. Risk and sentence derive from it.

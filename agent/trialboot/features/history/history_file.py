@@ -13,7 +13,13 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import Failure
-from trialboot.features.history.rules.boots import History, PastBoot, find_start_of_suspect_runs
+from trialboot.core.update.next_boot_change import Change
+from trialboot.features.history.rules.boots import (
+    History,
+    PastBoot,
+    find_start_of_suspect_runs,
+    list_foreseen_settings,
+)
 from trialboot.features.history.rules.past_trial import find_trial_for_boot_index
 from trialboot.host.host import Host
 from trialboot.host.records import Record, load_record_ignoring_backup
@@ -43,6 +49,13 @@ def read_last_sound_boot_time(host: Host, before: Timestamp) -> Timestamp:
     return find_start_of_suspect_runs(
         history, before, None if isinstance(last_sound, Unknown) else last_sound
     )
+
+
+def read_foreseen_settings(host: Host, trial: Trial) -> tuple[Change, ...]:
+    """Return `StateFileInputs.foreseen_settings`. They are only read after a fault."""
+    is_needed = find_latest_time_of_suspect_packages(trial, host.timestamp())
+    history = read_history(host) if is_needed else ()
+    return () if isinstance(history, Unknown) else list_foreseen_settings(history)
 
 
 def read_changes_of_failed_update(host: Host, trial: Trial) -> BootSetDifferences | None:

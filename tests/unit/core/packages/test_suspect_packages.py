@@ -7,8 +7,12 @@ import pytest
 from tests.unit.core.packages.changed_packages import row, run
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.package_run_journal import KEPT
-from trialboot.core.packages.suspect_packages import list_changed_packages
+from trialboot.core.packages.suspect_packages import (
+    list_changed_packages,
+    select_settings_named_by_verdict,
+)
 from trialboot.core.status_enums import Outcome
+from trialboot.core.update.next_boot_change import ChangeKind, make_change
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 NAMES = "chrony curl libnvidia-gl libudev1 lvm2 moby-runc netplan.io cri-dockerd udev"
@@ -88,3 +92,11 @@ def test_list_says_why_it_is_incomplete(earlier, since, why):
 def test_gaps_before_the_period_do_not_count():
     journal = [replace(run(time="1"), changed=2000)] * KEPT
     assert not list_changed_packages((*journal, RUN), "2", "9").why_incomplete
+
+
+def test_setting_counts_only_if_it_had_a_value_and_the_verdict_names_it():
+    rows = (("sysctl a.b", "1"), ("sysctl a", "1"), ("sysctl c", "not set"), ("load d", "load"))
+    foreseen = [make_change(ChangeKind.SETTING, name, before, "2") for name, before in rows]
+    verdict = Verdict(outcome=Outcome.WORSE, reasons=("a.b is 2, like c",), evidence=("no d",))
+    assert select_settings_named_by_verdict(foreseen, verdict) == [foreseen[0], foreseen[3]]
+    assert not select_settings_named_by_verdict(foreseen, None)

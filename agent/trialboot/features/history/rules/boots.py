@@ -76,6 +76,8 @@ class PastBoot:
     """What the update changes, in rows, the most dangerous first."""
     more_changes: int = 0
     """The number of rows that are not kept."""
+    settings: tuple[Change, ...] = ()
+    """The settings that the next boot was going to change, when this one last looked."""
     known_good: str = ""
     """The kernel release of the known-good at the time of the trial."""
     condemned_at: Timestamp = NEVER
@@ -171,6 +173,12 @@ def find_start_of_suspect_runs(
     faults = [x.at for x in verdicts if _is(x, Outcome.WORSE) and x.at < last_sound.at]
     repairs = [x.at for x in verdicts if faults and _is(x, Outcome.SOUND) and x.at > faults[-1]]
     return max(start, add_seconds(last_sound.at, -SURVIVED), *repairs[:1])
+
+
+def list_foreseen_settings(history: History) -> tuple[Change, ...]:
+    """Return the settings that the last sound boot expected the next one to change."""
+    good = [past for past in history if any(_is(x, Outcome.SOUND) for x in past.verdicts)]
+    return good[-1].settings if good else ()
 
 
 def _is(judgement: Judgement, outcome: Outcome) -> bool:
@@ -295,9 +303,16 @@ def _record_running_boot(history: History, trial: Trial, now: RunningBoot) -> Hi
         story=_merge_timeline_events(past, trial, everything=on_trial),
         version=now.version,
         drill=_drill_result_text(past, trial),
+        settings=_list_pending_settings(past, now.next_boot),
     )
     past = replace(past, end=_derive_boot_outcome(past, trial, history[:place]))
     return (*history[:place], past, *history[place + 1 :])
+
+
+def _list_pending_settings(past: PastBoot, next_boot: NextBoot | None) -> tuple[Change, ...]:
+    if next_boot is None or next_boot.boot != past.boot or isinstance(next_boot.changes, Unknown):
+        return past.settings
+    return tuple(x for x in next_boot.changes if x.area is ChangeArea.SETTINGS)[:MAX_CHANGES]
 
 
 def _drill_result_text(past: PastBoot, trial: Trial) -> str:

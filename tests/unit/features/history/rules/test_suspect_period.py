@@ -1,10 +1,20 @@
-"""Since when package runs are suspected of a fault."""
+"""Since when package runs are suspected of a fault, and which changes of settings."""
 
 import pytest
 
 from tests.unit.core.trial.samples import SOUND, UNSURE, WORSE
+from tests.unit.report.states import change, next_boot, trial
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.status_enums import ChangeArea, Phase
 from trialboot.core.trial.events import Judgement
-from trialboot.features.history.rules.boots import BootResult, PastBoot, find_start_of_suspect_runs
+from trialboot.features.history.rules.boots import (
+    BootResult,
+    PastBoot,
+    RunningBoot,
+    find_start_of_suspect_runs,
+    list_foreseen_settings,
+    update_history,
+)
 
 
 def at(time):
@@ -47,3 +57,16 @@ def test_fault_of_a_running_node_spares_the_runs_that_it_had_survived(verdicts, 
     history = (boot("01:00", ("01:05", SOUND), *verdicts, ("09:10", WORSE)),)
     last = Judgement(boot="01:00", at=at(last_sound), verdict=SOUND)
     assert find_start_of_suspect_runs(history, at("21:00"), last) == at(since)
+
+
+def test_last_sound_boot_keeps_the_settings_that_it_last_saw_changing():
+    lost = change(ChangeArea.SETTINGS, "sysctl a", "1", "not set")
+    both = next_boot(lost, change(ChangeArea.KERNEL, "release", "1", "2"))
+    history = ()
+    for seen in (both, None, next_boot(changes=Unknown("x")), next_boot(boot="the next")):
+        now = RunningBoot(
+            at=at("01:05"), started=at("01:00"), release="r", seconds=1, version="", next_boot=seen
+        )
+        history = update_history(history, trial(Phase.STEADY, judged=SOUND), now)
+    assert list_foreseen_settings((*history, BROKEN)) == (lost,)
+    assert list_foreseen_settings((BROKEN,)) == ()

@@ -1,0 +1,59 @@
+"""Builds the rows of `trialboot why` on the packages and settings that may explain a fault."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from trialboot.core.packages.package_changes import describe_versions
+from trialboot.report.common_screen_rows import Row, labeled_rows, text_if_in_cluster
+from trialboot.report.monitoring_summary import is_verdict_worse
+from trialboot.report.state_json_types import OtherPackagesJson, StateJson
+
+_MAX_SOURCES: Final = 6
+
+
+def changed_package_rows(
+    state: StateJson, *, verbose: bool, is_beside_update: bool
+) -> Iterator[Row]:
+    """Yield what has changed since the node was last sound, and how to undo and hold it."""
+    others = state["other_packages"]
+    if not others or not (is_beside_update or is_verdict_worse(state)):
+        return
+    lost = (
+        f"{x['subject']}: {x['before']} → {x['after']}, as «trialboot next» had foreseen"
+        for x in others["settings"]
+    )
+    yield from labeled_rows("setting", lost)
+    fits = any(x["likely"] for x in others["sources"])
+    remark = "" if fits or not is_verdict_worse(state) else "; none is known to cause such a fault"
+    lines = _list_sources(others, remark, verbose=verbose, is_beside_update=is_beside_update)
+    yield from labeled_rows("packages", lines)
+    is_blamed = fits and not others["settings"]
+    if others["why_no_undo"] and is_blamed:
+        yield "undo", f"no command is safe, because {others['why_no_undo']}"
+    elif others["undo"] and verbose and not is_blamed:  # otherwise the advice has it
+        yield "undo", f"«{others['undo']}»"
+    if others["hold"] and is_blamed:
+        peers = text_if_in_cluster(state, ", and on nodes that do not have these versions yet")
+        yield "hold", f"«{others['hold']}»"
+        yield "", f"run that here after the downgrade{peers}; end the hold when a fix is out"
+
+
+def _list_sources(
+    others: OtherPackagesJson, remark: str, *, verbose: bool, is_beside_update: bool
+) -> Iterator[str]:
+    other, shown = " other" * is_beside_update, others["sources"]
+    if others["count"] is None:
+        yield f"which{other} packages changed is not known: {others['unknown']}"
+        return
+    if not shown:
+        yield f"no{other} package has changed since this node was last sound"
+        return
+    how = "also changed, and not rolled back" if other else "changed since it was last sound"
+    yield f"{how}{remark}:"
+    shown = shown[: None if verbose else _MAX_SOURCES]
+    for x in shown:
+        yield f"{describe_versions(x['name'], x['before'], x['after'])}{', likely' * x['likely']}"
+    if left := others["source_count"] - len(shown):
+        yield f"… and {left} more{'' if verbose else ' (--verbose)'}"
+    if others["unknown"]:
+        yield f"this list is incomplete: {others['unknown']}"

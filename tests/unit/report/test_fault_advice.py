@@ -1,0 +1,112 @@
+"""What `why` says and advises about a fault that no rollback can undo."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.core.packages.changed_packages import row, run
+from tests.unit.report.states import AT, WISH, change, state, trial
+from trialboot.core.status_enums import ChangeArea, Outcome, Phase
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
+from trialboot.records.node_object_records import DeliveredNodeState
+from trialboot.report.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.why_screen import build_why_screen
+
+FREE = DeliveredNodeState(desired=replace(WISH, boot="boot-1"), cordoned=False, foreign=False)
+RESTART = "restart the CNI's agent"
+FORWARDING = "sysctl net.ipv4.ip_forward"
+
+
+def why(failed: str, *rows: Any, broken: str = "b", verbose: bool = False, **other: Any) -> str:
+    checks = tuple(Check(name=name, answer=CheckAnswer.FAIL) for name in failed.split())
+    verdict = Verdict(outcome=Outcome.WORSE, reasons=(f"{FORWARDING} is 0, was 1",), checks=checks)
+    inputs = {"transactions": (run(*rows, time=AT),), "last_sound_start": AT, **other}
+    found = state(trial(Phase.STEADY, judged=verdict, broken=broken), **inputs)
+    blocks = build_why_screen(found, verbose=verbose).to_blocks()
+    return " ".join(" ".join(render_blocks(blocks, TerminalStyle())).split())
+
+
+@pytest.mark.parametrize("broken", ["at the boot", ""])
+def test_likely_package_gets_its_undo_and_hold_with_or_without_a_reboot(broken: str) -> None:
+    rows = (row("curl"), row("libudev1", source="systemd"), row("udev", source="systemd"))
+    said = why("gateway", *rows, broken=broken)
+    assert "sound: systemd 1 → 2, likely curl 1 → 2 hold 'apt-mark hold libudev1 udev'" in said
+    assert "Run: apt-get install --allow-downgrades --no-remove libudev1=1 udev=1 curl=1" in said
+    assert RESTART not in said
+
+
+def test_screen_says_why_no_command_is_safe() -> None:
+    said = why("gateway", row("firewalld", ""), row("iproute2"))
+    assert "no command is safe, because firewalld was newly installed" in said
+    assert "or undo the changes by hand" in said
+    assert "Run:" not in said
+
+
+def test_incomplete_list_says_so_and_gives_no_command() -> None:
+    trimmed = replace(run(*(row(f"runc{n}") for n in range(8)), time=AT), changed=2000)
+    said = why("node", transactions=(trimmed,))
+    assert "and 2 more (--verbose) this list is incomplete: not all 2000 changes" in said
+    assert "apt-get" not in said
+
+
+def test_package_that_does_not_fit_the_fault_is_listed_but_not_blamed() -> None:
+    said = why("gateway", row("libc6"))
+    assert "none is known to cause such a fault: libc6 1 → 2 To do: repair the fault" in said
+    assert "apt" not in said
+    assert "undo 'apt-get install" in why("gateway", row("libc6"), verbose=True)
+
+
+@pytest.mark.parametrize(
+    ("failed", "fits"),
+    [
+        ("roles workloads", True),
+        ("routes proof", True),
+        ("routes", False),
+        ("proof", False),
+        ("roles agents", False),
+        ("routes proof gateway", False),
+    ],
+)
+def test_restart_is_advised_only_if_nothing_but_the_cnis_work_is_missing(
+    failed: str, *, fits: bool
+) -> None:
+    assert (RESTART in why(failed, row("libc6"))) is fits
+
+
+def test_restart_comes_before_a_downgrade() -> None:
+    said = why("routes proof", row("systemd"))
+    assert f"{RESTART} on this node. If the fault stays, install fixed packages" in said
+
+
+def test_foreseen_loss_of_a_setting_is_advised_instead_of_a_downgrade() -> None:
+    foreseen = tuple(
+        change(ChangeArea.SETTINGS, name, "1", "not set") for name in ("sysctl a", FORWARDING)
+    )
+    said = why("sysctls", row("systemd"), foreseen_settings=foreseen)
+    assert f"setting {FORWARDING}: 1 → not set, as 'trialboot next' had foreseen packages" in said
+    assert "add 'net.ipv4.ip_forward = 1' to /etc/sysctl.d/" in said
+    assert "apt" not in said
+
+
+@pytest.mark.parametrize(
+    ("other", "words"),
+    [
+        ({"delivered": replace(FREE, cordoned=True), "desires_cordon": True}, "it stays cordoned"),
+        ({"delivered": replace(FREE, cordoned=True, foreign=True)}, "it is cordoned"),
+        ({"delivered": FREE}, "it is not cordoned cause"),
+        ({"delivered": FREE, "desires_cordon": True}, "it is not cordoned cause"),
+        ({"delivered": replace(FREE, is_overruled=True)}, "somebody has uncordoned it"),
+        ({"delivered": replace(FREE, lacks_room=True)}, "it is not cordoned, because too few"),
+        ({"desires_cordon": True, "waiting": True}, "the API server has not confirmed"),
+        ({"delivered": FREE, "mode": "observe"}, "observe mode cordons nothing"),
+    ],
+)
+def test_headline_says_whether_the_node_is_cordoned(other: dict[str, Any], words: str) -> None:
+    assert f"this boot has broken the node; {words}" in why("node", **other)
+
+
+def test_node_in_service_is_drained_before_its_reboot() -> None:
+    said = why("node", row("runc"), broken="", delivered=FREE)
+    assert "cluster not cordoned" in said
+    assert "drain this node, and reboot when 'trialboot may-reboot' agrees" in said

@@ -1,0 +1,47 @@
+"""What `why` remembers of earlier boots when a package breaks one."""
+
+import io
+from pathlib import Path
+
+from tests.unit.core.trial.faults import worse_by
+from tests.unit.screens.life import Life
+from tests.unit.screens.steady_nodes import steady_after_the_readme
+from tests.unit.screens.transcripts import run
+from tests.unit.screens.verdicts import SOUND
+
+NO_ROUTES = worse_by("no route is left")
+
+
+def install(node: Life, version: str) -> None:
+    node.clock += 60
+    node.packages["iproute2"] = version
+    node.write_packages()
+    node.observe_changes()
+    node.clock += 60
+
+
+def test_package_is_named_again_when_it_comes_back_after_a_repair(root: Path) -> None:
+    node = steady_after_the_readme(root)
+    install(node, "1")
+    node.restart()
+    node.judge(SOUND)
+    for _ in range(2):
+        install(node, "2")
+        node.restart()
+        node.judge(NO_ROUTES)
+        assert "iproute2 1 → 2, likely" in run(node, "why", io.StringIO())
+        install(node, "1")
+        node.judge(SOUND)
+
+
+def test_setting_whose_loss_next_has_shown_is_named_after_the_reboot(root: Path) -> None:
+    node = steady_after_the_readme(root)
+    node.write("/etc/sysctl.d/a.conf", "net.ipv6.conf.all.forwarding = 1\n")
+    node.restart()
+    node.judge(SOUND)
+    node.write("/etc/sysctl.d/a.conf", "")
+    node.observe_changes()
+    assert "forwarding: 1 → not set" in run(node, "next", io.StringIO())
+    node.restart()
+    node.judge(worse_by("sysctl net.ipv6.conf.all.forwarding is 0, was 1"))
+    assert "forwarding: 1 → not set, as" in run(node, "why", io.StringIO())
