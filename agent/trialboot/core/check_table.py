@@ -46,14 +46,17 @@ class CheckTraits(NamedTuple):
     """It stops an update without a second trial. Sometimes: if the check sets `is_proof`."""
     elsewhere: ForWhichFailures
     """Its cause may lie outside the node. Sometimes: see `list_faults_local_to_node`."""
+    stops_work: ForWhichFailures
+    """It takes the node out of service. Sometimes: for the subjects in `Check.stops_work`."""
     acceptable: ForWhichFailures
-    """Screens offer `trialboot accept` for it. Sometimes: see `optional_baseline_items`."""
+    """Screens offer `accept` even if the work fails. Sometimes: see `optional_baseline_items`."""
     layer: CniDependence
     rank: ReasonOrder
 
 
 _NO, _SOME, _YES = ForWhichFailures
 _HOST, _CNI, _BESIDE = CniDependence
+_Rank = ReasonOrder
 
 
 class CheckName(TextEnum):
@@ -63,58 +66,58 @@ class CheckName(TextEnum):
     """
 
     # fmt: off
-    # The traits: conclusive, elsewhere, acceptable, layer, rank.
-    HEALTHY = ("healthy",        CheckTraits(_NO,   _NO,   _NO,   _CNI,    ReasonOrder.ORDINARY),
+    # The traits: conclusive, elsewhere, stops_work, acceptable, layer, rank.
+    HEALTHY = ("healthy",       CheckTraits(_NO,   _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "A network to learn from")
-    CONTRACT = ("contract",      CheckTraits(_NO,   _NO,   _NO,   _CNI,    ReasonOrder.ORDINARY),
+    CONTRACT = ("contract",     CheckTraits(_NO,   _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "The baseline")
-    ROLES = ("roles",            CheckTraits(_NO,   _SOME, _NO,   _CNI,    ReasonOrder.ORDINARY),
+    ROLES = ("roles",           CheckTraits(_NO,   _SOME, _SOME, _NO,   _CNI,    _Rank.ORDINARY),
         "eBPF programs of the node", "roles")
-    PODS = ("pods",              CheckTraits(_NO,   _SOME, _NO,   _CNI,    ReasonOrder.ORDINARY),
+    PODS = ("pods",             CheckTraits(_NO,   _SOME, _SOME, _NO,   _CNI,    _Rank.ORDINARY),
         "eBPF programs of pods", "pod_roles")
-    LINKS = ("links",            CheckTraits(_SOME, _SOME, _SOME, _CNI,    ReasonOrder.ORDINARY),
+    LINKS = ("links",           CheckTraits(_SOME, _SOME, _SOME, _SOME, _CNI,    _Rank.ORDINARY),
         "Links", "links", "mac_origins", "pod_ports")
-    ROUTES = ("routes",          CheckTraits(_NO,   _SOME, _SOME, _CNI,    ReasonOrder.ORDINARY),
+    ROUTES = ("routes",         CheckTraits(_NO,   _SOME, _SOME, _SOME, _CNI,    _Rank.ORDINARY),
         "Routes", "routes", "static_routes", "remote_routes", "pod_routes")
-    RULES = ("rules",            CheckTraits(_NO,   _SOME, _SOME, _CNI,    ReasonOrder.ORDINARY),
+    RULES = ("rules",           CheckTraits(_NO,   _SOME, _NO,   _SOME, _CNI,    _Rank.ORDINARY),
         "Routing rules", "rules", "pod_rules")
-    NEIGHBOURS = ("neighbours",  CheckTraits(_NO,   _SOME, _NO,   _CNI,    ReasonOrder.ORDINARY),
+    NEIGHBOURS = ("neighbours", CheckTraits(_NO,   _SOME, _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Neighbours", "neighbours", "tunnels")
-    SYSCTLS = ("sysctls",        CheckTraits(_NO,   _NO,   _NO,   _CNI,    ReasonOrder.ORDINARY),
+    SYSCTLS = ("sysctls",       CheckTraits(_NO,   _SOME, _SOME, _NO,   _CNI,    _Rank.ORDINARY),
         "Sysctls", "sysctls")
-    GATEWAY = ("gateway",        CheckTraits(_NO,   _NO,   _NO,   _HOST,   ReasonOrder.GATEWAY),
+    GATEWAY = ("gateway",       CheckTraits(_NO,   _SOME, _NO,   _NO,   _HOST,   _Rank.GATEWAY),
         "Default gateway", "gateways")
-    POLICY = ("policy",          CheckTraits(_NO,   _YES,  _NO,   _CNI,    ReasonOrder.ORDINARY),
+    POLICY = ("policy",         CheckTraits(_NO,   _YES,  _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Rules for NetworkPolicy", "policies")
-    AGENTS = ("agents",          CheckTraits(_SOME, _SOME, _NO,   _CNI,    ReasonOrder.ORDINARY),
+    AGENTS = ("agents",         CheckTraits(_SOME, _SOME, _SOME, _NO,   _CNI,    _Rank.ORDINARY),
         "Agents of the CNI")
-    CLUSTER = ("cluster",        CheckTraits(_NO,   _SOME, _NO,   _CNI,    ReasonOrder.API_SERVER),
+    CLUSTER = ("cluster",       CheckTraits(_NO,   _SOME, _NO,   _NO,   _CNI,    _Rank.API_SERVER),
         "API server")
-    NODE = ("node",              CheckTraits(_NO,   _NO,   _NO,   _CNI,    ReasonOrder.SYMPTOM),
+    NODE = ("node",             CheckTraits(_NO,   _NO,   _YES,  _NO,   _CNI,    _Rank.SYMPTOM),
         "The Node is Ready", "node_ready")
-    WORKLOADS = ("workloads",    CheckTraits(_SOME, _SOME, _SOME, _CNI,    ReasonOrder.SYMPTOM),
+    WORKLOADS = ("workloads",   CheckTraits(_SOME, _SOME, _SOME, _SOME, _CNI,    _Rank.SYMPTOM),
         "DaemonSets and static pods", "workloads", "running_pods")
-    RESOURCES = ("resources",    CheckTraits(_NO,   _YES,  _YES,  _BESIDE, ReasonOrder.SYMPTOM),
+    RESOURCES = ("resources",   CheckTraits(_NO,   _YES,  _NO,   _YES,  _BESIDE, _Rank.SYMPTOM),
         "Extended resources", "resources")
-    DEVICES = ("devices",        CheckTraits(_SOME, _NO,   _YES,  _HOST,   ReasonOrder.DEVICES),
+    DEVICES = ("devices",       CheckTraits(_SOME, _NO,   _NO,   _YES,  _HOST,   _Rank.DEVICES),
         "Drivers of devices", "devices")
-    MOUNTS = ("mounts",          CheckTraits(_SOME, _SOME, _YES,  _HOST,   ReasonOrder.MOUNTS),
+    MOUNTS = ("mounts",         CheckTraits(_SOME, _SOME, _SOME, _YES,  _HOST,   _Rank.MOUNTS),
         "File systems of the host", "mounts")
-    RAIDS = ("raids",            CheckTraits(_NO,   _SOME, _YES,  _HOST,   ReasonOrder.RAIDS),
+    RAIDS = ("raids",           CheckTraits(_NO,   _NO,   _NO,   _YES,  _HOST,   _Rank.RAIDS),
         "Members of RAIDs", "raids")
-    KERNEL = ("kernel",          CheckTraits(_SOME, _NO,   _NO,   _HOST,   ReasonOrder.ORDINARY),
+    KERNEL = ("kernel",         CheckTraits(_SOME, _NO,   _NO,   _NO,   _HOST,   _Rank.ORDINARY),
         "Oopses and lockups", "kernel_health")
-    UNITS = ("units",            CheckTraits(_SOME, _NO,   _NO,   _CNI,    ReasonOrder.ORDINARY),
+    UNITS = ("units",           CheckTraits(_SOME, _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Services")
-    SERVICES = ("services",      CheckTraits(_NO,   _NO,   _NO,   _BESIDE, ReasonOrder.ORDINARY),
+    SERVICES = ("services",     CheckTraits(_NO,   _NO,   _NO,   _NO,   _BESIDE, _Rank.ORDINARY),
         "Other services that ran before")
-    PROCESSES = ("processes",    CheckTraits(_NO,   _NO,   _NO,   _CNI,    ReasonOrder.ORDINARY),
+    PROCESSES = ("processes",   CheckTraits(_NO,   _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Processes")
-    LOAD = ("load",              CheckTraits(_SOME, _NO,   _NO,   _CNI,    ReasonOrder.ORDINARY),
+    LOAD = ("load",             CheckTraits(_SOME, _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Load test of eBPF programs")
-    OPERATOR = ("operator",      CheckTraits(_NO,   _NO,   _NO,   _CNI,    ReasonOrder.ORDINARY),
+    OPERATOR = ("operator",     CheckTraits(_NO,   _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Checks of your own")
-    PROOF = ("proof",            CheckTraits(_SOME, _SOME, _SOME, _CNI,    ReasonOrder.ORDINARY),
+    PROOF = ("proof",           CheckTraits(_SOME, _SOME, _SOME, _SOME, _CNI,    _Rank.ORDINARY),
         "Answers to packets")
     # fmt: on
 

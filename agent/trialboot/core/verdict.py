@@ -37,7 +37,7 @@ class Check:
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"idle", "untried", "clear", "is_proof", "is_busy", "is_runtime_only", "refusals"}
-    )
+    ) | {"stops_work"}
 
     name: str
     """A `CheckName`, or the name of a check from another release."""
@@ -67,9 +67,11 @@ class Check:
     is_busy: bool = False
     """Work that this check waits for visibly goes on, such as a pull or a driver's build."""
     is_runtime_only: bool = False
-    """All that is broken may have been set up by hand, so that any reboot loses it."""
+    """No rule sets or reads it. The records and the JSON of 0.8.0 have it."""
     refusals: tuple[str, ...] = ()
     """The reasons that quote a refusal by the kernel. They explain the other failures."""
+    stops_work: tuple[str, ...] = ()
+    """The broken subjects which show that the node's work fails, for a cause on the node."""
 
 
 def had_nothing_to_check(check: Check) -> bool:
@@ -140,7 +142,7 @@ class Verdict:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"elsewhere", "in_doubt", "kernel_errors", "rests_on_log", "shared_errors", "is_bearable"}
-    )
+    ) | {"has_work_failed_later"}
 
     outcome: Outcome
     reasons: tuple[str, ...]
@@ -156,7 +158,9 @@ class Verdict:
     elsewhere: bool = False
     """It is worse, but all that is broken may have its cause outside this node."""
     is_bearable: bool = False
-    """It is worse for a cause on this node, but this boot broke nothing that the node needs."""
+    """It is worse for a cause on this node, but this boot has not stopped the node's work."""
+    has_work_failed_later: bool = False
+    """It is bearable only because the work that fails now had passed earlier in this boot."""
     in_doubt: bool = False
     """It is worse, but no failure is proof."""
     kernel_errors: tuple[str, ...] = ()
@@ -175,6 +179,28 @@ class Verdict:
         findings = stored.get("reasons"), stored.get("evidence")
         is_refused = read_verifier_refusal_of_older_findings(*findings)
         return {"refused_by_verifier": is_refused, **stored}
+
+
+def has_boot_broken_node(verdict: Verdict) -> bool:
+    """Return whether the node's work has failed since it booted, for a cause on the node."""
+    return verdict.outcome is Outcome.WORSE and not (verdict.elsewhere or verdict.is_bearable)
+
+
+def does_work_fail(verdict: Verdict) -> bool:
+    """Return whether the node's work fails for a cause on the node, whenever that began."""
+    return has_boot_broken_node(verdict) or verdict.has_work_failed_later
+
+
+def has_own_loss(verdict: Verdict) -> bool:
+    """Return whether the node lacks something of its own, even if it can work without that.
+
+    A lost resource, such as a GPU, counts although its device plugin may have been removed.
+    """
+    lacks_resource = any(
+        check.name == CheckName.RESOURCES and check.answer is CheckAnswer.FAIL
+        for check in verdict.checks
+    )
+    return verdict.outcome is Outcome.WORSE and (lacks_resource or not verdict.elsewhere)
 
 
 def is_verdict_without_api_server(verdict: Verdict) -> bool:

@@ -13,23 +13,23 @@ from trialboot.core.baseline.baseline import (
 )
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.check_table import CheckName
-from trialboot.core.checks.broken_without_update import (
-    extend_deadline_for_late_api_server,
-    judge_if_boot_broke_node,
+from trialboot.core.checks.cluster_checks import (
+    mark_pods_and_resources_as_awaited,
+    with_causes_of_back_offs,
 )
-from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.checks.compare_with_baseline import (
     check_basic_network_health,
     compare_with_baseline,
 )
 from trialboot.core.checks.failed_earlier_in_boot import BrokenItem
+from trialboot.core.checks.failed_work import judge_if_work_fails
 from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
 from trialboot.core.checks.network.baseline_comparison import has_cni_changed
 from trialboot.core.checks.network.crash_loops import StartingAgent, mark_crash_loops
 from trialboot.core.checks.network.gateway_and_api_server import (
     check_api_server,
     excuse_control_plane_outage,
-    list_faults_local_to_node,
+    list_subjects_awaiting_api_server,
     mark_if_cause_may_be_external,
     mark_ping_loss_as_clear_failure,
 )
@@ -46,12 +46,14 @@ from trialboot.core.checks.verdict_from_samples import (
     SampledChecks,
     VerdictTimeLimits,
     current_deadline,
+    extend_deadline_for_late_api_server,
     judge_fault_shared_with_known_good,
     judge_samples,
     mark_untested_checks,
 )
 from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.failure_cause import is_refused_probe
+from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import NodeSample, ProcessCount, Unit
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, CheckAnswer, Verdict, had_nothing_to_check, make_check
@@ -171,6 +173,7 @@ class SampleJudge:
         self._limits = self._patience = verdict_time_limits_from_config(settings)
         self._most = count_deciding_samples(settings)
         self._samples: list[SampledChecks] = []
+        self._view: ClusterView | Unknown | None = None
         self.failures = tuple(map(BrokenItem._make, failures))
         """This boot's failures that are not yet seen repaired."""
 
@@ -185,11 +188,9 @@ class SampleJudge:
         self, reading: SampleReadings, features: FeatureChecks = lambda *_: ()
     ) -> tuple[tuple[Check, ...], tuple[Check, ...]]:
         """Return all but the slow checks of a reading, and those among them from `features`."""
-        expectations, baseline, seen = (
-            self._expectations,
-            self._expectations.known_baseline,
-            reading.seen,
-        )
+        expectations, baseline = self._expectations, self._expectations.known_baseline
+        self._view = with_causes_of_back_offs(reading.seen.cluster, self._view)
+        seen = replace(reading.seen, cluster=self._view)
         running = [
             check_units_running(reading.units, reading.unit_refusals),
             check_processes_running(reading.processes),
@@ -243,9 +244,7 @@ class SampleJudge:
         """Return the verdict, with what the cluster explains of it; None if it is too early."""
         expectations, samples, patience = self._expectations, self._samples, self._patience
         verdict, baseline = judge_samples(samples, patience), expectations.known_baseline
-        is_early = verdict is None and bool(expectations.doubted)
-        if baseline is None:
-            return verdict and replace(verdict, is_bearable=verdict.outcome is Outcome.WORSE)
+        is_early = verdict is None and baseline is not None and bool(expectations.doubted)
         if is_early:
             verdict = judge_fault_shared_with_known_good(
                 samples, patience, expectations.doubted, expectations.usual_seconds
@@ -253,15 +252,23 @@ class SampleJudge:
         if verdict is None:
             return None
         server = reading.server if expectations.asks_cluster else None
-        verdict = excuse_control_plane_outage(verdict, server, baseline, reading.seen)
-        verdict = mark_if_cause_may_be_external(verdict, server, baseline, reading.seen)
-        if verdict.outcome is not Outcome.WORSE or verdict.elsewhere or expectations.is_candidate:
+        if baseline:
+            verdict = excuse_control_plane_outage(verdict, server, baseline, reading.seen)
+            verdict = mark_if_cause_may_be_external(verdict, server, baseline, reading.seen)
+        if verdict.outcome is not Outcome.WORSE or verdict.elsewhere:
             return verdict
-        if is_early:  # it would strand the node
+        if is_early:  # it may strand the node
             return None
-        own = list_faults_local_to_node(verdict.checks, server, baseline, reading.seen)
-        passed = expectations.passed if expectations.on_trial else tuple(CheckName)
-        return judge_if_boot_broke_node(verdict, samples, patience, own=own, passed=passed)
+        judged = judge_if_work_fails(
+            verdict,
+            samples,
+            patience,
+            awaiting_server=list_subjects_awaiting_api_server(server, baseline, reading.seen),
+            passed=expectations.passed if expectations.on_trial else tuple(CheckName),
+        )
+        if judged is None and expectations.is_candidate:  # any loss ends a trial
+            return replace(verdict, is_bearable=True)
+        return judged
 
 
 def finish_verdict(

@@ -1,4 +1,4 @@
-"""Runs the operator's checks and the active proof, once no other check of a sample fails."""
+"""Runs the slow checks of a sample: the operator's checks, and the active proof."""
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
@@ -17,6 +17,7 @@ from trialboot.core.checks.network.ping_plan import PingRequest, build_ping_requ
 from trialboot.core.checks.network.pings import (
     PingGroup,
     baseline_names_of_ping_groups,
+    ping_groups_lost_on_this_node,
     ping_groups_of_nodes_maybe_down,
 )
 from trialboot.core.checks.network.untried_pings import (
@@ -27,7 +28,7 @@ from trialboot.core.checks.operator_checks import combine_operator_checks
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import empty_if_unknown
-from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
+from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, names_of_broken_items
 from trialboot.host.host import Host
 from trialboot.verification import operator_checks
 from trialboot.verification import proof as proving
@@ -35,12 +36,14 @@ from trialboot.verification.baseline_amendments import read_baseline_amendments
 
 
 class OperatorChecksAndProof:
-    """The operator's checks and the active proof: they run only once no other check fails.
+    """The operator's checks and the active proof: both run once no other check fails.
 
     Checks that wait for pods do not count, because on a drained node no pod may start before the
     deadline. After any answer but a pass, the slow checks run again with the next sample. They
     also run once more when the pods have started, because nothing was sent to those pods before.
-    The proof alone is repeated when the cluster's Services change, and as long as it fails.
+
+    The proof also runs while other checks fail, because it shows whether the node still works. It
+    is repeated as long as it fails, and when the Services or the other failures change.
     """
 
     def __init__(
@@ -60,7 +63,10 @@ class OperatorChecksAndProof:
         self.absent: tuple[str, ...] = ()
         """The groups of the last pings whose members may all be down themselves."""
         self._ignore = read_baseline_amendments(host).ignore
-        self._last: tuple[Check, ...] = ()
+        self._operator: Check | None = None
+        self._proof: Check | None = None
+        self._faults: set[str] = set()
+        """What the other checks lacked when the proof last ran."""
         self._order = PingRequest()
         """The order with which the proof last ran."""
         self._was_waiting = False
@@ -77,26 +83,43 @@ class OperatorChecksAndProof:
         """Kinds of traffic that failed in this boot, and have not succeeded since."""
 
     def run_if_due(
-        self, others: tuple[Check, ...], cluster: ClusterView | Unknown | None = None
+        self,
+        others: tuple[Check, ...],
+        cluster: ClusterView | Unknown | None = None,
+        *,
+        is_starting: bool = False,
     ) -> tuple[Check, ...]:
-        """Return their last answers; run them first if they are due and have not passed yet."""
-        due = all(
-            check.answer is CheckAnswer.PASS or _is_waiting_for_pods_or_agent(check)
+        """Return their last answers; run them first if they are due and have not passed yet.
+
+        While the node `is_starting`, it is normal that other checks fail, so nothing is sent.
+        """
+        open_checks = [
+            check
             for check in others
-        )
+            if check.answer is not CheckAnswer.PASS and not _is_waiting_for_pods_or_agent(check)
+        ]
+        faults = names_of_broken_items(open_checks).union(check.name for check in open_checks)
         waiting = any(map(_is_waiting_for_pods_or_agent, others))
-        passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
-        if due and (not passed or (self._was_waiting and not waiting)):
-            operator = combine_operator_checks(
-                operator_checks.run_checks_via_systemd_service(self._host)
-            )
-            self._last, self._was_waiting = (operator, self._run_proof_check(cluster)), waiting
-        elif self._last:
-            operator, proof = self._last
-            is_outdated = due and build_ping_request(cluster, self._ignore) != self._order
-            if is_outdated or proof.answer is CheckAnswer.FAIL:  # an old failure must not last
-                self._last = operator, self._run_proof_check(cluster)
-        return self._last
+        passed = all(x and x.answer is CheckAnswer.PASS for x in (self._operator, self._proof))
+        is_all_due = not faults and (not passed or (self._was_waiting and not waiting))
+        if is_all_due:
+            answers = operator_checks.run_checks_via_systemd_service(self._host)
+            self._operator, self._was_waiting = combine_operator_checks(answers), waiting
+        if is_all_due or (not (faults and is_starting) and self._is_outdated(faults, cluster)):
+            silent, self._faults = set(self._silent), faults
+            self._proof = self._run_proof_check(cluster)
+            if faults:  # a CNI that is still starting loses packets, and that is not remembered
+                self._silent &= silent
+        return tuple(check for check in (self._operator, self._proof) if check)
+
+    def _is_outdated(self, faults: set[str], cluster: ClusterView | Unknown | None) -> bool:
+        """Return whether the proof must run again. An old failure must not last."""
+        return (
+            self._proof is None
+            or self._proof.answer is CheckAnswer.FAIL
+            or faults != self._faults
+            or build_ping_request(cluster, self._ignore) != self._order
+        )
 
     def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
         self._order = build_ping_request(cluster, self._ignore)
@@ -118,6 +141,7 @@ class OperatorChecksAndProof:
             check, judge_each_traffic_kind(proof, before)
         )
         check = mark_items_as_not_tested(check, self._old_faults)
+        check = replace(check, stops_work=ping_groups_lost_on_this_node(proof.pings))
         self.absent = ping_groups_of_nodes_maybe_down(proof.pings)
         if not self._on_trial and cluster is not None:
             check = mark_items_as_not_tested(

@@ -163,7 +163,11 @@ def verify_this_boot(
         reading = replace(sampler.read(last), failures=judge.failures)
         checks, more = judge.run_checks(reading, features)
         seen = reading.seen
-        slow = slow_checks.run_if_due(mark_pods_and_resources_as_awaited(checks), seen.cluster)
+        slow = slow_checks.run_if_due(
+            mark_pods_and_resources_as_awaited(checks),
+            seen.cluster,
+            is_starting=reading.at < config.verify.minimum_settle_seconds,
+        )
         reading = replace(reading, features=more, slow=slow, absent=slow_checks.absent)
         is_complete = len(readings) < most
         readings.append(deduplicate_sample_in_memory(reading, readings[-1] if readings else None))
@@ -241,12 +245,10 @@ class _Sampler:
 
     def _measure_server_delay(self, reading: SampleReadings) -> None:
         server = reading.server
-        is_node_report_overdue = server is not None and (
-            isinstance(server, Unknown) or not server.answered
-        )
-        if is_node_report_overdue and self._silent_since is None:
+        is_silent = server is not None and (isinstance(server, Unknown) or not server.answered)
+        if is_silent and self._silent_since is None:
             self._silent_since = reading.at
-        elif not is_node_report_overdue and self._silent_since is not None:
+        elif not is_silent and self._silent_since is not None:
             self._server_delay += reading.at - self._silent_since
             self._silent_since = None
 

@@ -142,6 +142,24 @@ def test_disabled_proof_check_passes_and_reports_why_it_is_idle(
     assert off == Check(name="proof", answer=CheckAnswer.PASS, idle=idle)
 
 
+def lacks(*subjects: str) -> tuple[Check, ...]:
+    return (Check(name="routes", answer=CheckAnswer.FAIL, broken=subjects),)
+
+
+def test_proof_that_passes_beside_a_fault_runs_again_only_if_the_faults_change(
+    tmp_path: Path,
+) -> None:
+    slow_checks = OperatorChecksAndProof(host_that_proves(tmp_path, WHOLE, SILENT), LAST_ANSWER)
+    samples = (lacks("a"), lacks("a"), lacks("a", "b"))
+    assert [slow_checks.run_if_due(one)[0].answer for one in samples] == ["pass", "pass", "fail"]
+
+
+def test_packets_that_a_starting_cni_has_lost_are_not_owed_later(tmp_path: Path) -> None:
+    slow_checks = OperatorChecksAndProof(host_that_proves(tmp_path, SILENT, NO_PODS), LAST_ANSWER)
+    assert slow_checks.run_if_due(lacks("a"))[0].broken == KINDS
+    assert proof_of(slow_checks).answer is CheckAnswer.PASS
+
+
 def test_proof_runs_again_when_pods_appear_late(tmp_path: Path) -> None:
     slow_checks = OperatorChecksAndProof(host_that_proves(tmp_path, NOTHING, SILENT), LAST_ANSWER)
     waiting = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)

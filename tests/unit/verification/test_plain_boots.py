@@ -18,6 +18,8 @@ from tests.unit.verification.simulated_node import (
     learned,
 )
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.checks.network.pings import PingGroup
+from trialboot.core.verdict import does_work_fail
 from trialboot.features.bundle.replay import replay_bundle
 from trialboot.records import node_object_records
 
@@ -39,6 +41,10 @@ FAULTS = {
 }
 
 
+def stops_work(shows):
+    return shows not in (WITH_AGENT, FAULTS["driver"])
+
+
 def rebooted(root, running=GOOD, api=UP):
     node = learned(root, WITH_AGENT)
     node.boot(running, api=api)
@@ -50,7 +56,7 @@ def test_plain_boot_is_judged_as_strictly_and_as_quickly_as_a_trial(tmp_path, sh
     plain, trial = rebooted(tmp_path / "plain"), rebooted(tmp_path / "trial", NEW)
     found = [(one.verify(shows).reasons, one.clock.seconds) for one in (plain, trial)]
     assert found[0] == found[1]
-    assert plain.trial.cordon is (shows is not WITH_AGENT)
+    assert plain.trial.cordon is stops_work(shows)
     assert replay_bundle(plain.last_bundle()).reasons == found[0][0]
 
 
@@ -59,15 +65,51 @@ def test_what_a_boot_has_lost_counts_until_it_is_back(tmp_path, shows):
     node = rebooted(tmp_path)
     assert [node.verify(shows).outcome for _ in range(3)] == ["worse"] * 3
     node.boot(GOOD, api=UP)
-    assert (node.verify(shows).outcome, node.trial.cordon) == ("worse", True)
+    assert (node.verify(shows).outcome, node.trial.cordon) == ("worse", stops_work(shows))
     assert (node.verify(WITH_AGENT).outcome, node.trial.cordon) == ("sound", False)
 
 
-@pytest.mark.parametrize("shows", [NO_RUNTIME, FAULTS["driver"]])
-def test_what_is_removed_from_a_running_node_is_only_noted(tmp_path, shows):
+def test_what_is_removed_from_a_running_node_is_only_noted(tmp_path):
     node = rebooted(tmp_path)
     node.verify(WITH_AGENT)
-    assert (node.verify(shows).outcome, node.trial.cordon) == ("sound", False)
+    assert (node.verify(FAULTS["driver"]).outcome, node.trial.cordon) == ("sound", False)
+
+
+def test_runtime_that_dies_on_a_running_node_is_never_learned(tmp_path):
+    node = rebooted(tmp_path)
+    node.verify(WITH_AGENT)
+    assert (does_work_fail(node.verify(NO_RUNTIME)), node.trial.cordon) == (True, False)
+    node.boot(GOOD, api=UP)
+    assert (node.verify(NO_RUNTIME).outcome, node.trial.cordon) == ("worse", True)
+
+
+NO_OVERLAY = replace(WITH_AGENT, node=WITH_AGENT.node.without_link("flannel.1"))
+
+
+@pytest.mark.parametrize("rolls_back", [False, True], ids=["broken", "stranded"])
+@pytest.mark.parametrize("silent", [(), (PingGroup.EGRESS,)])
+def test_pings_decide_whether_a_lost_link_takes_the_node_out_of_service(
+    tmp_path, silent, rolls_back
+):
+    node, shows = (
+        rebooted(tmp_path, NEW if rolls_back else GOOD),
+        replace(NO_OVERLAY, silent=silent),
+    )
+    if rolls_back:
+        node.verify(shows)
+        assert node.trial.phase == "condemned"
+        node.boot(GOOD, api=UP)
+    verdict = node.verify(shows)
+    assert verdict.reasons[0].startswith("link flannel.1 (vxlan) is gone")
+    assert (node.trial.cordon, bool(node.trial.broken)) == (bool(silent),) * 2
+    assert replay_bundle(node.last_bundle()).is_bearable is not bool(silent)
+
+
+def test_k3s_agent_that_waits_for_its_server_is_not_broken(tmp_path):
+    node = rebooted(tmp_path, api=replace(AWAY, is_own=True))
+    waits = NO_OVERLAY.node.with_sysctl("net.ipv4.ip_forward", "0")
+    shows = Moment(replace(waits, cluster=Unknown("away")), silent=tuple(PingGroup))
+    assert (node.verify(shows).elsewhere, node.trial.broken) == (True, "")
 
 
 def test_later_faults_do_not_cordon_a_boot_that_has_never_been_sound(tmp_path):

@@ -263,12 +263,13 @@ WAITS: Final = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)
         ((PASSES, Check(name="links", answer=CheckAnswer.FAIL)), False),
     ],
 )
-def test_slow_checks_run_only_if_all_other_checks_pass_or_are_waiting(
+def test_operators_checks_run_only_if_all_other_checks_pass_or_are_waiting(
     host: Host, others: tuple[Check, ...], *, asked: bool
 ) -> None:
     slow_checks = OperatorChecksAndProof(host, Config())
-    names = [check.name for check in slow_checks.run_if_due(others)]
-    assert names == (["operator", "proof"] if asked else [])
+    starting = [check.name for check in slow_checks.run_if_due(others, is_starting=True)]
+    later = [check.name for check in slow_checks.run_if_due(others)]
+    assert (starting, later) == ((["operator", "proof"],) * 2 if asked else ([], ["proof"]))
 
 
 def test_settle_times_and_deadline_come_from_configuration() -> None:

@@ -1,8 +1,8 @@
 """Checks that the node can do its work: it is Ready, its pods run, and its resources are there.
 
 Pods and resources also depend on the cluster, which changes all the time. So they fail only a boot
-that lacks them from its start. A later loss is a note, and the next baseline no longer has its
-line.
+that lacks them from its start, or a package run after which they are gone. Any other loss is a
+note, and the next baseline no longer has its line. A runtime that starts nothing always fails.
 """
 
 import re
@@ -44,6 +44,9 @@ _LACKS_OBJECT: Final = re.compile(r'^(?:configmap|secret) ".*" not found| find k
 """The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
 RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""
+_NOT_CREATABLE: Final = "CreateContainerError"
+_LACKS_PROGRAM: Final = re.compile(r'exec: ".*": |executable file .*not found')
+"""The words of runc and crun for an image whose program cannot be run."""
 _EXITED: Final = "Error"
 """The kubelet's reason for a program that has started, and has failed by itself."""
 _BACKS_OFF: Final = "CrashLoopBackOff"
@@ -99,18 +102,14 @@ def is_cluster_view_refresh_due(
 def mark_pods_and_resources_as_awaited(checks: Sequence[Check]) -> tuple[Check, ...]:
     """Return the checks with pods and resources that are not up marked as merely awaited.
 
-    Packets are sent without waiting for them, because a dead Service may be why they are not up.
-    They also show whether a node works without what was set up by hand. But they do wait for a
-    pod that its controller delays: it may be the one that forwards them.
+    They explain no lost packets, because a dead Service may be why they are not up. But a pod that
+    its controller delays does: it may be the one that forwards the packets.
     """
     return tuple(
         replace(check, waits=True)
-        if check.is_runtime_only
-        or (
-            check.name in CHECKS[1:]
-            and check.answer is not CheckAnswer.PASS
-            and not (check.answer is CheckAnswer.NO_VERDICT and check.is_busy)
-        )
+        if check.name in CHECKS[1:]
+        and check.answer is not CheckAnswer.PASS
+        and not (check.answer is CheckAnswer.NO_VERDICT and check.is_busy)
         else check
         for check in checks
     )
@@ -222,7 +221,8 @@ def _check_workloads(
             untried.append(f"{NOT_TRIED}{expected.name} is left to the soak: {cause}")
         else:
             losses.append((expected, f"{expected.name} {_describe_workload_fault(pods)}"))
-    failed, notes = _split_into_failures_and_notes(losses, strict)
+    is_stopped = _does_node_stop_all_containers(view)
+    failed, notes = _split_into_failures_and_notes(losses, ("*",) if is_stopped else strict)
     check = make_check(
         CheckName.WORKLOADS,
         failed,
@@ -240,6 +240,7 @@ def _check_workloads(
         untried=tuple(untried),
         clear=refused,
         is_proof=bool(refused),
+        stops_work=check.broken if is_stopped else (),
         is_busy=bool(delayed)
         or any(map(_is_pulling_or_building, late))
         or _is_driver_due(late, baseline, view),
@@ -298,10 +299,10 @@ def why_workload_excused(expected: BaselineWorkload, pods: Sequence[NodePod]) ->
         return "has no pod on this node any more"
     if any(pod.revision != expected.revision for pod in pods):
         return "is not ready, but its image or template has changed"
-    return next((lack for pod in pods if (lack := _why_pod_blocked_externally(pod))), "")
+    return next((lack for pod in pods if (lack := why_pod_blocked_externally(pod))), "")
 
 
-def _why_pod_blocked_externally(pod: NodePod) -> str:
+def why_pod_blocked_externally(pod: NodePod) -> str:
     """Return what a pod waits for that only others can provide; empty if nothing."""
     for container in pod.containers:
         if container.trouble in _LACKS_IMAGE or _LACKS_OBJECT.search(container.message):
@@ -344,19 +345,35 @@ def _find_container_start_failures(
     items: Sequence[RunningPods], view: ClusterView
 ) -> Iterator[tuple[BaselineItem, str]]:
     """Yield a loss if pods that ran before are still here, and none in the pod network starts."""
-    pods = [pod for pod in view.pods if not (pod.in_host_network or pod.is_shut_down)]
+    pods = _list_pods_of_pod_network(view)
     if any(map(_has_run, pods)):
         return
     for expected in items:
         known = [
-            pod
-            for pod in pods
-            if pod.uid in expected.uids and not _why_pod_blocked_externally(pod)
+            pod for pod in pods if pod.uid in expected.uids and not why_pod_blocked_externally(pod)
         ]
         if known:
             words = f"no container of the pod network starts, {len(known)} of its pods ran before"
             first, *_ = known
             yield expected, f"{words}: {first.name}{describe_container_failure(first)}"
+
+
+def _list_pods_of_pod_network(view: ClusterView) -> list[NodePod]:
+    return [pod for pod in view.pods if not (pod.in_host_network or pod.is_shut_down)]
+
+
+def _does_node_stop_all_containers(view: ClusterView) -> bool:
+    """Return whether no container of the pod network has run, and the node is to blame for one.
+
+    A pod with volumes gets no sandbox until they are mounted, and their server may be down.
+    """
+    pods = _list_pods_of_pod_network(view)
+    return not any(map(_has_run, pods)) and any(
+        _is_refused(pod)
+        or any(one.trouble == _NOT_CREATABLE for one in pod.containers)
+        or not (pod.has_sandbox or pod.has_volumes or why_pod_blocked_externally(pod))
+        for pod in pods
+    )
 
 
 def _pods_of_item(subject: str, baseline: Baseline, view: ClusterView) -> list[NodePod]:
@@ -366,10 +383,42 @@ def _pods_of_item(subject: str, baseline: Baseline, view: ClusterView) -> list[N
 
 
 def _is_refused(pod: NodePod) -> bool:
-    """Return whether the runtime could not even start a container of a pod."""
+    """Return whether the runtime could not start a container, through no fault of its image."""
     return any(
-        one.age is None and {one.trouble, one.last_end} & RUNTIME_REFUSES for one in pod.containers
+        one.age is None
+        and {one.trouble, one.last_end} & RUNTIME_REFUSES
+        and not _LACKS_PROGRAM.search(one.message)
+        for one in pod.containers
     )
+
+
+def with_causes_of_back_offs(
+    view: ClusterView | Unknown | None, before: ClusterView | Unknown | None
+) -> ClusterView | Unknown | None:
+    """Return the view with each back-off replaced by its cause in the view `before`.
+
+    Between two attempts to pull or create a container that ran in the last boot, the kubelet
+    reports a crash loop, although the container has not started in this one.
+    """
+    if not (isinstance(view, ClusterView) and isinstance(before, ClusterView)):
+        return view
+    causes = {
+        (pod.uid, one.name): one
+        for pod in before.pods
+        for one in pod.containers
+        if one.trouble in {*_LACKS_IMAGE, _NOT_CREATABLE} or _LACKS_OBJECT.search(one.message)
+    }
+
+    def explain(pod: NodePod) -> NodePod:
+        containers = (
+            causes.get((pod.uid, one.name), one)
+            if one.trouble == _BACKS_OFF and not one.has_started
+            else one
+            for one in pod.containers
+        )
+        return replace(pod, containers=tuple(containers))
+
+    return replace(view, pods=tuple(map(explain, view.pods)))
 
 
 # --- what the cordon causes ---------------------------------------------------------------------

@@ -39,6 +39,7 @@ from trialboot.core.checks.failed_earlier_in_boot import (
 )
 from trialboot.core.checks.host_checks import build_host_checks
 from trialboot.core.checks.network import gateway_and_api_server, routing
+from trialboot.core.checks.network.agent_pods import list_blocked_agents, list_removed_agents
 from trialboot.core.checks.network.baseline_comparison import (
     CHANGED,
     SPARE,
@@ -56,8 +57,7 @@ from trialboot.core.checks.network.ebpf_programs import (
 )
 from trialboot.core.checks.network.network_policy import check_network_policy
 from trialboot.core.checks.network.running_agents import check_cni_agents
-from trialboot.core.checks.optional_baseline_items import mark_losses_of_manual_setup
-from trialboot.core.sample.network_facts import Network, NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import INET, INET6, Network, NodeSample, empty_if_unknown
 from trialboot.core.verdict import NOT_IN_BASELINE, NOT_TRIED, BrokenItemFinding, Check, make_check
 
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")
@@ -90,11 +90,17 @@ def compare_with_baseline(
         on_trial=on_trial,
         may_get_pods=seen.cni.bound_pods != 0,
     )
-    agents = check_cni_agents(case.baseline.cni, seen.cni, amendments.pin)
+    agents = check_cni_agents(
+        case.baseline.cni,
+        seen.cni,
+        amendments.pin,
+        removed=list_removed_agents(baseline, seen.cluster),
+        blocked=list_blocked_agents(seen.cluster),
+    )
     strict = {name for name in CheckName if on_trial and name not in passed}
     for_policy = replace(case, on_trial=CheckName.POLICY in strict)
     policy = [check_network_policy(for_policy, seen.enforcers)] if case.baseline.policies else []
-    checks = (*mark_losses_of_manual_setup(build_network_checks(case), case), agents, *policy)
+    checks = (*build_network_checks(case), agents, *policy)
     failures = update_failures_of_this_boot(failures, checks, case, seen.cni)
     work = build_cluster_checks(case.baseline, seen.cluster, strict=strict, pinned=case.pinned)
     host = build_host_checks(case.baseline, seen.host, strict=strict, pinned=case.pinned)
@@ -186,7 +192,8 @@ def _check_links(case: ComparisonContext) -> Check:
     # A switch can take the carrier away, but not the device.
     devices = {link.name for link in empty_if_unknown(case.network.links)}
     is_gone = any(x.subject in clear and x.name not in devices for x in case.baseline.links)
-    return replace(check, clear=clear, is_proof=is_gone)
+    stops_work = clear if routing.lacks_route_out(case) else ()
+    return replace(check, clear=clear, is_proof=is_gone, stops_work=stops_work)
 
 
 def _is_of_expected_kind(link: NodeLink, expected: NodeLink) -> bool:
@@ -287,7 +294,23 @@ def _check_sysctls(case: ComparisonContext) -> Check:
         and _STRICT in new.values
         and _must_disable_rp_filter(case, new.name)
     ]
-    return make_check(CheckName.SYSCTLS, failed, notes)
+    check = make_check(CheckName.SYSCTLS, failed, notes)
+    needed = _list_switches_for_forwarding_of_pods(case)
+    off = {one.subject for one in now if one.name in needed and one.values == ("0",)}
+    return replace(check, stops_work=tuple(one for one in check.broken if one in off))
+
+
+def _list_switches_for_forwarding_of_pods(case: ComparisonContext) -> set[str]:
+    """Return the sysctls without which the pods' packets have no route out.
+
+    No ping shows that they are off, because the node does not forward its own packets.
+    """
+    uplinks = (name.replace(".", "/") for name in case.default_links)
+    switches = {
+        INET: ("net.ipv4.ip_forward", *(f"net.ipv4.conf.{name}.forwarding" for name in uplinks)),
+        INET6: ("net.ipv6.conf.all.forwarding",),
+    }
+    return {name for family in routing.list_families_of_pods(case) for name in switches[family]}
 
 
 def _is_sysctl_required(case: ComparisonContext, expected: BaselineSysctl) -> bool:

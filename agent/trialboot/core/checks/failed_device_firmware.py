@@ -83,4 +83,5 @@ def with_failed_device_firmware(
         checks=tuple(fail(x) if x.name == CheckName.DEVICES else x for x in verdict.checks),
         notes=(),
         in_doubt=verdict.in_doubt or not was_worse,
+        is_bearable=verdict.is_bearable or not was_worse,
     )

@@ -62,6 +62,7 @@ class _Difference(NamedTuple):
     words: str
     is_proof: bool = False
     """False if a slow check, a server or a dying disk could explain it too."""
+    stops_work: bool = False
 
 
 def build_host_checks(
@@ -94,15 +95,17 @@ def _check_items(
     differences = compare(items, state)
     if isinstance(differences, Unknown):
         return make_check(name, undecided=[f"{name}: {differences.why}"])
-    failed, awaited, notes, clear = [], [], [], []
+    failed, awaited, notes, clear, stopping = [], [], [], [], []
     has_proof = False
-    for item, weight, words, is_proof in differences:
+    for item, weight, words, is_proof, stops_work in differences:
         is_pinned = weight is not _Severity.HARMLESS and item_matches_any_pattern(item, pinned)
         if is_pinned or (name in strict and _fails_trial(weight)):
             failed.append(BrokenItemFinding(item.subject, words))
             has_proof |= is_proof
             if weight is _Severity.LOST:
                 clear.append(item.subject)
+            if stops_work:
+                stopping.append(item.subject)
         elif name in strict and weight is _Severity.AWAITED:
             awaited.append(words)
         else:
@@ -111,6 +114,7 @@ def _check_items(
         make_check(name, failed, notes, awaited, waits=True),
         clear=tuple(clear),
         is_proof=has_proof,
+        stops_work=tuple(stopping),
     )
 
 
@@ -170,17 +174,18 @@ def _compare_mounts(items: Sequence[HostMount], state: HostState) -> list[_Diffe
     for expected in items:
         mount = present.get(expected.place)
         name = f"file system {expected.place} ({expected.file_system})"
+        is_needed = expected.place in declared and not expected.is_remote
         if mount is None:
             weight, why = _classify_missing_mount(expected, expected.place in wanted, pools)
-            differences.append(_Difference(expected, weight, f"{name} is not mounted{why}"))
+            words, stops_work = f"{name} is not mounted{why}", is_needed and _fails_trial(weight)
+            differences.append(_Difference(expected, weight, words, stops_work=stops_work))
         elif expected.is_writable and mount.is_read_only:
             is_wanted = "ro" in declared.get(expected.place, ())
             weight = _Severity.EXCUSED if is_wanted else _Severity.LOST
-            differences.append(
-                _Difference(
-                    expected, weight, f"{name} is read-only, was writable", is_proof=not is_wanted
-                )
-            )
+            words = f"{name} is read-only, was writable"
+            # The root file system is needed, whether or not fstab lists it.
+            stops_work = (is_needed or expected.place == "/") and not is_wanted
+            differences.append(_Difference(expected, weight, words, not is_wanted, stops_work))
     return differences
 
 

@@ -3,6 +3,9 @@
 Only a device's report of failed firmware fails a trial by itself. Another new error makes a
 failure conclusive if it names a lost device, a changed file or a module. After the rollback, these
 lines are compared with the known-good's once more (ADR 28).
+
+No line is new before the log of a good boot has been seen. Observe mode knows that firmware or
+modules have changed, but not which files, so there a line that names only a file is no cause.
 """
 
 import re
@@ -101,6 +104,7 @@ def add_log_errors_to_verdict(
             verdict,
             in_doubt=False,
             elsewhere=False,
+            is_bearable=verdict.is_bearable or verdict.elsewhere,
             kernel_errors=leading,
             rests_on_log=rests_on_log,
         )

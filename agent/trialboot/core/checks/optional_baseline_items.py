@@ -1,27 +1,26 @@
 """Decides which lines of a baseline are extras: a node may well do its work without them."""
 
-from collections.abc import Sequence
-from dataclasses import replace
 from typing import Final
 
-from trialboot.core.baseline.baseline import Baseline, line_matches_any_pattern
+from trialboot.core.baseline.baseline import (
+    Baseline,
+    baseline_lines_with_subjects,
+    line_matches_any_pattern,
+)
 from trialboot.core.check_table import ForWhichFailures, traits_of
 from trialboot.core.checks.accepted_losses import (
     LostBaselineItems,
-    list_losses_not_accepted,
     without_items_of_lost_links,
 )
+from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.baseline_comparison import ComparisonContext
 from trialboot.core.checks.network.gateway_and_api_server import items_created_by_cni_agents
 from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
 from trialboot.core.sample.network_facts import MAIN, empty_if_unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verdict import Check, CheckAnswer, Verdict, names_of_broken_items
+from trialboot.core.verdict import Verdict, does_work_fail, names_of_broken_items
 
-_MADE_BY_HAND: Final = frozenset(
-    {"bridge", "dummy", "gre", "gretap", "ipvlan", "macvlan", "sit", "vlan", "vrf", "wireguard"}
-)
-"""Kinds of links that people add with ip(8)."""
+_NEVER_INTENDED: Final = ("containers: ", "kernel: ", "node: ")
 _FILTERED: Final = baseline_names_of_ping_groups(
     PingGroup.DNS, PingGroup.EGRESS, PingGroup.FULL_SIZE
 )
@@ -57,37 +56,6 @@ def list_essential_baseline_items(baseline: Baseline) -> set[str]:
     return {one.subject for one in vital}
 
 
-def mark_losses_of_manual_setup(
-    checks: Sequence[Check], case: ComparisonContext
-) -> tuple[Check, ...]:
-    """Mark each check that lacks only what somebody may have set up by hand, until a reboot.
-
-    That is an extra route or rule, a virtual link, or a link that nothing has brought up. A card
-    that is gone or has no carrier is not: it may be broken.
-    """
-    broken = names_of_broken_items(checks)
-    if not (case.on_trial and broken):
-        return tuple(checks)
-    down = {link.name for link in empty_if_unknown(case.network.links) if not link.up}
-    links = [
-        link.subject
-        for link in case.baseline.links
-        if link.subject in broken and link.name not in {"lo", *case.default_links}
-        if link.kind in _MADE_BY_HAND
-        or link.name in down
-        or link.bus in case.baseline.virtual_functions
-    ]
-    routing = {one for one in list_optional_network_items(case) if not one.startswith("link: ")}
-    serious = set(list_losses_not_accepted(broken - routing, links))
-    serious |= {one for one in broken if line_matches_any_pattern(one, case.pinned)}
-    return tuple(
-        replace(check, is_runtime_only=serious.isdisjoint(names_of_broken_items([check])))
-        if check.answer is CheckAnswer.FAIL
-        else check
-        for check in checks
-    )
-
-
 def collect_lost_baseline_items(
     verdict: Verdict, case: ComparisonContext, at: Timestamp
 ) -> LostBaselineItems:
@@ -107,6 +75,10 @@ def collect_lost_baseline_items(
         for when in (ForWhichFailures.NEVER, ForWhichFailures.SOMETIMES)
     )
     needed = never | {one for one in sometimes - extras if not one.startswith(kinds)}
+    if not (does_work_fail(verdict) or any(map(list_failed_work, verdict.checks))):
+        # The node works, so any line may be one that it no longer needs.
+        lines = (subject for subject, _ in baseline_lines_with_subjects(case.baseline))
+        needed -= {one for one in lines if not one.startswith(_NEVER_INTENDED)}
     return LostBaselineItems(
         at=at,
         subjects=subjects,

@@ -83,6 +83,17 @@ def current_deadline(samples: Sequence[SampledChecks], patience: VerdictTimeLimi
     return min(2 * patience.deadline, LONGEST_WORK)
 
 
+def extend_deadline_for_late_api_server(
+    patience: VerdictTimeLimits, seconds: float
+) -> VerdictTimeLimits:
+    """Return the limits for a boot whose API server came so many seconds late.
+
+    After a blackout, the kubelet and the CNI can only begin their work then.
+    """
+    deadline = max(patience.deadline, min(patience.deadline + seconds, LONGEST_WORK))
+    return replace(patience, deadline=deadline)
+
+
 def _was_busy(samples: Sequence[SampledChecks]) -> bool:
     recent = (sample for sample in samples if samples[-1].at - sample.at < STANDING)
     return any(check.is_busy for sample in recent for check in sample.checks)

@@ -4,6 +4,7 @@ import pytest
 
 from tests.unit.core.checks.samples import NETWORK, baseline, observation
 from trialboot.core.check_table import CheckName, ForWhichFailures, describe_check, traits_of
+from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
 from trialboot.core.checks.network.gateway_and_api_server import list_faults_local_to_node
 from trialboot.core.checks.optional_baseline_items import collect_lost_baseline_items
@@ -49,6 +50,18 @@ def test_unlisted_loss_is_offered_only_if_all_of_its_check_are(name):
         verdict, build_comparison_context(baseline(NETWORK), NETWORK), NEVER
     )
     assert losses.may_be_intended is (name.traits.acceptable is ForWhichFailures.ALWAYS)
+
+
+@EACH_CHECK
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_failure_stops_the_work_as_the_table_says(name, is_listed):
+    check = failure(name, broken=("a",), stops_work=("a" if is_listed else "b",))
+    expected = {
+        ForWhichFailures.NEVER: False,
+        ForWhichFailures.SOMETIMES: is_listed,
+        ForWhichFailures.ALWAYS: True,
+    }
+    assert bool(list_failed_work(check)) is expected[name.traits.stops_work]
 
 
 def test_check_of_a_later_release_is_treated_like_the_operators():

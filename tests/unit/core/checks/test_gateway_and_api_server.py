@@ -260,12 +260,8 @@ def test_unreachable_gateway_or_api_server_gets_expected_verdict(story: Story) -
     assert told(story) == expected(story)
 
 
-@pytest.mark.parametrize(
-    ("group", "outcome"), [(PingGroup.NODES, Outcome.UNSURE), (PingGroup.PODS, Outcome.WORSE)]
-)
-def test_api_outage_tolerates_unreachable_nodes_but_not_unreachable_local_pods(
-    group: PingGroup, outcome: Outcome
-) -> None:
+@pytest.mark.parametrize("group", [PingGroup.NODES, PingGroup.PODS])
+def test_api_outage_explains_lost_pings(group: PingGroup) -> None:
     pings = tuple(
         Ping(group=group, family=family, names=(name,), answered=False)
         for family in ("IPv4", "IPv6")
@@ -276,7 +272,10 @@ def test_api_outage_tolerates_unreachable_nodes_but_not_unreachable_local_pods(
     check = Check(name="proof", answer=CheckAnswer.FAIL, broken=broken)
     worse = Verdict(outcome=Outcome.WORSE, reasons=("silence",), checks=(check,))
     nothing = baseline(replace(NETWORK, links=(), routes=(), rules=(), attachments=()))
-    assert excuse_control_plane_outage(worse, SILENT, nothing, observation()).outcome is outcome
+    assert (
+        excuse_control_plane_outage(worse, SILENT, nothing, observation()).outcome
+        is Outcome.UNSURE
+    )
 
 
 OWN_PODS = "reach: own pods over IPv4"
@@ -298,8 +297,9 @@ FAILS = Check(name="links", answer=CheckAnswer.FAIL)
 def test_packet_loss_is_clear_failure_only_if_no_other_check_fails(
     slow: Check, others: tuple[Check, ...], clear: tuple[str, ...]
 ) -> None:
+    stops_work = slow.broken if slow is LOST else ()
     assert mark_ping_loss_as_clear_failure((slow,), others) == (
-        replace(slow, clear=clear, is_proof=bool(clear)),
+        replace(slow, clear=clear, is_proof=bool(clear), stops_work=stops_work),
     )
 
 

@@ -136,8 +136,9 @@ def test_refused_service_is_proof() -> None:
 
 def test_absent_peers_are_no_clear_failure() -> None:
     lost = replace(LATE, name="proof", broken=(OTHER_NODES[0], EGRESS))
-    assert mark_ping_loss_as_clear_failure([lost], []) == (replace(lost, clear=(EGRESS,)),)
-    assert mark_ping_loss_as_clear_failure([lost], [], ()) == (replace(lost, clear=lost.broken),)
+    for absent, clear in ((OTHER_NODES, (EGRESS,)), ((), lost.broken)):
+        (marked,) = mark_ping_loss_as_clear_failure([lost], [], absent)
+        assert marked == replace(lost, clear=clear, stops_work=clear)
 
 
 @pytest.mark.parametrize(
@@ -145,11 +146,10 @@ def test_absent_peers_are_no_clear_failure() -> None:
     [
         (worse(*OTHER_NODES, POLICY), True),
         (worse(*OTHER_NODES, clear=OTHER_NODES), False),
-        (worse(RAID, clear=(RAID,)), True),
         (worse(RAID), False),
     ],
 )
-def test_node_works_without_its_peers_or_one_disk(verdict: Verdict, elsewhere: bool) -> None:
+def test_only_absent_peers_lie_elsewhere(verdict: Verdict, elsewhere: bool) -> None:
     assert mark_if_cause_may_be_external(verdict, None, CONTRACT, SEEN).elsewhere is elsewhere
 
 
@@ -184,6 +184,7 @@ def test_exiting_kubelet_comes_first(
         ),
         broken=("agent: kubelet", "agent: flanneld"),
         clear=clear,
+        stops_work=("agent: kubelet", "agent: flanneld"),
     )
 
 

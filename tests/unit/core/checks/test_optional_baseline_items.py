@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.checks.cluster_views import left_over, pod, pulling, running, view
-from tests.unit.core.checks.host_states import SERVER
+from tests.unit.core.checks.host_states import SERVER, kernel
 from tests.unit.core.checks.nodes import ALL, BOOT, FLANNEL, KIND, Node, agent, cni, nic
 from tests.unit.core.checks.samples import INET6, KERNEL, link, observation, route, rule
 from tests.unit.core.checks.stories import (
@@ -31,7 +31,6 @@ from trialboot.core.check_table import CheckName
 from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
-from trialboot.core.checks.network.gateway_and_api_server import mark_ping_loss_as_clear_failure
 from trialboot.core.checks.optional_baseline_items import (
     collect_lost_baseline_items,
     list_essential_baseline_items,
@@ -39,13 +38,14 @@ from trialboot.core.checks.optional_baseline_items import (
 from trialboot.core.checks.preexisting_faults import find_preexisting_faults
 from trialboot.core.checks.verdict_from_samples import SampledChecks, judge_samples
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.sample.devices_and_mounts import BusDevice, HostState
+from trialboot.core.sample.devices_and_mounts import HostState
 from trialboot.core.sample.network_facts import Address, Cni, SystemdServices
+from trialboot.core.status_enums import Outcome
+from trialboot.core.timestamp import NEVER
 from trialboot.core.verdict import (
     BrokenItemFinding,
     Check,
     Verdict,
-    lacks_only_manual_setup,
     make_check,
     names_of_broken_items,
 )
@@ -181,44 +181,24 @@ def test_own_ipv6_rule_still_counts(own: dict) -> None:
     )
 
 
-def on_bus(*, is_virtual: bool) -> Node:
-    device = BusDevice(address=ETH1.bus, alias="", is_virtual_function=is_virtual)
-    return replace(TWO_CARDS, host=HostState(devices=(device,)))
-
-
-VLAN = TWO_CARDS.changed("links", "eth1", kind="vlan")
-
-
 @pytest.mark.parametrize(
-    ("before", "after", "works"),
+    ("after", "is_bearable", "is_offered"),
     [
-        (VLAN, FLANNEL, True),
-        (on_bus(is_virtual=True), FLANNEL, True),
-        (TWO_CARDS, TWO_CARDS.changed("links", "eth1", up=False), True),
-        (FLANNEL.plus(routes=(route("10.9.0.0/16"),), rules=(rule(9),)), FLANNEL, True),
-        (on_bus(is_virtual=False), FLANNEL, False),
-        (TWO_CARDS, TWO_CARDS.changed("links", "eth1", carrier=False), False),
-        (FLANNEL, FLANNEL.changed("links", "eth0", up=False), False),
-        (FLANNEL, FLANNEL.less("routes", "default *"), False),
-        (VLAN, FLANNEL.less("links", "flannel.1"), False),
-        (VLAN, FLANNEL.with_cni(agents=()), False),
+        (FLANNEL.changed("routes", "default *", gateway="10.0.0.254"), True, True),
+        (FLANNEL.changed("routes", "default *", gateway="10.0.0.254"), False, False),
+        (FLANNEL.less("routes", "default *"), True, False),
+        (replace(FLANNEL, host=HostState(kernel=kernel(7, oops_count=1))), True, False),
     ],
 )
-def test_node_works_without_what_any_reboot_loses(before: Node, after: Node, works: bool) -> None:
-    checks, pings = compare(before, after), make_check(CheckName.PROOF)
-    assert names_of_broken_items(checks)
-    assert lacks_only_manual_setup((*checks, pings)) is works
-    assert not lacks_only_manual_setup(checks)
-    assert not lacks_only_manual_setup((*checks, *failing(DNS).checks))
-    for more in ({"amendments": BaselineAmendments(pin=("*",))}, {"on_trial": False}):
-        assert not lacks_only_manual_setup((*compare(before, after, **more), pings))
-
-
-def test_pings_are_sent_without_a_vlan_but_prove_nothing() -> None:
-    others, pings = mark_pods_and_resources_as_awaited(compare(VLAN, FLANNEL)), failing(DNS).checks
-    assert [check.name for check in others if check.waits] == ["links", "routes"]
-    assert mark_ping_loss_as_clear_failure(pings, others) == pings
-    assert "is_runtime_only" not in to_json_value(pings[0])
+def test_any_line_but_the_kernels_is_offered_while_the_node_works(
+    after: Node, is_bearable: bool, is_offered: bool
+) -> None:
+    before = replace(FLANNEL, host=HostState(kernel=kernel(oops_count=0)))
+    checks = compare(before, after)
+    verdict = Verdict(outcome=Outcome.WORSE, reasons=(), checks=checks, is_bearable=is_bearable)
+    case = build_comparison_context(learned_from(before), after.network)
+    losses = collect_lost_baseline_items(verdict, case, NEVER)
+    assert (bool(losses.subjects), losses.may_be_intended) == (True, is_offered)
 
 
 PROXY, ETCD = pod("proxy"), pod("etcd", "static", in_host_network=True)

@@ -27,6 +27,7 @@ from trialboot.core.checks.network.pings import (
     Ping,
     PingGroup,
     judge_pings,
+    ping_groups_lost_on_this_node,
     ping_groups_of_nodes_maybe_down,
     update_ping_baseline,
 )
@@ -358,6 +359,34 @@ def test_dns_pods_are_queried_directly_even_if_node_pings_are_ignored() -> None:
 def test_answers_from_dns_pods_do_not_hide_unresponsive_dns_service() -> None:
     pings = send(dns_on(HERE, THERE), FLANNEL, lambda way: way.address == DNS.address)
     assert [ping.names for ping in pings if ping.group is PingGroup.DNS] == [("from any pod",)]
+
+
+@pytest.mark.parametrize(
+    ("pods", "lost", "is_own"),
+    [
+        ((THERE,), {DNS.address}, True),
+        ((HERE, THERE), {DNS.address}, True),
+        ((THERE,), {DNS.address, THERE.address}, False),
+        ((HERE,), {DNS.address}, False),
+        ((THERE,), set(), False),
+    ],
+)
+def test_silent_dns_service_is_the_nodes_fault_if_its_pods_answer(
+    pods: tuple[ServiceEndpoint, ...], lost: set[str], is_own: bool
+) -> None:
+    pings = send(dns_on(*pods), FLANNEL, lambda way: way.address in lost)
+    assert ping_groups_lost_on_this_node(pings) == ("reach: cluster DNS over IPv4",) * is_own
+
+
+def test_known_nodes_are_pinged_without_their_routes_if_one_is_known_to_be_up() -> None:
+    before = ("ping nodes IPv4 10.244.7.0", "ping nodes IPv4 10.244.9.0", "ping nodes IPv4 n2")
+    around = replace(FLANNEL, network=replace(FLANNEL.network, routes=()), before=before)
+    lost = send(ORDER, around, lambda way: way.address.startswith("10.244."))
+    assert names(lost, PingGroup.NODES) == ["10.244.7.0", "10.244.9.0", "n2"]
+    assert any("another node" in reason for reason in judge_pings(lost, before)[0])
+    assert not names(send(PingRequest(), around), PingGroup.NODES)
+    routed = send(ORDER, replace(FLANNEL, before=before))
+    assert "10.244.7.0" not in names(routed, PingGroup.NODES)
 
 
 def test_peers_may_be_absent_unless_one_has_a_ready_dns_pod() -> None:

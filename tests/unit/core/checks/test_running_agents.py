@@ -258,7 +258,9 @@ STAYS_UP: dict[str, tuple[BaselineCni, Cni, Check]] = {
 @pytest.mark.parametrize("name", STAYS_UP)
 def test_new_kernel_refusal_fails_agent_check_only_while_it_repeats(name: str) -> None:
     learned_from, cni, check = STAYS_UP[name]
-    assert check_cni_agents(learned_from, cni) == replace(check, is_proof=check.conclusive)
+    assert check_cni_agents(learned_from, cni) == replace(
+        check, is_proof=check.conclusive, stops_work=check.broken
+    )
 
 
 def test_crash_loop_is_not_conclusive_if_same_refusal_is_usual_on_sound_boots() -> None:

@@ -249,10 +249,10 @@ WRONG: Final = {
             "trial_end._on_worse_verdict_after_rollback: candidates and candidates <= own -> True"
         ),
         "a fault of the cluster strands the node": (
-            "trial_end._on_worse_verdict_after_rollback: not verdict.elsewhere -> True"
+            "trial_end._on_worse_verdict_after_rollback: does_work_fail(verdict) -> True"
         ),
         "a node that is broken on both boots gets pods": (
-            "trial_end._on_worse_verdict_after_rollback: not verdict.elsewhere -> False"
+            "trial_end._on_worse_verdict_after_rollback: does_work_fail(verdict) -> False"
         ),
     },
     Family.INCONCLUSIVE: {

@@ -26,7 +26,7 @@ from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.events import Blessed, Retried, SnapshotTaken
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.trial_settings import TrialSettings
-from trialboot.core.verdict import Verdict, make_check
+from trialboot.core.verdict import Verdict
 from trialboot.features.history.rules.boots import last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import (
     find_trial_for_boot_index,
@@ -36,10 +36,7 @@ from trialboot.features.history.rules.past_trial import (
 
 NO_DNS = worse_by("no DNS", elsewhere=True)
 NO_CARD_AND_DNS = worse_by("no card", "no DNS")
-NO_VLAN = replace(
-    NO_CARD,
-    checks=(*(replace(x, is_runtime_only=True) for x in NO_CARD.checks), make_check("proof")),
-)
+NO_VLAN = replace(NO_CARD, is_bearable=True)
 STRICT = TrialSettings(armed=True, cordon_at_rest=True)
 SAME = "the known-good had the same fault"
 
@@ -63,7 +60,7 @@ SAME = "the known-good had the same fault"
             Phase.RECOVERED,
             KnownGoodComparison.NODE,
             "NetworkWorse",
-            "the node works",
+            "nothing shows that the node cannot work",
         ),
         (NO_DNS, NO_CARD_AND_DNS, Phase.STRANDED, KnownGoodComparison.NODE, "Stranded", SAME),
         (CUT_OFF, NO_CARD, Phase.STRANDED, None, "Stranded", "fails too, in another way"),

@@ -1,7 +1,8 @@
 """Checks of the datapath: eBPF programs at the node's places, and on the pods present now."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import TypeVar
 
 from trialboot.core.baseline.baseline import item_matches_any_pattern
@@ -57,7 +58,21 @@ def check_node_bpf_programs(case: ComparisonContext) -> Check:
     ]
     # A CNI that still attaches and detaches has not settled, whatever is expected.
     state = ", ".join(str(role) for role in new if bpf_program_owner(role.program) in case.owners)
-    return make_check(CheckName.ROLES, failed, notes, state=state)
+    check = make_check(CheckName.ROLES, failed, notes, state=state)
+    programs = {role.subject: role.program for role in case.baseline.roles}
+    has_none = case.owners.isdisjoint(bpf_program_owner(role.program) for role in now)
+    return _mark_if_cni_has_not_attached(check, case, programs) if has_none else check
+
+
+def _mark_if_cni_has_not_attached(
+    check: Check, case: ComparisonContext, programs: Mapping[str, str]
+) -> Check:
+    """Return the check with the lost programs of the CNI as failed work.
+
+    It is called only where the CNI has attached nothing: single programs go with a setting.
+    """
+    lost = (one for one in check.broken if bpf_program_owner(programs[one]) in case.owners)
+    return replace(check, stops_work=tuple(lost))
 
 
 def check_pod_bpf_programs(case: ComparisonContext) -> Check:
@@ -85,9 +100,14 @@ def check_pod_bpf_programs(case: ComparisonContext) -> Check:
         if name in expected and not dict(present).get(name)
     ]
     # On a drained node, waiting until the deadline would bring no pod either.
-    return make_check(
+    check = make_check(
         CheckName.PODS, failed, notes, absent if case.may_get_pods else (), waits=True
     )
+    programs = {one.subject: one.role.program for one in case.baseline.pod_roles}
+    has_none = case.owners.isdisjoint(
+        bpf_program_owner(one.role.program) for one in now if one.subject not in check.broken
+    )
+    return _mark_if_cni_has_not_attached(check, case, programs) if has_none else check
 
 
 def judge_pod_routing(

@@ -1,7 +1,7 @@
 """Checks whether anything answers in this boot: the default gateway, and the API server.
 
-A silent gateway is the node's own fault if it answered before. A silent API server may be down
-itself. If it answered just before the reboot, the node goes back and compares; otherwise
+A silent gateway may be down itself, if the node still reaches the API server. A silent API server
+may be down too. If it answered just before the reboot, the node goes back and compares; otherwise
 the verdict is unsure.
 """
 
@@ -12,6 +12,7 @@ from typing import Final
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.check_table import CheckName, ForWhichFailures, traits_of
+from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.baseline_comparison import (
     ComparisonContext,
     build_comparison_context,
@@ -22,6 +23,7 @@ from trialboot.core.checks.network.pings import (
     baseline_names_of_ping_groups,
     is_ping_failure_possibly_external,
 )
+from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import (
@@ -35,6 +37,7 @@ from trialboot.core.verdict import (
 
 _NODE_LINK_KINDS: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"})
 """Kinds of links that no CNI makes to connect nodes or pods."""
+_PINGS: Final = frozenset(baseline_names_of_ping_groups(*PingGroup))
 _OWN_PATHS: Final = frozenset(baseline_names_of_ping_groups(PingGroup.PODS, PingGroup.API))
 """Pings whose other end is known to be up, so that only this node can have lost them."""
 
@@ -128,16 +131,20 @@ def list_faults_local_to_node(
     """Return the broken subjects whose cause cannot lie outside this node."""
     remote = (mount for mount in baseline.mounts if mount.is_remote)
     outside = {*(one.subject for one in (*baseline.workloads, *remote)), *OTHER_NODES}
+    outside.update(one.subject for one in baseline.running_pods)
+    if isinstance(seen.cluster, ClusterView):  # the uplink works
+        outside.update(one.subject for one in baseline.gateways)
+    work = {subject for check in checks for subject in list_failed_work(check)}
+    outside -= work
     if isinstance(server, ApiServerContact) and not server.answered:
         outside |= {CheckName.CLUSTER, *_subjects_needing_api_server(baseline, seen)}
-    clear = {subject for check in checks for subject in check.clear}
-    # An array that runs has lost a disk, and the node works without that.
-    outside = (outside - clear) | clear.intersection(raid.subject for raid in baseline.raids)
+    outside -= {subject for check in checks for subject in check.clear}
     never, sometimes = (
         names_of_broken_items(check for check in checks if traits_of(check.name).elsewhere is when)
         for when in (ForWhichFailures.NEVER, ForWhichFailures.SOMETIMES)
     )
-    return never | {x for x in sometimes - outside if not is_ping_failure_possibly_external(x)}
+    external = set(filter(is_ping_failure_possibly_external, sometimes)) - work
+    return never | (sometimes - outside - external)
 
 
 def mark_ping_loss_as_clear_failure(
@@ -145,32 +152,46 @@ def mark_ping_loss_as_clear_failure(
 ) -> tuple[Check, ...]:
     """Return the slow checks, with lost packets marked as clear if nothing else explains them.
 
-    `absent` are the groups whose members may all be down themselves.
+    `absent` are the groups whose members may all be down themselves. The other groups that no
+    outside cause can silence are failed work, whatever else fails.
     """
-    is_in_place = all(
-        check.answer is CheckAnswer.PASS or (check.waits and not check.is_runtime_only)
-        for check in others
-    )
+    is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
+
+    def mark(check: Check) -> Check:
+        lost = tuple(one for one in check.broken if one not in absent)
+        own = (one for one in lost if one in _PINGS and not is_ping_failure_possibly_external(one))
+        check = replace(check, stops_work=(*own, *check.stops_work))
+        is_proof = not _OWN_PATHS.isdisjoint(check.broken)
+        return replace(check, clear=lost, is_proof=is_proof) if is_in_place else check
+
     return tuple(
-        replace(
-            check,
-            clear=tuple(one for one in check.broken if one not in absent),
-            is_proof=not _OWN_PATHS.isdisjoint(check.broken),
-        )
-        if is_in_place and check.name == CheckName.PROOF and check.answer is CheckAnswer.FAIL
-        else check
-        for check in slow
+        mark(x) if x.name == CheckName.PROOF and x.answer is CheckAnswer.FAIL else x for x in slow
     )
+
+
+def list_subjects_awaiting_api_server(
+    server: ApiServerContact | Unknown | None, baseline: Baseline | None, seen: NodeSample
+) -> set[str]:
+    """Return the subjects that do not show failed work, because the API server is away."""
+    is_silent = isinstance(server, ApiServerContact) and not server.answered
+    if not (is_silent or isinstance(seen.cluster, Unknown)):
+        return set()
+    agents = {f"agent: {agent.name}" for agent in empty_if_unknown(seen.cni.agents)}
+    return agents | (_subjects_set_up_by_agents(baseline, seen) if baseline else set())
 
 
 def _subjects_needing_api_server(baseline: Baseline, seen: NodeSample) -> set[str]:
     """Return the subjects that may be broken only because the control plane is away."""
     if any(agent.refusals or agent.unit for agent in empty_if_unknown(seen.cni.agents)):
         return set()
-    renamed = build_comparison_context(
-        baseline, seen.network
-    ).baseline  # devices may have new names
-    return {*items_created_by_cni_agents(renamed), *OTHER_NODES}
+    return _subjects_set_up_by_agents(baseline, seen)
+
+
+def _subjects_set_up_by_agents(baseline: Baseline, seen: NodeSample) -> set[str]:
+    """Return what the agents create, set and forward. k3s even turns forwarding on itself."""
+    renamed = build_comparison_context(baseline, seen.network).baseline
+    sysctls = (one.subject for one in renamed.sysctls)
+    return {*items_created_by_cni_agents(renamed), *sysctls, *_PINGS}
 
 
 def items_created_by_cni_agents(baseline: Baseline) -> Iterator[str]:

@@ -99,6 +99,8 @@ class PlannedPing:
     """More names, each of which applies if the ping and one of these ways are answered."""
     is_guess: bool = False
     """Nothing says that it should answer, so its silence is no result."""
+    backends: tuple[ProbeAddress, ...] = ()
+    """The same query to the Service's pods. Other pings or `proves` send it."""
 
 
 Errors = Mapping[tuple[str, ProbeAddress], str]
@@ -236,6 +238,8 @@ def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[P
                 names=(*ping.names, *proven),
                 answered=answered,
                 why="" if answered else _format_ping_error(ping, errors),
+                do_backends_answer=not answered
+                and {errors.get(("", way)) for way in ping.backends} == {""},
             )
         )
     return tuple(results)
@@ -275,6 +279,10 @@ def _plan_pings_to_other_nodes(
     known = targets_in_ping_baseline(around.before, PingGroup.NODES, family)
     guessed = possible_wireguard_addresses(network, known)
     ends = (*remote_tunnel_addresses(network), *remote_bridge_addresses(network, known), *guessed)
+    if (
+        dns_pods and not ends
+    ):  # the routes may be lost; if the CNI has changed, the DNS pods answer
+        ends = tuple(filter(is_pingable_address, known))
     peers = [
         *(PeerNode(name=address, addresses=(address,)) for address in ends),
         *(node for node in around.nodes if own and own.isdisjoint(node.addresses)),
@@ -354,12 +362,11 @@ def _plan_dns_ping(dns: Service, remote: Sequence[PeerNode]) -> PlannedPing:
     An answer from a pod of this node says nothing about the day when all DNS pods are elsewhere.
     """
     ways = _make_service_probes(ProbeMethod.DNS, dns)
-    if len(remote) == len(dns.backends):
-        proves = ((_ANY_POD, ways),)
-        return PlannedPing(group=PingGroup.DNS, names=(_REMOTE_POD,), ways=ways, proves=proves)
     direct = tuple(_make_dns_query_probe(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
-    proves = ((_REMOTE_POD, direct),)
-    return PlannedPing(group=PingGroup.DNS, names=(_ANY_POD,), ways=ways, proves=proves)
+    ping = PlannedPing(group=PingGroup.DNS, names=(_ANY_POD,), ways=ways, backends=direct)
+    if len(remote) == len(dns.backends):
+        return replace(ping, names=(_REMOTE_POD,), proves=((_ANY_POD, ways),))
+    return replace(ping, proves=((_REMOTE_POD, direct),))
 
 
 def _make_service_probes(means: ProbeMethod, service: Service) -> tuple[ProbeAddress, ...]:

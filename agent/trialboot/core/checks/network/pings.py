@@ -8,7 +8,7 @@ of its members answers, although known ones did before.
 import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import ClassVar, Final, NamedTuple
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.python_compat import TextEnum
@@ -76,6 +76,8 @@ _RULES: Final = {
 class Ping:
     """One member of a group that was pinged, and whether it has answered."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"do_backends_answer"})
+
     group: PingGroup
     family: str
     """`IPv4` or `IPv6`."""
@@ -87,6 +89,8 @@ class Ping:
     answered: bool
     why: str = ""
     """The address that was tried and its error, if the names do not tell the address."""
+    do_backends_answer: bool = False
+    """It went to a Service and was lost, but the Service's pods answer at their own addresses."""
 
 
 def baseline_name_of_ping_group(group: PingGroup, family: str) -> str:
@@ -110,6 +114,12 @@ DNS_PODS: Final = "DNS pods"
 def ping_groups_of_nodes_maybe_down(pings: Iterable[Ping]) -> tuple[str, ...]:
     """Return the subjects of the other nodes, unless a ready DNS pod shows that one is up."""
     return () if any(DNS_PODS in ping.names for ping in pings) else OTHER_NODES
+
+
+def ping_groups_lost_on_this_node(pings: Iterable[Ping]) -> tuple[str, ...]:
+    """Return the subjects of the Services whose pods answer, so that only this node can fail."""
+    lost = (ping for ping in pings if ping.do_backends_answer)
+    return tuple(baseline_name_of_ping_group(ping.group, ping.family) for ping in lost)
 
 
 def is_ping_failure_possibly_external(subject: str) -> bool:

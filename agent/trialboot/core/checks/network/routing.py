@@ -43,7 +43,7 @@ from trialboot.core.checks.network.baseline_comparison import (
 )
 from trialboot.core.checks.network.ebpf_programs import judge_pod_routing
 from trialboot.core.sample.cni_profiles import is_inter_node_link
-from trialboot.core.sample.network_facts import INET6, Route, empty_if_unknown
+from trialboot.core.sample.network_facts import INET, INET6, Route, empty_if_unknown
 from trialboot.core.verdict import BrokenItemFinding, Check, make_check
 
 _NEW_SUBNET: Final = "this node's pods have another subnet now"
@@ -103,12 +103,42 @@ def check_routes(case: ComparisonContext) -> Check:
     to_others = [*_find_lost_remote_routes(case), *_find_links_without_peer_routes(case, now)]
     none_left, at_rest, undecided = _judge_lost_routes_or_neighbours(case, to_others)
     uncovered, excused = judge_pod_routing(case, case.baseline.pod_routes, case.now.pod_routes)
-    return make_check(
+    check = make_check(
         CheckName.ROUTES,
         [*failed, *none_left, *uncovered],
         [*notes, *at_rest, *excused],
         undecided,
     )
+    defaults = {route.subject for route in lost if route.destination == "default"}
+    stops_work = defaults.intersection(check.broken) if lacks_route_out(case) else ()
+    return replace(check, stops_work=tuple(sorted(stops_work)))
+
+
+def lacks_route_out(case: ComparisonContext) -> bool:
+    """Return whether no default route is left over a link with a carrier, with any gateway.
+
+    If the node had one for IPv4, only IPv4 counts: a router may give or take one for IPv6.
+    """
+    had = {route.family for route in case.baseline.routes if route.destination == "default"}
+    dead = {link.name for link in case.baseline.links} - case.present_links
+    has = {
+        route.family
+        for route in empty_if_unknown(case.network.routes)
+        if route.destination == "default" and route.kind == "unicast" and route.link not in dead
+    }
+    return INET not in has if INET in had else bool(had) and not has
+
+
+def list_families_of_pods(case: ComparisonContext) -> set[int]:
+    """Return the address families in which the node routed its own pods, or other nodes' pods."""
+    baseline = case.baseline
+    own = (
+        route.family
+        for route in baseline.routes
+        if route.destination == OWN_PODS or _link_has_local_pod_subnet(case, route.link)
+    )
+    remote = (one.family for one in baseline.remote_routes if one.protocol != _ADVERTISED)
+    return {*own, *remote, *(one.family for one in baseline.pod_routes)}
 
 
 def _route_grouping_key(route: NodeRoute) -> tuple[str, int, int]:

@@ -1,7 +1,7 @@
 """Checks that the network's services and processes, and the CNI's own agents, are running."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -39,6 +39,8 @@ from trialboot.core.verdict import BrokenItemFinding, Check, CheckAnswer, make_c
 
 _REFUSED: Final = re.compile(r"\bprog(?:ram)? '?(\w+)'?: ")
 """The program that a refusal names, as Cilium's loader and libbpf write it."""
+_REPLACED: Final = "another CNI is configured now"
+_REMOVED: Final = "it has no pod on this node any more"
 RESTARTS_THAT_PROVE: Final = 3
 STEADY_SECONDS: Final = 30.0
 """How long each agent must have run. One that crashes early leaves an intact network behind."""
@@ -90,7 +92,14 @@ def check_processes_running(processes: tuple[ProcessCount, ...] | Unknown) -> Ch
     )
 
 
-def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> Check:
+def check_cni_agents(
+    item: BaselineCni,
+    cni: Cni,
+    pin: tuple[str, ...] = (),
+    *,
+    removed: Collection[str] = (),
+    blocked: Collection[str] = (),
+) -> Check:
     """Check that the CNI's agents run and stay up, and that the kernel did not refuse them.
 
     A decisive refusal is conclusive if its agent was restarted repeatedly and does not stay up. An
@@ -99,6 +108,8 @@ def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> 
 
     An agent may also stay up and retry for ever. So a decisive refusal that is new in this boot
     leaves the check undecided until it ends, and is conclusive once it has lasted.
+
+    A `removed` agent is excused like any DaemonSet. A `blocked` one fails for an outside cause.
     """
     if isinstance(cni.agents, Unknown):
         undecided = [f"CNI agents: {cni.agents.why}"] if item.agents else []
@@ -123,8 +134,9 @@ def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> 
         trouble = trouble and (_quote_exit_error(processes) or trouble)
         recent = select_refusal_quotes(one.quote for one in ongoing)
         unsettled += [f"the kernel has just refused {name}: {line}" for line in recent]
-        if trouble and replaced and not line_matches_any_pattern(subject, pin):
-            notes.append(f"{trouble} (another CNI is configured now)")
+        excuse = _REPLACED if replaced else _REMOVED if name in removed and not processes else ""
+        if trouble and excuse and not line_matches_any_pattern(subject, pin):
+            notes.append(f"{trouble} ({excuse})")
         elif trouble:
             failed.append(BrokenItemFinding(subject, trouble))
         elif max((agent.age for agent in processes), default=STEADY_SECONDS) < STEADY_SECONDS:
@@ -137,16 +149,21 @@ def check_cni_agents(item: BaselineCni, cni: Cni, pin: tuple[str, ...] = ()) -> 
     idle, failed = _why_agent_check_idle(item.agents), [*refused, *failed]
     check = make_check(CheckName.AGENTS, failed, notes, unsettled, conclusive=proven, idle=idle)
     check = replace(check, refusals=check.reasons[: len(refused)], is_proof=proven)
-    return _mark_whether_waiting_helps(check, cni.agents)
+    return _mark_kinds_of_failures(check, cni.agents, blocked)
 
 
-def _mark_whether_waiting_helps(check: Check, agents: Sequence[CniAgent]) -> Check:
+def _mark_kinds_of_failures(
+    check: Check, agents: Sequence[CniAgent], blocked: Collection[str]
+) -> Check:
+    """Mark which failures may end by themselves, which are clear, and which stop the work."""
+    waiting = {f"agent: {name}" for name in blocked}
     up = {f"agent: {one.name}" for one in agents if one.age > 0}
     exiting = {f"agent: {one.name}" for one in agents if one.unit and one.age < STEADY_SECONDS}
     return replace(
         check,
         may_recover=check.answer is not CheckAnswer.PASS and up.issuperset(check.broken),
         clear=tuple(subject for subject in check.broken if subject in exiting),
+        stops_work=tuple(subject for subject in check.broken if subject not in waiting),
     )
 
 

@@ -51,8 +51,8 @@ from trialboot.core.trial.state_types import (
 from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import (
     Verdict,
+    does_work_fail,
     is_verdict_without_api_server,
-    lacks_only_manual_setup,
 )
 
 
@@ -199,13 +199,11 @@ def _on_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
         return Decision(trial=trial)
     trial = known_good_comparison.without_errors_known_good_also_logs(trial, event.verdict)
     # Without the API server, a stranded node's dead CNI looks like a fault elsewhere.
-    is_own_fault_gone = event.verdict.elsewhere and not is_verdict_without_api_server(
-        event.verdict
-    )
+    works = not (does_work_fail(event.verdict) or is_verdict_without_api_server(event.verdict))
     match event.verdict.outcome:
         case Outcome.SOUND:
             return mark_recovered(trial, event.at, running.boot_set, "has passed its checks")
-        case Outcome.WORSE if trial.phase is Phase.CONDEMNED or is_own_fault_gone:
+        case Outcome.WORSE if trial.phase is Phase.CONDEMNED or works:
             return _on_worse_verdict_after_rollback(trial, event)
         case Outcome.UNSURE if trial.phase is Phase.CONDEMNED:
             return _on_unsure_verdict_after_rollback(trial, event, running.boot_set)
@@ -236,11 +234,11 @@ def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision
         )
     elif candidates & own:
         why = f"the known-good has only a part of the candidate's faults: {reason}"
-    if lacks_only_manual_setup(verdict.checks):
-        why = f"{why}; any reboot may lose that, and the node works, so it is not kept cordoned"
-        return _end_rollback(trial, event.at, "NetworkWorse", why)
-    if not verdict.elsewhere:
+    if does_work_fail(verdict):
         return mark_stranded(trial, event.at, f"{why}{describe_suspect_packages(event)}")
+    if not verdict.elsewhere:
+        why = f"{why}; nothing shows that the node cannot work, so it is not kept cordoned"
+        return _end_rollback(trial, event.at, "NetworkWorse", why)
     why = f"{why}; its cause may lie outside this node, which is not kept cordoned"
     return _end_rollback(trial, event.at, "FaultElsewhere", why)
 

@@ -1,0 +1,431 @@
+"""Which failures show that a node cannot do its work, and when that is certain."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.checks.cluster_views import (
+    crashing,
+    down,
+    pod,
+    pulling,
+    refused,
+    unready,
+    view,
+)
+from tests.unit.core.checks.host_states import ROOT, SERVER, card, fstab, gpu, mirror, mounted
+from tests.unit.core.checks.nodes import (
+    CALICO,
+    CILIUM,
+    CILIUM_NEVER_STARTED,
+    DEFAULT,
+    FLANNEL,
+    LXC,
+    agent,
+    sysctls,
+    with_lxc,
+)
+from tests.unit.core.checks.samples import BIRD, link, route
+from tests.unit.core.checks.stories import learned_from
+from trialboot.core.baseline.baseline import (
+    NO_AMENDMENTS,
+    BaselineAmendments,
+    learn_baseline,
+    with_non_network_items,
+)
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.checks.cluster_checks import with_causes_of_back_offs
+from trialboot.core.checks.compare_with_baseline import compare_with_baseline
+from trialboot.core.checks.failed_work import judge_if_work_fails, list_failed_work
+from trialboot.core.checks.network.gateway_and_api_server import (
+    list_faults_local_to_node,
+    list_subjects_awaiting_api_server,
+    mark_ping_loss_as_clear_failure,
+)
+from trialboot.core.checks.verdict_from_samples import (
+    SampledChecks,
+    VerdictTimeLimits,
+    extend_deadline_for_late_api_server,
+)
+from trialboot.core.sample.network_facts import INET6, NodeSample
+from trialboot.core.status_enums import Outcome
+from trialboot.core.verdict import (
+    Check,
+    CheckAnswer,
+    Verdict,
+    does_work_fail,
+    has_boot_broken_node,
+    has_own_loss,
+    names_of_broken_items,
+)
+
+# --- which failures stop the work ---------------------------------------------------------------
+
+WEB, DB = pod("web"), pod("db", "")
+ROUTER = pod("router", in_host_network=True)
+ROUTER = replace(ROUTER, containers=(replace(ROUTER.containers[0], name="kube-router"),))
+NFS = mounted("/nfs", "nfs4", "server:/x")
+HOST = replace(
+    SERVER,
+    mounts=(*SERVER.mounts, NFS, mounted("/boot")),
+    boot_mounts=(*SERVER.boot_mounts, *fstab("/nfs"), *fstab("/boot")),
+)
+WELL = replace(FLANNEL, cluster=view(WEB, DB, ROUTER), host=HOST).with_cni(
+    agents=(*FLANNEL.cni.agents, agent("kube-router", pod="uid-router"))
+)
+NO_ROUTER = WELL.with_cni(agents=FLANNEL.cni.agents)
+NO_PROGRAM = down(WEB, "CrashLoopBackOff", 'exec: "web": executable file not found', "StartError")
+DEFAULT6 = route("default", gateway="fe80::1", family=INET6)
+ONLY_IPV6 = WELL.less("routes", "default *").plus(routes=(DEFAULT6,))
+FORWARDS = WELL.plus(
+    sysctls=sysctls(net__ipv4__conf__eth0__forwarding="1", net__ipv6__conf__all__forwarding="1")
+)
+DUAL_STACK = FORWARDS.plus(
+    routes=(route("fd00:1::/64", gateway="fd00::6", family=INET6, protocol=BIRD),)
+)
+
+
+def with_pods(*pods, node=WELL):
+    return replace(node, cluster=view(*pods, ROUTER))
+
+
+def with_mounts(*mounts, **more):
+    return replace(WELL, host=replace(HOST, mounts=mounts, **more))
+
+
+def without_sandbox(one, **more):
+    return replace(pulling(one), has_sandbox=False, **more)
+
+
+def sample(node):
+    return NodeSample(
+        network=node.network, cni=node.cni, modules=(), cluster=node.cluster, host=node.host
+    )
+
+
+def compare(before, after, amendments=NO_AMENDMENTS, *, on_trial=True):
+    baseline = learned_from(before)
+    return compare_with_baseline(baseline, sample(after), amendments, on_trial=on_trial)[0]
+
+
+def stopped_checks(checks):
+    return {check.name for check in checks if list_failed_work(check)}
+
+
+BOOT, DATA = mounted("/boot"), mounted("/data")
+STOPS = {
+    "not Ready": (WELL, replace(WELL, cluster=replace(WELL.cluster, unready="no CNI")), "node"),
+    "runtime refuses": (WELL, with_pods(refused(WEB), refused(DB)), "workloads"),
+    "refuses the only pod": (WELL, with_pods(refused(replace(WEB, uid="new"))), "workloads"),
+    "creates nothing": (
+        WELL,
+        with_pods(replace(down(WEB, "CreateContainerError"), has_sandbox=True)),
+        "workloads",
+    ),
+    "no sandbox": (WELL, with_pods(without_sandbox(WEB)), "workloads"),
+    "deployed agent": (WELL, NO_ROUTER, "agents"),
+    "agent of the host": (WELL, WELL.with_cni(agents=WELL.cni.agents[1:]), "agents"),
+    "no default route": (WELL, WELL.less("routes", "default *"), "routes"),
+    "only one for IPv6": (WELL.plus(routes=(DEFAULT6,)), ONLY_IPV6, "routes"),
+    "none for IPv6 either": (ONLY_IPV6, WELL.less("routes", "default *"), "routes"),
+    "a blackhole": (WELL, WELL.changed("routes", "default *", kind="blackhole"), "routes"),
+    "no carrier": (WELL, WELL.changed("links", "eth0", carrier=False), "links"),
+    "forwarding": (WELL, WELL.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
+    "of Calico": (CALICO, CALICO.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
+    "of Cilium": (CILIUM, CILIUM.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
+    "of the uplink": (FORWARDS, FORWARDS.with_sysctl("*.eth0.forwarding", "0"), "sysctls"),
+    "of IPv6": (DUAL_STACK, DUAL_STACK.with_sysctl("net.ipv6.*.forwarding", "0"), "sysctls"),
+    "no program": (CILIUM, CILIUM_NEVER_STARTED, "roles"),
+    "bare pods": (CILIUM, with_lxc(CILIUM, LXC, carried=1), "pods"),
+    "local mount": (WELL, with_mounts(ROOT, NFS, BOOT), "mounts"),
+    "read-only": (WELL, with_mounts(ROOT, NFS, BOOT, replace(DATA, is_read_only=True)), "mounts"),
+    "root": (WELL, with_mounts(replace(ROOT, is_read_only=True), NFS, BOOT, DATA), "mounts"),
+}
+ONLY_DIFFERS = {
+    "new gateway": (WELL, WELL.changed("routes", "default *", gateway="10.0.0.254")),
+    "absent router": (WELL, WELL.changed("gateways", answers=False)),
+    "absent IPv6 router": (WELL.plus(routes=(DEFAULT6,)), WELL),
+    "another uplink": (
+        WELL,
+        WELL.without_link("eth0").plus(
+            links=(link("bond0", "bond"),), routes=(replace(DEFAULT, link="bond0"),)
+        ),
+    ),
+    "removed tunnel": (WELL.with_card(link("vx-dc2", "vxlan")), WELL),
+    "no overlay": (WELL, WELL.without_link("flannel.1")),
+    "IPv6 of no pod": (FORWARDS, FORWARDS.with_sysctl("net.ipv6.*.forwarding", "0")),
+    "no socket programs": (CILIUM, CILIUM.less("attachments", "* cil_sock4*")),
+    "one bad image": (WELL, with_pods(NO_PROGRAM, DB)),
+    "the only pod's image": (WELL, with_pods(replace(NO_PROGRAM, has_sandbox=True))),
+    "one refused pod": (WELL, with_pods(refused(WEB), DB)),
+    "crashes": (WELL, with_pods(crashing(WEB), crashing(DB))),
+    "slow pulls": (WELL, with_pods(pulling(WEB), pulling(DB))),
+    "absent file server": (WELL, with_pods(without_sandbox(DB, has_volumes=True))),
+    "agent's registry": (
+        WELL,
+        replace(
+            NO_ROUTER,
+            cluster=view(
+                WEB,
+                replace(
+                    unready(ROUTER),
+                    containers=(replace(ROUTER.containers[0], age=None, trouble="ErrImagePull"),),
+                ),
+            ),
+        ),
+    ),
+    "remote mount": (WELL, with_mounts(ROOT, DATA, BOOT)),
+    "/boot without fstab": (WELL, with_mounts(ROOT, NFS, DATA, boot_mounts=SERVER.boot_mounts)),
+    "driver": (WELL, replace(WELL, host=replace(HOST, devices=(card(), card(port=1), gpu(""))))),
+    "disk": (WELL, replace(WELL, host=replace(HOST, raids=(mirror("sda1"),)))),
+}
+
+
+@pytest.mark.parametrize(("before", "after", "check"), STOPS.values(), ids=STOPS)
+def test_failure_stops_the_work_for_a_cause_on_the_node(before, after, check):
+    checks = compare(before, after)
+    assert stopped_checks(checks) == {check}
+    own = list_faults_local_to_node(checks, None, learned_from(before), sample(after))
+    assert own >= set().union(*map(list_failed_work, checks))
+
+
+@pytest.mark.parametrize(("before", "after"), ONLY_DIFFERS.values(), ids=ONLY_DIFFERS)
+def test_difference_fails_a_trial_but_stops_no_work(before, after):
+    checks = compare(before, after)
+    assert names_of_broken_items(checks)
+    assert not stopped_checks(checks)
+
+
+@pytest.mark.parametrize(
+    "case", ["absent router", "one bad image", "absent file server", "remote mount"]
+)
+def test_outage_that_other_nodes_share_lies_elsewhere(case):
+    before, after = ONLY_DIFFERS[case]
+    checks = compare(before, after)
+    assert not list_faults_local_to_node(checks, None, learned_from(before), sample(after))
+    assert not any(check.is_proof for check in checks)
+
+
+def test_silent_gateway_is_the_nodes_own_fault_if_nothing_shows_that_the_uplink_works():
+    after = replace(ONLY_DIFFERS["absent router"][1], cluster=Unknown("no answer"))
+    own = list_faults_local_to_node(compare(WELL, after), None, learned_from(WELL), sample(after))
+    assert own == {"gateway: IPv4 on eth0"}
+
+
+def test_runtime_that_starts_nothing_also_fails_a_running_node():
+    checks = compare(*STOPS["runtime refuses"][:2], on_trial=False)
+    assert stopped_checks(checks) == {"workloads"}
+    assert not names_of_broken_items(compare(*ONLY_DIFFERS["one refused pod"], on_trial=False))
+
+
+BY_NAME = with_pods(pod("kube-router"), WEB).with_agent(pod="")
+
+
+@pytest.mark.parametrize("before", [WELL, BY_NAME], ids=["by its pod", "by its name"])
+def test_agent_of_a_deleted_daemonset_is_excused_unless_it_is_pinned(before):
+    after = replace(NO_ROUTER, cluster=view(WEB, DB))
+    checks = compare(before, after)
+    assert not names_of_broken_items(checks)
+    note = "kube-router does not run, it did before (it has no pod on this node any more)"
+    assert any(note in check.notes for check in checks)
+    pinned = BaselineAmendments(pin=("agent: *",))
+    assert names_of_broken_items(compare(before, after, pinned)) == {"agent: kube-router"}
+
+
+@pytest.mark.parametrize(
+    "after",
+    [
+        replace(NO_ROUTER, cluster=Unknown("no answer")),
+        replace(NO_ROUTER, cluster=replace(view(), is_of_this_boot=False)),
+        replace(WELL, cluster=view(WEB)).with_agent("kube-router", age=0.0, restarts=5),
+    ],
+    ids=["no API server", "no report", "its container is here"],
+)
+def test_agent_is_not_taken_for_deleted_without_evidence(after):
+    assert "agent: kube-router" in names_of_broken_items(compare(WELL, after))
+
+
+BACKS_OFF = down(WEB, "CrashLoopBackOff", last_end="Error")
+NOT_STARTED = replace(BACKS_OFF, containers=(replace(BACKS_OFF.containers[0], has_started=False),))
+
+
+@pytest.mark.parametrize(
+    ("before", "now", "is_explained"),
+    [
+        (down(WEB, "ErrImagePull"), NOT_STARTED, True),
+        (down(WEB, "CreateContainerError"), NOT_STARTED, True),
+        (down(WEB, "CreateContainerConfigError", 'secret "a" not found'), NOT_STARTED, True),
+        (down(WEB, "ErrImagePull"), BACKS_OFF, False),
+        (down(WEB, "ErrImagePull"), pulling(WEB), False),
+        (down(DB, "ErrImagePull"), NOT_STARTED, False),
+        (pulling(WEB), NOT_STARTED, False),
+    ],
+)
+def test_back_off_before_any_start_keeps_its_cause(before, now, is_explained):
+    (found,) = with_causes_of_back_offs(view(now), view(before)).pods
+    assert found.containers == (before if is_explained else now).containers
+    assert with_causes_of_back_offs(view(now), None) == view(now)
+    assert with_causes_of_back_offs(None, view(before)) is None
+
+
+@pytest.mark.parametrize(
+    ("subject", "absent", "stops"),
+    [
+        ("reach: own pods over IPv4", (), True),
+        ("reach: API Service over IPv4", (), True),
+        ("reach: pod egress over IPv6", (), True),
+        ("reach: other nodes over IPv4", (), True),
+        ("reach: other nodes over IPv4", ("reach: other nodes over IPv4",), False),
+        ("reach: cluster DNS over IPv4", (), False),
+        ("reach: full MTU over IPv4", (), False),
+        ("targets from inside pods", (), False),
+    ],
+)
+def test_pings_stop_the_work_only_if_their_other_end_is_known_to_be_up(subject, absent, stops):
+    lost = Check(name="proof", answer=CheckAnswer.FAIL, broken=(subject,))
+    others = compare(*ONLY_DIFFERS["no overlay"])
+    (marked,) = mark_ping_loss_as_clear_failure([lost], others, absent)
+    own = list_faults_local_to_node([marked], None, learned_from(WELL), sample(WELL))
+    assert bool(list_failed_work(marked)) is stops
+    assert bool(own) is (stops or subject.startswith("targets"))
+
+
+def test_dns_service_stops_the_work_if_its_pods_answer():
+    dns = ("reach: cluster DNS over IPv4",)
+    lost = Check(name="proof", answer=CheckAnswer.FAIL, broken=dns, stops_work=dns)
+    marked = mark_ping_loss_as_clear_failure([lost], [], ())
+    assert list_faults_local_to_node(marked, None, learned_from(WELL), sample(WELL)) == {*dns}
+
+
+UP, AWAY = (ApiServerContact(address="api", answered=x) for x in (True, False))
+
+
+@pytest.mark.parametrize(
+    ("case", "counts"),
+    [
+        ("deployed agent", False),
+        ("forwarding", False),
+        ("no program", False),
+        ("no default route", True),
+        ("no carrier", True),
+        ("local mount", True),
+    ],
+)
+def test_only_the_host_itself_stops_the_work_without_the_api_server(case, counts):
+    before, after, _ = STOPS[case]
+    baseline, seen = learned_from(before), sample(after)
+    work = set().union(*map(list_failed_work, compare(before, after)))
+    for server, cluster in ((AWAY, None), (UP, Unknown("no answer"))):
+        excused = list_subjects_awaiting_api_server(
+            server, baseline, replace(seen, cluster=cluster)
+        )
+        assert bool(work - excused) is counts
+    assert not list_subjects_awaiting_api_server(UP, baseline, seen)
+
+
+def test_agents_await_the_api_server_without_a_baseline_too():
+    assert "agent: kube-router" in list_subjects_awaiting_api_server(AWAY, None, sample(WELL))
+
+
+# --- when that is certain -----------------------------------------------------------------------
+
+LIMITS = VerdictTimeLimits()
+DISK = Check(name="raids", answer=CheckAnswer.FAIL, broken=("raid: md0",), clear=("raid: md0",))
+LOCKUP = Check(name="kernel", answer=CheckAnswer.FAIL, broken=("kernel: a",), conclusive=True)
+AGENT = Check(name="agents", answer=CheckAnswer.FAIL, broken=("a",), stops_work=("a",))
+READ_ONLY = replace(AGENT, name="mounts", clear=("a",))
+
+
+def judge(checks, *, until=600, passed=(), earlier=None, awaiting=()):
+    samples = [
+        SampledChecks(at=at, checks=earlier if earlier and at < until else checks)
+        for at in range(until - 140, until + 1, 20)
+    ]
+    verdict = Verdict(outcome=Outcome.WORSE, reasons=("worse",), checks=checks)
+    found = judge_if_work_fails(verdict, samples, LIMITS, awaiting_server=awaiting, passed=passed)
+    return found and (does_work_fail(found), has_boot_broken_node(found))
+
+
+BROKEN, FAILED_LATER, WORKS = (True, True), (True, False), (False, False)
+
+
+@pytest.mark.parametrize(
+    ("checks", "more", "result"),
+    [
+        ((AGENT,), {}, BROKEN),
+        ((AGENT, DISK), {"passed": ("raids",)}, BROKEN),
+        ((AGENT,), {"passed": ("agents",)}, FAILED_LATER),
+        ((AGENT,), {"awaiting": ("a",)}, WORKS),
+        ((replace(AGENT, stops_work=()), DISK), {}, WORKS),
+        ((replace(LOCKUP, is_proof=True),), {}, WORKS),
+        ((READ_ONLY,), {"until": 180}, BROKEN),
+    ],
+)
+def test_only_failed_work_that_came_with_the_boot_breaks_the_node(checks, more, result):
+    assert judge(checks, **more) == result
+
+
+@pytest.mark.parametrize("passed", [(), ("agents",)])
+@pytest.mark.parametrize(
+    "other", [DISK, LOCKUP, replace(READ_ONLY, broken=("a", "b"), clear=("b",))]
+)
+def test_early_verdict_for_another_fault_gives_the_cni_its_time(other, passed):
+    assert judge((AGENT, other), until=180, passed=passed) is None
+
+
+def test_visible_work_extends_that_time():
+    pull = Check(name="workloads", answer=CheckAnswer.FAIL, broken=("w",), is_busy=True)
+    assert judge((AGENT, pull)) is None
+
+
+def test_fault_that_comes_and_goes_breaks_nothing():
+    well = replace(AGENT, answer=CheckAnswer.PASS, broken=())
+    assert judge((AGENT, DISK), earlier=(well, DISK)) == WORKS
+
+
+@pytest.mark.parametrize(
+    ("name", "outcome", "elsewhere", "is_own"),
+    [
+        ("devices", Outcome.WORSE, False, True),
+        ("resources", Outcome.WORSE, True, True),
+        ("workloads", Outcome.WORSE, True, False),
+        ("resources", Outcome.UNSURE, False, False),
+    ],
+)
+def test_own_loss_need_not_stop_the_work(name, outcome, elsewhere, is_own):
+    checks = (replace(DISK, name=name), Check(name="resources", answer=CheckAnswer.PASS))
+    verdict = Verdict(
+        outcome=outcome, reasons=(), checks=checks, elsewhere=elsewhere, is_bearable=not elsewhere
+    )
+    assert (has_own_loss(verdict), does_work_fail(verdict)) == (is_own, False)
+
+
+@pytest.mark.parametrize(
+    ("deadline", "late", "extended"),
+    [(600, 0, 600), (600, 500, 1100), (900, 500, 1200), (1300, 5, 1300)],
+)
+def test_late_api_server_extends_the_deadline_up_to_the_workers_limit(deadline, late, extended):
+    assert (
+        extend_deadline_for_late_api_server(replace(LIMITS, deadline=deadline), late).deadline
+        == extended
+    )
+
+
+@pytest.mark.parametrize("passed", [(), ("devices",), ("workloads",), ("policy",)])
+def test_loss_is_only_noted_by_a_check_that_has_passed_in_this_boot(passed):
+    agent = pod("agent")
+    well = NodeSample(
+        network=FLANNEL.network,
+        cni=FLANNEL.cni,
+        modules=(),
+        cluster=view(agent),
+        host=SERVER,
+        enforcers=("kube-router",),
+    )
+    baseline = learn_baseline(FLANNEL.network, at="", boot="b", kernel="6")
+    baseline = with_non_network_items(baseline, well, None)
+    host = replace(SERVER, devices=(card(""), card("", port=1), gpu()))
+    seen = replace(well, cluster=view(crashing(agent)), host=host, enforcers=())
+    checks, _ = compare_with_baseline(baseline, seen, NO_AMENDMENTS, on_trial=True, passed=passed)
+    failed = {check.name for check in checks if check.answer is CheckAnswer.FAIL}
+    assert failed == {"devices", "workloads", "policy"} - {*passed}
