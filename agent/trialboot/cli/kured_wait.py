@@ -1,7 +1,7 @@
 """Implements `trialboot kured wait`, the init container that holds kured back after a boot.
 
 kured keeps its cordon and its lock meanwhile: until the boot's verdict, during a rollback, and for
-as long as the node is broken.
+as long as a broken node is to stay out of service.
 """
 
 from typing import Final, NamedTuple
@@ -56,7 +56,7 @@ def _wait_until_kured_may_start(host: Host) -> _Waited:
             if why := why_kured_must_not_start(state, host.boot_id()):
                 saw_verdict, until = True, host.monotonic() + UNCORDON_WAIT
                 was_broken = was_broken or bool(state["broken"])
-            elif state["cluster"]["cordon_wished"] and host.monotonic() < until:
+            elif _wants_cordon(state) and host.monotonic() < until:
                 why = "trialboot's own cordon is not lifted yet"
             else:
                 return _Waited(state, saw_verdict, was_broken)
@@ -69,7 +69,7 @@ def _wait_until_kured_may_start(host: Host) -> _Waited:
 def why_kured_must_not_start(state: StateJson, boot: str) -> str:
     """Return why the node must keep kured's cordon and lock. Empty if kured may start."""
     is_armed = state["mode"] == "armed" or state["pinned"]
-    if is_armed and (fault := state["broken"]):
+    if is_armed and (fault := state["broken"]) and _wants_cordon(state):
         return f"a boot has broken this node: {fault}"
     if state["phase"] in {*_ON_TRIAL, Phase.STRANDED}:
         return "; ".join(state["may_reboot"]["reasons"]) or state["meaning"]
@@ -77,6 +77,10 @@ def why_kured_must_not_start(state: StateJson, boot: str) -> str:
         return "whether this boot is a trial is not known yet"
     is_open = state["boot"] != boot or state["awaits_verdict"]
     return "this boot has no verdict yet" if is_armed and is_open else ""
+
+
+def _wants_cordon(state: StateJson) -> bool:
+    return state["cluster"]["cordon_wished"] and not state["cluster"]["cordon_overruled"]
 
 
 def _may_uncordon_after_trial(state: StateJson) -> bool:

@@ -7,7 +7,7 @@ kured and the system upgrade controller remove any cordon once after a reboot, w
 it was set, so we set it again. If it is removed more than `REPAIRS` times in one boot, we take
 that as deliberate, and it stays off as long as this cordon is desired
 (`core.trial.desired_node_state.merge_with_previous_desired_state`). The annotation counts the
-removals.
+removals. On a broken node the first removal stands: see `workers/node.py`.
 
 Cordoning a node that already has our cordon changes nothing, because kubectl sends no request. A
 cordon without our annotation belongs to somebody else, so an operator who wants to keep the cordon

@@ -101,23 +101,26 @@ def reconcile_node(
     asks_retry: Callable[[Body], bool] = lambda _: False,
     has_left: bool = False,
     has_room: Callable[[], bool] = lambda: True,
+    cordon_notice: NodeEvent | None = None,
 ) -> NodeWriteResult:
     """Write the cordon, then the condition, the Events that are not in `done`, and the labels.
 
     `boot` is the running boot. `drain` checks whether somebody drains the node while it has our
     cordon. `labels` returns the patch for a Node's labels, and `asks_retry` reads an operator's
     request from it. `has_left` means that the node is disarmed: its condition is removed.
-    `has_room` is asked before a cordon that `needs_room`. Raises `ClusterError` if the cordon
-    fails. Later errors are returned as `trouble`.
+    `has_room` is asked before a cordon that `needs_room`. `cordon_notice` is sent if the node is
+    cordoned. Raises `ClusterError` if the cordon fails. Later errors are returned as `trouble`.
     """
     node = _write_cordon(api, name, desired, boot, drain, has_room)
     if lacks_room := _lacks_room(node, desired, has_room):
-        desired = _with_message_suffix(desired, _NO_ROOM)
+        desired = with_message_suffix(desired, _NO_ROOM)
+    if cordon_notice and cordon.is_cordoned(node):
+        desired = replace(desired, notices=(*desired.notices, cordon_notice))
     awaits_drain = cordon.is_cordoned_by_us(node) and not desired.cordoned
     who = _FOR_A_DRAIN if awaits_drain else cordon.describe_foreign_cordon(node)
     whose = f"cordoned {who}; «kubectl uncordon {name}» ends that" if who else ""
     if whose and not desired.cordoned:
-        desired = _with_message_suffix(desired, f"; the node stays {whose}")
+        desired = with_message_suffix(desired, f"; the node stays {whose}")
     trouble: list[ClusterError] = []
     try:
         _write_condition(api, name, node, None if has_left else desired)
@@ -144,6 +147,12 @@ def reconcile_node(
     )
 
 
+def was_node_uncordoned(api: ApiClient, name: str) -> bool:
+    """Return whether a Node has lost its cordon. One that was registered again never had it."""
+    node = _validate_node(api.get(f"/api/v1/nodes/{name}"))
+    return not cordon.is_cordoned(node) and bool(_find_condition(node, CONDITION))
+
+
 def remove_condition_and_labels(api: ApiClient, name: str, labels: LabelPatch) -> bool:
     """Remove our condition and labels; return whether the Node has our cordon, which stays."""
     node = _validate_node(api.get(f"/api/v1/nodes/{name}"))
@@ -168,7 +177,7 @@ def _write_condition(
         api.patch(f"/api/v1/nodes/{name}/status", patch, STRATEGIC)
 
 
-def _with_message_suffix(desired: DesiredNodeState, suffix: str) -> DesiredNodeState:
+def with_message_suffix(desired: DesiredNodeState, suffix: str) -> DesiredNodeState:
     """Append text to the message of a desired state, and to each Event with the same message."""
     notices = tuple(
         replace(notice, message=notice.message + suffix)

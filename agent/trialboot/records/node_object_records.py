@@ -46,6 +46,15 @@ class DeliveredNodeState:
         """Return whether a person's uncordon stands: it does until the next boot."""
         return self.is_overruled and self.desired.boot == boot
 
+    @property
+    def was_out(self) -> bool:
+        """A cordon was desired, and the node had one."""
+        return self.cordoned and self.desired.cordoned
+
+    def was_out_for_fault(self, boot: str) -> bool:
+        """Return whether `was_out` followed a failed verdict on this boot."""
+        return self.was_out and self.desired.boot == boot and self.desired.condition == "False"
+
     def drain_in_boot(self, boot: str) -> Drain | None:
         """Return the drain, unless a reboot has ended it."""
         return self.drain if self.desired.boot == boot else None

@@ -24,6 +24,8 @@ from trialboot.cluster.update_node_object import (
     reconcile_node,
     remove_condition_and_labels,
     resolve_node_name,
+    was_node_uncordoned,
+    with_message_suffix,
 )
 from trialboot.config import Config, read_config
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
@@ -37,6 +39,10 @@ from trialboot.core.errors import (
 )
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
+from trialboot.core.trial.execution.broken_node_cordon import (
+    build_cordon_notice,
+    may_person_overrule_cordon,
+)
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.downtime import Downtime, update_downtime
@@ -55,7 +61,7 @@ from trialboot.records import (
     request_records,
     trial_records,
 )
-from trialboot.records.node_object_records import PODS, LastPodCheck
+from trialboot.records.node_object_records import PODS, DeliveredNodeState, LastPodCheck
 from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.report.blocked_drain_text import describe_blocked_drain
 from trialboot.workers import service
@@ -64,6 +70,7 @@ _OVERRULED: Final = (
     "the cordon was taken off again and again: it stays off until this node has passed or "
     "another trial begins"
 )
+_UNCORDONED: Final = "; somebody has uncordoned it, which stands until its next boot"
 _LEAVING_SECONDS: Final = 2.0
 """The timeout of each wait for the API server while the package is being removed."""
 
@@ -74,26 +81,42 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     `timeout` is in seconds, for each wait on the API server.
     """
     with suppress(StoreError):  # on a full disk the copy is still read
-        repair_record(host, node_object_records.DELIVERED, node_object_records.DeliveredNodeState)
-    desired, boot = _read_desired_state(host), host.boot_id()
-    if desired is None or desired.boot != boot:
+        repair_record(host, node_object_records.DELIVERED, DeliveredNodeState)
+    desired = _read_desired_state(host)
+    if desired is None or desired.boot != host.boot_id():
         return  # the desired state of another boot may not apply to this one
     config = read_config(host)
-    before = node_object_records.load_delivered_state(host)
-    if _note_if_without_cluster(host, config, was_node=before is not None):
+    stored = node_object_records.load_delivered_state(host)
+    if _note_if_without_cluster(host, config, was_node=stored is not None):
         return
+    before = stored if isinstance(stored, DeliveredNodeState) else None
+    _deliver(host, config, desired, before, timeout)
+
+
+def _deliver(
+    host: Host,
+    config: Config,
+    desired: DesiredNodeState,
+    before: DeliveredNodeState | None,
+    timeout: float,
+) -> None:
+    """Write the desired state of this boot to the Node. `before` is what was delivered last."""
+    boot = desired.boot
+    may_overrule = may_person_overrule_cordon(trial_records.read_trial(host), desired)
     summary = _read_node_summary(host, config, desired)
-    sent = before.notices if isinstance(before, node_object_records.DeliveredNodeState) else ()
+    sent = before.notices if before else ()
     with (
         ApiClient(host, config.node.kubeconfig or None, timeout=timeout) as api,
         _record_api_reachability(host, api),
     ):
         name = resolve_node_name(api, config.node.name or None)
         watch = _DrainWatch(host, api, summary, before)
+        is_overruled = _is_cordon_overruled(api, name, before, boot, may_begin=may_overrule)
+        in_effect = _without_cordon(desired) if is_overruled and may_overrule else desired
         result = reconcile_node(
             api,
             name,
-            desired,
+            in_effect,
             boot=boot,
             done=_keys_of_events_not_to_resend(before, desired).union(sent),
             drain=cache(lambda: _poll_drain_progress(host, api, name)),
@@ -101,6 +124,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             asks_retry=partial(is_retry_requested, summary=summary),
             has_left=summary is None,
             has_room=cache(partial(would_enough_nodes_stay_in_service, api, name)),
+            cordon_notice=None if before and before.was_out else build_cordon_notice(in_effect),
         )
         _record_downtime(host, desired, result, now=api.server_time(), delivered=before)
     _handle_node_update_result(host, result)
@@ -110,7 +134,8 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         # The cordon is written; the rest is not stored as delivered, and follows later.
         node_object_records.save_delivered_notices(host, notices)
         raise ClusterAwayError(why)
-    delivered = node_object_records.DeliveredNodeState(
+    has_given_up = in_effect.cordoned and not (result.cordoned or result.lacks_room)
+    delivered = DeliveredNodeState(
         desired=desired,
         cordoned=result.cordoned,
         foreign=bool(result.whose),
@@ -119,24 +144,43 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         notices=notices,
         drain=watch.drain,
         lacks_room=result.lacks_room,
+        is_overruled=is_overruled or (has_given_up and may_overrule),
     )
     if delivered != before:
         node_object_records.save_delivered_state(host, delivered)
-        if desired.cordoned and not (result.cordoned or result.lacks_room):
+        if has_given_up:
             print_error(_OVERRULED)
     if why:
         raise RefusedError(why)
+
+
+def _is_cordon_overruled(
+    api: ApiClient, name: str, before: DeliveredNodeState | None, boot: str, *, may_begin: bool
+) -> bool:
+    """Return whether somebody has uncordoned this node in this boot, while it was broken."""
+    return before is not None and (
+        before.is_overruled_in_boot(boot)
+        or (may_begin and before.was_out_for_fault(boot) and was_node_uncordoned(api, name))
+    )
+
+
+def _without_cordon(desired: DesiredNodeState) -> DesiredNodeState:
+    return with_message_suffix(replace(desired, cordoned=False, needs_room=False), _UNCORDONED)
 
 
 class _DrainWatch:
     """Finds out what blocks a drain, once the cordon is settled and before the summary is sent."""
 
     def __init__(
-        self, host: Host, api: ApiClient, summary: NodeSummary | None, before: object
+        self,
+        host: Host,
+        api: ApiClient,
+        summary: NodeSummary | None,
+        before: DeliveredNodeState | None,
     ) -> None:
         self._host, self._api, self._summary = host, api, summary
         self.drain: Drain | None = None
-        if summary and isinstance(before, node_object_records.DeliveredNodeState):
+        if summary and before:
             self.drain = before.drain_in_boot(host.boot_id())
 
     def look_and_decide_labels(self, node: Body) -> Body | None:
@@ -238,7 +282,7 @@ def _read_desired_state(host: Host) -> DesiredNodeState | None:
 
 def _may_have_missed_uncordon(before: object, desired: DesiredNodeState, uptime: float) -> bool:
     """Return whether somebody else may have uncordoned the node long before this check."""
-    if not isinstance(before, node_object_records.DeliveredNodeState):
+    if not isinstance(before, DeliveredNodeState):
         return False
     if before.desired.boot != desired.boot:  # only their cordon was left when that boot ended
         return not before.desired.cordoned
@@ -306,9 +350,7 @@ def _keys_of_events_not_to_resend(before: object, desired: DesiredNodeState) -> 
 
     They are sent again with the next desired state.
     """
-    is_same = (
-        isinstance(before, node_object_records.DeliveredNodeState) and before.desired == desired
-    )
+    is_same = isinstance(before, DeliveredNodeState) and before.desired == desired
     return frozenset(notice.key for notice in desired.notices) if is_same else frozenset()
 
 

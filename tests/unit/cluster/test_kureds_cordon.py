@@ -113,6 +113,17 @@ def test_observing_node_does_not_hold_kured(host, shown) -> None:
     assert wait(host, observing) == ["Status"]
 
 
+@pytest.mark.parametrize(
+    "cluster",
+    [
+        pytest.param({"cordon_wished": False}, id="cordon_after_boot is off"),
+        pytest.param({"cordon_wished": True, "cordon_overruled": True}, id="uncordoned by hand"),
+    ],
+)
+def test_broken_node_that_the_operator_keeps_in_service_does_not_hold_kured(host, cluster) -> None:
+    assert wait(host, BROKEN, {**BROKEN, "cluster": cluster}) == ["Status", "Status"]
+
+
 def test_no_api_request_is_sent_without_uncordon_option(host, server) -> None:
     cordon(server)
     wait(host, TRIAL, PROVEN, uncordon=False)

@@ -22,7 +22,7 @@ from trialboot.config import VerifyConfig
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.errors import ConfigError
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
+from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE, WHILE_BROKEN
 from trialboot.core.verdict import Verdict
 from trialboot.daemon.scheduler import CANCELED
 from trialboot.records import duration_and_counter_records, verdict_records
@@ -68,6 +68,16 @@ def test_worse_verdict_at_rest_triggers_only_a_snapshot(start) -> None:
     rig = start(STEADY)
     verify(rig, WORSE)
     assert (rig.trial.judged, rig.snapshots.stale, rig.later()) == (WORSE, False, ["snapshot"])
+
+
+def test_node_is_verified_sooner_from_the_verdict_that_breaks_it_until_the_one_that_ends_it(start):
+    rig = start(STEADY)
+    verify(rig, WORSE)
+    rig.later()
+    assert rig.starts_after(WHILE_BROKEN, "verify")
+    end(rig, SOUND)
+    rig.later()
+    assert rig.starts_after(TIMES.repeat_seconds, "verify")
 
 
 def resting(start) -> Rig:

@@ -1,4 +1,4 @@
-"""A drain counts as given up only while the node is uncordoned and its blockers remain."""
+"""What the delivered state of the Node says of a drain and of a cordon."""
 
 from dataclasses import replace
 
@@ -29,3 +29,25 @@ def test_drain_is_given_up(tmp_path, delivered, is_given_up):
     assert not was_drain_given_up(host)
     DELIVERED.save(host, delivered)
     assert was_drain_given_up(host) is is_given_up
+
+
+OUT = replace(BLOCKED, cordoned=True, desired=replace(PROVEN, cordoned=True, condition="False"))
+
+
+@pytest.mark.parametrize(
+    ("delivered", "was_out"),
+    [
+        (OUT, True),
+        (replace(OUT, cordoned=False), False),
+        (replace(OUT, desired=replace(OUT.desired, cordoned=False)), False),
+        (replace(OUT, desired=replace(OUT.desired, condition="Unknown")), False),
+        (replace(OUT, desired=replace(OUT.desired, boot="before")), False),
+    ],
+)
+def test_node_was_out_for_a_fault_only_with_a_cordon_after_this_boots_verdict(delivered, was_out):
+    assert delivered.was_out_for_fault(PROVEN.boot) is was_out
+
+
+def test_uncordon_stands_only_in_its_boot():
+    overruled = replace(BLOCKED, is_overruled=True)
+    assert [*map(overruled.is_overruled_in_boot, (PROVEN.boot, "next"))] == [True, False]

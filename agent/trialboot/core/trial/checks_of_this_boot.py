@@ -48,8 +48,9 @@ def is_boot_still_being_judged(trial: Trial) -> bool:
 
 def without_verdict(trial: Trial, boot: BootId) -> Trial:
     """Return the trial in a boot that is yet to be judged, or to be judged again."""
-    passed = list_passed_checks(trial) if boot == trial.boot else ()
-    return replace(trial, boot=boot, judged=None, passed=passed)
+    if boot == trial.boot:
+        return replace(trial, judged=None, passed=list_passed_checks(trial))
+    return replace(trial, boot=boot, judged=None, passed=(), is_left_in_service=False)
 
 
 def with_verdict(trial: Trial, event: Judgement) -> Trial:
@@ -61,7 +62,8 @@ def with_verdict(trial: Trial, event: Judgement) -> Trial:
     is_test = trial.phase is Phase.TRIAL or is_network_drill_active(trial)
     if verdict.outcome is Outcome.UNSURE or is_test:
         return trial
-    if EVERY_CHECK not in trial.passed and _breaks_node(verdict):
+    is_settled = EVERY_CHECK in trial.passed or trial.is_left_in_service
+    if not is_settled and _breaks_node(verdict):
         return replace(
             trial, broken=f"{summarize_verdict_reasons(verdict)}{describe_suspect_packages(event)}"
         )
@@ -76,7 +78,7 @@ def _breaks_node(verdict: Verdict) -> bool:
 def describe_suspect_packages(event: Judgement) -> str:
     """Return the packages that may have caused a fault, as the end of a sentence; or empty."""
     changes = describe_package_changes(event.packages)
-    return changes and f"; changed since the last good boot: {changes}"
+    return changes and f"; changed since it was last sound: {changes}"
 
 
 def with_all_checks_passed(trial: Trial) -> Trial:

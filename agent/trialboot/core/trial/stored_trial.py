@@ -67,6 +67,8 @@ class TrialFields:
     """The checks that have passed in `boot` before that verdict: see `list_passed_checks`."""
     broken: str = ""
     """The fault with which a boot has broken this node. It lasts until a verdict finds it gone."""
+    is_left_in_service: bool = False
+    """An older release has judged `boot`, and not found it broken. An upgrade changes neither."""
     story: tuple[TimelineEntry, ...] = ()
     report_only: str = ""
     """Why trialboot may only report, for example because a record could not be read."""
@@ -102,10 +104,12 @@ class StoredTrial(TrialFields):
 
     @staticmethod
     def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
-        """Add `armed_at`, which releases up to 0.7.0 only have in the timeline.
+        """Add `is_left_in_service`, and `armed_at`, which up to 0.7.0 is only in the timeline.
 
         If the line that names the candidate has been dropped, the oldest line stands in for it.
         """
+        is_out = stored.get("broken") or stored.get("cordon")
+        stored = {"is_left_in_service": bool(stored.get("judged") and not is_out), **stored}
         if "armed_at" in stored:
             return stored
         try:

@@ -189,7 +189,7 @@ def test_event_and_timeline_name_the_fault_and_the_packages():
     decision = step(STEADY, replace(judged(WORSE), packages=(RUNC,)), DEFAULTS)
     text = (
         "this boot has broken the node: because worse; "
-        "changed since the last good boot: runc 1.3.1 → 1.3.2"
+        "changed since it was last sound: runc 1.3.1 → 1.3.2"
     )
     assert decision.todo[0].desired.notices[0].message == text
     trial = after(decision.trial, judged(WORSE), judged(SOUND), judged(SOUND))

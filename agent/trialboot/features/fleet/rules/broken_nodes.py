@@ -30,11 +30,14 @@ def is_broken(report: Entry) -> bool:
 def build_boot_report(
     board: Board, node: str, trial: Trial, now: Timestamp, *, goes_down: bool = False
 ) -> Entry | None:
-    """Return a node's report on its boot; None if all is well. Only an armed node writes one."""
+    """Return a node's report on its boot; None if all is well. Only an armed node writes one.
+
+    With `verify.cordon_after_boot = false` a broken node wants no cordon, and holds nobody back.
+    """
     if not trial.pinned:
         return None
     own = next(filter(is_report_on_boot_without_trial, board.reports_by(node)), None)
-    if trial.broken:
+    if trial.broken and trial.cordon:
         at = own.at if isinstance(own, Broken) else now
         return Broken(node=node, at=at, candidate=REBOOT, why=trial.broken)
     if goes_down:

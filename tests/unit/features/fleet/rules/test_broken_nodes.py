@@ -33,6 +33,7 @@ from trialboot.features.fleet.rules.board_poll import (
     decide_entry_and_permission,
     must_list_nodes,
 )
+from trialboot.features.fleet.rules.broken_nodes import build_boot_report
 from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node_table
 from trialboot.features.fleet.rules.poll_times import (
@@ -45,7 +46,10 @@ from trialboot.features.fleet.rules.rollout_overview import derive_node_statuses
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 TWO = BoardSettings(budget=Budget(2))
-HEALTHY, FAULTY = replace(STEADY, judged=SOUND), replace(STEADY, judged=WORSE, broken="no runc")
+HEALTHY, FAULTY = (
+    replace(STEADY, judged=SOUND),
+    replace(STEADY, judged=WORSE, broken="no runc", cordon=True),
+)
 
 
 def broken(node):
@@ -244,3 +248,9 @@ def test_cordoned_node_is_ready_but_not_in_service():
 def test_kernel_gets_its_second_trial_on_nodes_that_a_package_had_stranded(more, answer):
     first, second = replace(stranded("x"), **more), replace(stranded("a"), at=at(70), **more)
     assert decide_permission(cluster(first, second), "x", NEW, now=at(600)).answer is answer
+
+
+def test_broken_node_that_is_set_not_to_cordon_itself_takes_no_place_in_the_budget():
+    found, serving = cluster(broken("x")), replace(FAULTY, cordon=False)
+    assert build_boot_report(found, "x", FAULTY, at(9)) == broken("x")
+    assert build_boot_report(found, "x", serving, at(9)) is None
