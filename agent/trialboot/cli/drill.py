@@ -46,8 +46,8 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
     _announce_drill(host, kind, state)
     if (fleet := state["fleet"]) and fleet["control_plane"]:
         print_message_to_stderr(
-            "WARNING: a drill takes no turn. If another control plane node reboots meanwhile, etcd "
-            "can lose its quorum: ask «trialboot may-reboot» first."
+            "WARNING: a drill takes no turn. If another control plane node reboots meanwhile, "
+            "etcd can lose its quorum: ask «trialboot may-reboot» first."
         )
     require_confirmation(yes=yes)
     call_daemon(host, "Drill", failure)

@@ -16,7 +16,6 @@ from trialboot.workers import fleet as poll_worker
 @pytest.fixture
 def host(tmp_path, keys, server):
     host = armed_host(tmp_path / "node", keys, server)
-    server.board = {"budget": "2"}
     run_longhorn_on(host)
     for name in ("node-a", "n1"):
         server.cluster.longhorn.set_node(name)
