@@ -12,9 +12,12 @@ _MAX_SOURCES: Final = 6
 
 
 def changed_package_rows(
-    state: StateJson, *, verbose: bool, is_beside_update: bool
+    state: StateJson, command: str, *, verbose: bool, is_beside_update: bool
 ) -> Iterator[Row]:
-    """Yield what has changed since the node was last sound, and how to undo and hold it."""
+    """Yield what has changed since the node was last sound, and how to undo and hold it.
+
+    `command` is the one that the screen's advice ends with.
+    """
     others = state["other_packages"]
     if not others or not (is_beside_update or is_verdict_worse(state)):
         return
@@ -30,7 +33,7 @@ def changed_package_rows(
     is_blamed = fits and not others["settings"]
     if others["why_no_undo"] and is_blamed:
         yield "undo", f"no command is safe, because {others['why_no_undo']}"
-    elif others["undo"] and verbose and not is_blamed:  # otherwise the advice has it
+    elif others["undo"] not in {"", command} and (verbose or is_blamed):
         yield "undo", f"«{others['undo']}»"
     if others["hold"] and is_blamed:
         peers = text_if_in_cluster(state, ", and on nodes that do not have these versions yet")

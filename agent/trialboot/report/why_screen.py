@@ -142,7 +142,9 @@ def build_why_screen(
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failure_and_origin_rows(state, failed, situation, verbose=verbose)
-        rows += changed_package_rows(state, verbose=verbose, is_beside_update=True)
+        rows += changed_package_rows(
+            state, situation.command, verbose=verbose, is_beside_update=True
+        )
     elif turn and (tag := turn["tag"]) in BLESSINGS and _is_calm(state, situation):
         how = "was blessed by hand" if tag == TimelineTag.BLESSED_BY_HAND else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
@@ -154,7 +156,9 @@ def build_why_screen(
         rows += _main_cause_and_other_reason_rows(
             verdict_reasons_and_evidence(state["verdict"]), verbose=verbose
         )
-        rows += changed_package_rows(state, verbose=verbose, is_beside_update=False)
+        rows += changed_package_rows(
+            state, situation.command, verbose=verbose, is_beside_update=False
+        )
     rows += [
         *_crash_rows(state, verbose=verbose),
         *second_trial_rows(state, verbose=verbose),

@@ -21,6 +21,7 @@ FORWARDING = "sysctl net.ipv4.ip_forward"
 def why(failed: str, *rows: Any, broken: str = "b", verbose: bool = False, **other: Any) -> str:
     checks = tuple(Check(name=name, answer=CheckAnswer.FAIL) for name in failed.split())
     verdict = Verdict(outcome=Outcome.WORSE, reasons=(f"{FORWARDING} is 0, was 1",), checks=checks)
+    verdict = replace(verdict, elsewhere=failed == "resources")
     inputs = {"transactions": (run(*rows, time=AT),), "last_sound_start": AT, **other}
     found = state(trial(Phase.STEADY, judged=verdict, broken=broken), **inputs)
     blocks = build_why_screen(found, verbose=verbose).to_blocks()
@@ -34,6 +35,12 @@ def test_likely_package_gets_its_undo_and_hold_with_or_without_a_reboot(broken: 
     assert "sound: systemd 1 → 2, likely curl 1 → 2 hold 'apt-mark hold libudev1 udev'" in said
     assert "Run: apt-get install --allow-downgrades --no-remove libudev1=1 udev=1 curl=1" in said
     assert RESTART not in said
+
+
+def test_fault_that_may_lie_elsewhere_still_shows_how_to_undo_a_likely_package() -> None:
+    said = why("resources", row("nvidia-container-toolkit"), broken="")
+    assert "undo 'apt-get install" in said
+    assert "To do: look for the cause in the cluster, or in the other packages" in said
 
 
 def test_screen_says_why_no_command_is_safe() -> None:
