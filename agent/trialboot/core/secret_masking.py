@@ -14,14 +14,15 @@ MASK: Final = "***"
 
 def mask_secrets(text: str) -> str:
     """Return a text with `MASK` in place of each password and token."""
-    if _mask_part(text) == text:
+    if mask_without_exceptions(text) == text:
         return text
     parts = re.split(_PUBLIC, text)
-    parts[::2] = map(_mask_part, parts[::2])
+    parts[::2] = map(mask_without_exceptions, parts[::2])
     return "".join(parts)
 
 
-def _mask_part(text: str) -> str:
+def mask_without_exceptions(text: str) -> str:
+    """Mask a text, including its harmless forms. What a release has masked here stays masked."""
     if _HINT.search(text.lower()) and not text.isalpha():
         for place in _PLACES:
             text = re.sub(place, rf"\1{MASK}", text, flags=re.IGNORECASE)

@@ -5,6 +5,7 @@ import pytest
 from trialboot.core.update.part import (
     Part,
     PartKind,
+    as_named_by_this_release,
     kernel_part_without_build,
     parse_part,
     select_parts,
@@ -49,3 +50,20 @@ def test_parts_are_selected_by_their_whole_kind():
 
 def test_a_kernel_is_named_without_its_build():
     assert kernel_part_without_build("6.12.9-amd64") == "kernel 6.12.9-amd64"
+
+
+@pytest.mark.parametrize(
+    ("written", "read"),
+    [
+        ("argument iommu=pt", "argument iommu=pt"),
+        ("module a token=1", "module a token=1"),
+        ("no argument vpn.joinKey=Zq7kPw93xLmT", "no argument vpn.joinKey=*** #1f"),
+        ("argument a=http://***@b,token=1 #1f", "argument a=http://***@b,token=*** #1f"),
+        (
+            "argument root=/dev/disk/by-id/dm-uuid-LVM-" + "Xk3fJ2aB9dQw7EzT" * 4,
+            "argument root=/dev/disk/by-id/dm-uuid-*** #07",  # as 0.8.0 names it
+        ),
+    ],
+)
+def test_argument_has_one_name_however_much_of_it_a_release_has_masked(written, read):
+    assert as_named_by_this_release(written) == as_named_by_this_release(read) == read

@@ -9,7 +9,6 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kernel_command_line import find_removed_arguments
-from trialboot.core.secret_masking import mask_secrets
 from trialboot.core.status_enums import SHOWN_DIGITS
 from trialboot.core.update.firmware_changes import (
     index_firmware_files,
@@ -25,7 +24,14 @@ from trialboot.core.update.name_changed_firmware import (
     identify_firmware_file_by_hash,
 )
 from trialboot.core.update.next_boot_change import Change
-from trialboot.core.update.part import GONE, Part, PartKind, parse_part, select_parts
+from trialboot.core.update.part import (
+    GONE,
+    Part,
+    PartKind,
+    mask_argument,
+    parse_part,
+    select_parts,
+)
 from trialboot.core.update.update import FailureDependency, FirmwareRequest, PlainNames, Update
 
 _FOREIGN: Final = ("updates/", "extra/", "weak-updates/", "ubuntu/dkms/")
@@ -157,13 +163,10 @@ def _name_cmdline_changes(before: BootSetDetails, after: BootSetDetails) -> list
 
 
 def _public_words(command_line: str) -> Iterator[str]:
-    """Yield the words of a command line. Two digits of a hash tell a secret from its successor."""
+    """Yield the words of a command line. An argument with a secret is one word."""
     for argument in find_removed_arguments(command_line, ""):
-        masked = mask_secrets(argument)
-        if masked == argument:
-            yield from argument.split()
-        else:
-            yield f"{masked} #{short_digest([argument])[:2]}"
+        masked = mask_argument(argument)
+        yield from argument.split() if masked == argument else (masked,)
 
 
 # --- the names that drivers ask for -------------------------------------------------------------

@@ -1,11 +1,13 @@
 """Defines one part of an update, and its text on the board and in records."""
 
+import hashlib
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
 from trialboot.core.python_compat import TextEnum
+from trialboot.core.secret_masking import mask_without_exceptions
 
 GONE: Final = "gone"
 """The version of a file that the update removes."""
@@ -83,6 +85,21 @@ def parse_part(text: str) -> Part:
     has_long_subject = kind in {PartKind.FIRMWARE, PartKind.MICROCODE} and " " in rest
     subject, _, version = rest.rpartition(" ") if has_long_subject else rest.partition(" ")
     return Part(kind, subject, version)
+
+
+def mask_argument(text: str) -> str:
+    """Mask an argument. Two digits of a hash tell its secret from the next one."""
+    masked = mask_without_exceptions(text)
+    if masked == text or re.search(r" #[0-9a-f]{2}$", text):
+        return masked
+    return f"{masked} #{hashlib.sha256(text.encode('utf-8', 'replace')).hexdigest()[:2]}"
+
+
+def as_named_by_this_release(text: str) -> str:
+    """Return a part in today's words: an older release may have masked less of an argument."""
+    kind = _find_kind(text)
+    is_argument = kind in {PartKind.ARGUMENT, PartKind.NO_ARGUMENT}
+    return f"{kind} {mask_argument(text[len(kind) + 1 :])}" if is_argument else text
 
 
 def kernel_part_without_build(release: str) -> str:

@@ -17,7 +17,7 @@ from trialboot.core.safe_text import shorten_text
 from trialboot.core.secret_masking import mask_json, mask_secrets
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
-from trialboot.core.update.part import PartKind
+from trialboot.core.update.part import PartKind, as_named_by_this_release
 from trialboot.features.fleet.rules.board_settings import parse_rollout_rules
 
 NAMESPACE: Final = "trialboot-system"
@@ -205,7 +205,7 @@ def _parse_change_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] |
         return Unknown(f"`{key}` is not a list of strings")
     if len(value) > _MAX_PARTS:
         return Unknown(f"it has more than {_MAX_PARTS} parts")
-    return tuple(sorted({replace_unprintable(part) for part in value}))
+    return tuple(sorted({replace_unprintable(as_named_by_this_release(x)) for x in value}))
 
 
 def serialize_entry(entry: Entry) -> str:
