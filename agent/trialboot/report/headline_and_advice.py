@@ -78,6 +78,9 @@ from trialboot.report.why_boot_failed import (
     shared_fault_status_of_last_failure,
 )
 
+_RESET_LOOP: Final = 3
+"""So many ends without a shutdown get advice, before more of them roll the node back."""
+
 
 def choose_most_urgent_status(
     state: StateJson, progress: VerifyProgress | None = None
@@ -190,9 +193,12 @@ def _probation_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
     if (fleet := state["fleet"]) and (why := fleet["soak_trouble"]):
         todo = "look at this node's pods, and at what the rollout does about it"
         yield StatusWithAdvice(ATTENTION, f"{back} is failing its soak: {why}", todo, FLEET)
-    if has_excess_crashes_on_probation(state) and state["phase"] == Phase.STEADY:
+    crashed, probation = has_excess_crashes_on_probation(state), state["probation"]
+    is_looping = probation and probation["abrupt_ends"] >= _RESET_LOOP
+    if (crashed or is_looping) and state["phase"] == Phase.STEADY:
+        how = "has crashed" if crashed else "keeps ending without a shutdown"
         todo = f"roll back if the update caused it. If not, run «{RETRY}»"
-        yield StatusWithAdvice(ATTENTION, f"{back} has crashed on probation", todo, ROLL_BACK)
+        yield StatusWithAdvice(ATTENTION, f"{back} {how} on probation", todo, ROLL_BACK)
 
 
 def _refused_change_situation(state: StateJson) -> StatusWithAdvice:

@@ -6,10 +6,12 @@ from typing import Any
 import pytest
 
 from tests.unit.core.packages.changed_packages import row, run
-from tests.unit.report.states import AT, WISH, change, state, trial
+from tests.unit.report.states import AT, GOOD, PROVEN, WISH, change, state, trial
 from trialboot.core.status_enums import ChangeArea, Outcome, Phase
+from trialboot.core.trial.state_types import Probation
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
+from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.why_screen import build_why_screen
 
@@ -117,3 +119,10 @@ def test_node_in_service_is_drained_before_its_reboot() -> None:
     said = why("node", row("runc"), broken="", delivered=FREE)
     assert "cluster not cordoned" in said
     assert "drain this node, and reboot when 'trialboot may-reboot' agrees" in said
+
+
+@pytest.mark.parametrize(("resets", "command"), [(2, ""), (3, "trialboot roll-back REASON")])
+def test_reset_loop_on_probation_gets_the_advice_to_roll_back(resets: int, command: str) -> None:
+    probation = Probation(blessed=GOOD, since=AT, abrupt_ends=resets)
+    found = state(trial(Phase.STEADY, judged=PROVEN, probation=probation), next_boot=None)
+    assert choose_most_urgent_status(found).command == command
