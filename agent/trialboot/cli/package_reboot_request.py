@@ -32,6 +32,8 @@ def _would_dnf_request_reboot(host: Host) -> bool:
 
 
 def _read_added_packages(host: Host) -> Iterator[str]:
+    if host.exists(f"{_DNF}5"):
+        yield from ("gnutls", "openssl-libs")  # what its own list has beyond that of dnf 4
     for file in host.path(_ADDED).glob("*.conf"):
         with suppress(HostError):
             yield from map(str.strip, host.read_text(f"{_ADDED}/{file.name}").splitlines())

@@ -13,7 +13,7 @@ from trialboot.core.packages.package_changes import has_boot_package
 from trialboot.core.packages.transaction import NO_REPORT, Journal
 
 CORE_PACKAGES: Final = frozenset({"glibc", "systemd", "dbus", "dbus-broker", "dbus-daemon"})
-"""dnf's own list, without the packages that a boot set is made of."""
+"""dnf 4's own list, without the packages that a boot set is made of."""
 _FIRST_LOOK: Final = 300.0
 """The uptime below which a change that no hook has reported was made before this boot."""
 
