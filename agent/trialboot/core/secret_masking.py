@@ -87,6 +87,10 @@ _PLACES: Final = (
     rf"""(\bcurl\b.{{0,256}}?[ '"](?:-[a-z]{{0,6}}u|--(?:proxy-)?user)(?:{_NEXT}|=))(?!-)"""
     + _VALUE,
     rf"(\b(?:pro|ua){_NEXT}['\"]?attach{_NEXT}(?:--[\w-]+ ){{0,4}}['\"]?)\w{{16,}}",
+    r"(--user[ =][a-z][\w.-]{0,64}:|\bk3s (?:.{0,256}? )?-t[ =]|wireless_w(?:ep|pa)=)" + _VALUE,
+    # A block of YAML; keys of dm-crypt and IPsec after their cipher; a licence.
+    r"((?:password|secret|token): [|>][+-]?\s{1,64})" + _WORD,
+    r"(\baes\S{0,32} |license=)(?:0x)?[\da-f]{32}\w*",
     r"(systemd\.set_credential(?:_binary)?=[^\s:=]+:)" + _VALUE,
     r"""(authorization\\?["']?[:=] ?\\?["'\[]?(?:basic|bearer|token) )""" + _WORD,
     r"(\bbearer )[\w.~+/=-]{16,}",
@@ -150,7 +154,7 @@ _GLANCE: Final = 80
 """How much of a name or a value is judged. Without a limit the time would be quadratic."""
 _HINTS: Final = (
     *("://", _TELLING_WORDS, "iscsi:", "proxy=", "bearer", "eyj", "k10", "gh[opsu]_", "glpat"),
-    *("@tcp", "@unix", "curl", r"attach\b"),
+    *("@tcp", "@unix", "curl", r"attach\b", "--user", " -t[ =]", "wireless_w", "aes", "license="),
 )
 _HINT: Final = re.compile(f"(?:{'|'.join(_HINTS)})(?!ed |es |ed,|ned |ed$)")
 """Most commands print no text with one of these, and so compile none of the patterns."""

@@ -54,6 +54,7 @@ def test_url_that_an_older_release_cut_short_is_masked() -> None:
         "secretName=etcd3client publicKey=0a1b2c3d4e5f key=kube-system/dns-7d9f8b6c5d-x7k2p",
         "{token:false secret:<nil>} external-secrets:v0.9.1 dial secret:8200",
         "--token=",
+        "docker run --user 1000:1000 -t image; journalctl -t k3s",
         "signed with key 0A1B2C3D4E5F6071; a password is needed; password /etc/md5.conf",
         "['tool', '--password', '--help']",
         "0: (85) call bpf_set_retval#187: R1=map_key(map=cilium_ct4_glob,ks=14) key=0xffff88810a",
@@ -104,6 +105,14 @@ def test_value_of_a_secret_name_is_masked_with_any_separator(name: str, form: st
         ("dnf install https://me:pw@a.test/a.rpm", "dnf install https://***@a.test/a.rpm"),
         ("«apt-mark hold passwd» token=1", "«apt-mark hold passwd» token=***"),
         ("password:word-1234567", "password:***"),
+        ("etcdctl --user root:word get", "etcdctl --user root:*** get"),
+        ("k3s agent -t word --debug", "k3s agent -t *** --debug"),
+        ("k3s -t word", "k3s -t ***"),
+        ("password: |\n  word\nb: c", "password: ***\n  ***\nb: c"),
+        ("netcfg/wireless_wpa=word", "netcfg/wireless_wpa=***"),
+        (f"3+ rfc4106(gcm(aes)) {'0a' * 20} 128", "3+ rfc4106(gcm(aes)) *** 128"),
+        (f"0 8 crypt aes-xts-plain64 {'0a' * 32} 0", "0 8 crypt aes-xts-plain64 *** 0"),
+        (f"NRIA_LICENSE={'0a' * 18}NRAL", "NRIA_LICENSE=***"),
         ("password: word", "password: ***"),
         ("key=qWWxZpLKmR", "key=***"),
         (f"get /hooks/{SECRET}/send: EOF", "get /hooks/***/send: EOF"),
@@ -111,7 +120,7 @@ def test_value_of_a_secret_name_is_masked_with_any_separator(name: str, form: st
     ],
 )
 def test_only_the_secret_is_masked(text: str, masked: str) -> None:
-    assert mask_secrets(text) == masked
+    assert mask_secrets(text) == mask_secrets(masked) == masked
 
 
 def _draw(letters: str, length: int) -> Callable[[random.Random], str]:
@@ -160,7 +169,7 @@ def test_json_keeps_its_form() -> None:
     "part",
     [
         *("://a:", "token", 'token="', "iscsi:", "eyJ", "a", "--", "curl ", "a:", "aB1", "a1"),
-        *("token=a dnf install ", "token=a/a 1", "dnf install token=a"),
+        *("token=a dnf install ", "token=a/a 1", "dnf install token=a", "k3s token "),
     ],
 )
 def test_long_text_is_masked_in_linear_time(part: str) -> None:
