@@ -1,63 +1,77 @@
-"""Drawn clusters whose package runs ask for a reboot for libc, with or without a good kernel.
+"""Drawn clusters in which apt's daily timer installs a bad or a good version of a package.
 
-One package of the first run may break each boot, and a later run brings its fix. In the worlds
-without such a fault, the boots meet accidents instead, and the whole cluster loses its power.
+The first night brings three packages, and maybe a good kernel. If one of them is bad, it breaks
+nodes at once or at their next boot. The operator repairs only those, and a fix comes days later.
 """
 
 import random
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
+from enum import Enum
 from functools import partial
 from math import inf
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Final, TypeAlias
 
 from tests.fleet import accidents, rebooters, verdicts
 from tests.fleet.agenda import DAY, HOUR, MINUTE
-from tests.fleet.commands import CommandMember
-from tests.fleet.faults import Fault, Scene
+from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host, Update
-from tests.fleet.rebooters import NIGHT, Kured, Rebooter
-from tests.fleet.site import Site
-from trialboot.core.trial.state_types import AT_REST
+from tests.fleet.rebooters import NIGHT, Rebooter
+from tests.fleet.true_node import Setup
+from tests.fleet.true_site import HARMLESS_ACCIDENTS, SCRIPT, TrueSite, WorldResult
 
-SCRIPT: Final = "a script"
-"""Each night it reboots node after node if «may-reboot» agrees, and ignores their verdicts."""
 LAWS: Final = ("bound", "service", "cordon", "progress")
-FAULTS: Final = (Fault.NO_POD_NETWORK, Fault.RUNTIME, Fault.KUBELET, Fault.MOUNT, Fault.GPU)
+_ANY_TIME: Final = (Fault.NO_FORWARDING, Fault.NO_UPLINK, Fault.KUBELET, Fault.GPU)
+AT_BOOT: Final = (Fault.NO_POD_NETWORK, Fault.RUNTIME, Fault.MOUNT, *_ANY_TIME)
+AT_ONCE: Final = (Fault.NO_ROUTES, *_ANY_TIME)
+"""The routes are lost when the network service restarts, and are back after the next boot."""
+Versions: TypeAlias = dict[str, int]
+"""A version for each source package."""
+CULPRIT, LIBC, KERNEL = "systemd", "glibc", "linux"
+OLD, NEW, FIXED = 1, 2, 3
+APT_TIMER: Final = NIGHT + 4 * HOUR
+"""The first 06:00. apt-daily-upgrade.timer adds up to an hour, and makes up for a missed day."""
 _REBOOTERS: Final = (
     *3 * (Rebooter.KURED,),
     *(Rebooter.KURED_WINDOW, Rebooter.TIMER, Rebooter.PLAY, Rebooter.NIGHTLY, SCRIPT),
 )
-_ACCIDENTS: Final = tuple(
-    name for name in accidents.ACCIDENTS if "disk" not in name and "node is" not in name
-)
-"""Those after which the node is healthy, and still exists."""
 _NOTICED_WITHIN: Final = 30 * MINUTE
 """Seconds from a boot, or from the API server's return, until a broken node must be cordoned."""
-_PERSON_COMES: Final = 4 * HOUR
+
+
+class Repair(str, Enum):
+    """What the operator does on a broken node."""
+
+    NONE = "waits for the fix"
+    DOWNGRADE = "downgrades the package, which comes back the next night"
+    HOLD = "downgrades the package, and holds it until the fix is out"
+    RESTART = "restarts the CNI, and keeps the package"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PackageLayout:
-    """A cluster and its package runs. The first hosts are servers."""
+    """A cluster and its packages. The first hosts are servers."""
 
     nodes: int
     rebooter: str
     fault: Fault | None
+    acts_at_once: bool = False
     servers: int = 0
+    setup: Setup = Setup()  # noqa: RUF009  it is frozen
+    has_libc: bool = True
+    """The first night's packages ask for a reboot."""
     has_kernel: bool = False
     has_prometheus: bool = False
     spares: float = 0.0
     """The share of the hosts on which the fault does not show."""
+    repair: Repair = Repair.NONE
+    person_comes: float = 4 * HOUR
     fixed_after: float = 3 * DAY
     fix_needs_reboot: bool = False
+    """So does a downgrade."""
     accident: str = ""
-    """What the first reboot meets."""
-    blackout: float | None = None
-    """The seconds by which the API server and the switch come late after a blackout."""
+    """What one of the first nodes meets after its upgrade."""
     seed: int = 1
 
     @property
@@ -66,227 +80,248 @@ class PackageLayout:
         return max(2, (self.nodes + 9) // 10)
 
 
-@dataclass
-class PackageResult:
-    laws: list[str] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)
-    """What has happened that no law counts."""
-
-
-def draw_package_layout(seed: int, *, is_healthy: bool = False) -> PackageLayout:
-    dice = random.Random(f"packages {seed}")  # noqa: S311  it is no secret
-    nodes, rebooter = dice.choice((1, 2, 3, 3, 4, 5, 5, 6, 8, 12, 21)), dice.choice(_REBOOTERS)
+def draw_package_layout(seed: int, *, is_good: bool = False) -> PackageLayout:
+    dice = random.Random(f"packages {seed} {is_good}")  # noqa: S311  it is no secret
+    sizes = (3, 5, 8, 20, 20) if is_good else (1, 2, 3, 3, 4, 5, 5, 6, 8, 12, 21)
+    nodes, rebooter = dice.choice(sizes), dice.choice(_REBOOTERS)
+    servers = dice.choice((0, 1, 3, 3)) if nodes >= 3 else dice.choice((0, 1))
+    has_kernel = rebooter in {Rebooter.TIMER, Rebooter.PLAY} or dice.random() < 1 / 3
     layout = PackageLayout(
         nodes=nodes,
         rebooter=rebooter,
-        fault=dice.choice(FAULTS),
-        servers=dice.choice((0, 1, 3, 3)) if nodes >= 3 else dice.choice((0, 1)),
-        has_kernel=rebooter in {Rebooter.TIMER, Rebooter.PLAY} or dice.random() < 1 / 3,
+        fault=None,
+        servers=servers,
+        setup=Setup(cni=dice.choice(("flannel", "cilium"))),
+        # A server needs «may-reboot» for a trial.
+        has_kernel=has_kernel and not (rebooter is Rebooter.NIGHTLY and servers),
         has_prometheus=dice.random() < 1 / 2,
-        spares=dice.choice((0, 0, 1 / 2)),
-        fixed_after=dice.choice((DAY, 3 * DAY, 9 * DAY)),
-        fix_needs_reboot=dice.random() < 1 / 2,
         seed=seed,
     )
-    if rebooter is Rebooter.NIGHTLY and layout.servers:  # a server needs «may-reboot» for a trial
-        layout = replace(layout, has_kernel=False)
-    if not is_healthy:
-        return layout
-    blackout = dice.choice((0, 3 * MINUTE, 12 * MINUTE, 50 * MINUTE, 3 * HOUR))
-    return replace(layout, fault=None, accident=dice.choice(_ACCIDENTS), blackout=blackout)
+    return _add_accident(dice, layout) if is_good else _add_fault(dice, layout)
 
 
-class PackageWorld(Site):
-    """The course of one layout. The nodes' files are in `folder`."""
+def _add_fault(dice: random.Random, layout: PackageLayout) -> PackageLayout:
+    acts_at_once = dice.random() < 1 / 2
+    fault = dice.choice(AT_ONCE if acts_at_once else AT_BOOT)
+    repairs = [one for one in Repair if one is not Repair.RESTART or fault is Fault.NO_ROUTES]
+    return replace(
+        layout,
+        fault=fault,
+        acts_at_once=acts_at_once,
+        has_libc=not acts_at_once or dice.random() < 1 / 2,
+        spares=dice.choice((0, 0, 1 / 2)),
+        repair=dice.choice(repairs),
+        person_comes=dice.choice((30 * MINUTE, 4 * HOUR, 30 * HOUR)),
+        fixed_after=dice.choice((DAY, 3 * DAY, 9 * DAY)),
+        fix_needs_reboot=dice.random() < 1 / 2,
+    )
+
+
+def _add_accident(dice: random.Random, layout: PackageLayout) -> PackageLayout:
+    """Give three in four an accident. Each 25th world is large, and has no reboots."""
+    accident = dice.choice(HARMLESS_ACCIDENTS) if dice.random() < 3 / 4 else ""
+    if layout.seed % 25 == 0:
+        layout = replace(layout, nodes=200)
+    reboots = layout.nodes < 200 and dice.random() < 1 / 2
+    return replace(
+        layout, accident=accident, has_libc=reboots, has_kernel=reboots and layout.has_kernel
+    )
+
+
+class PackageWorld(TrueSite):
+    """The course of one layout."""
 
     def __init__(self, layout: PackageLayout, folder: Path) -> None:
-        super().__init__(layout.seed)
-        self.layout, self._folder = layout, folder
-        self.most_broken = 0
-        self._broken_laws: dict[str, str] = {}
-        self._installed: dict[Host, int] = {}
-        """The number of each host's last package run."""
-        self._runs = 0
-        self._was_away, self._back_at = False, 0.0
-        self._restarted: dict[Host, int] = {}
-        """The boots whose running verification is replaced, because the API server is back."""
-        self._accident = layout.accident
-        for number in range(layout.nodes):
-            self.add_host(self.updates[0], "kind", is_server=number < layout.servers)
-        self._exposed = {one for one in self.hosts if self.random.random() >= layout.spares}
-        self.agenda.run_for(HOUR)
-        self.on_boot = self._begin_boot
-        self.on_change.append(self._watch)
-        self._start_rebooter()
-
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> CommandMember:
-        node = CommandMember(
-            host.name,
-            self.agenda,
-            like=like,
-            reboot=go_back,
-            api=self.api,
-            is_server=host.is_server,
-            observe=partial(self._observe_soak, host),
+        super().__init__(
+            layout.seed, folder, layout.setup, nodes=layout.nodes, servers=layout.servers
         )
-        node.root = self._folder / host.name
-        return node
+        self.layout = layout
+        self.archive: Versions = dict.fromkeys((CULPRIT, LIBC, KERNEL, "tzdata", "curl"), OLD)
+        self.installed = {host: dict(self.archive) for host in self.hosts}
+        self.broken_in_all: set[Host] = set()
+        self.most_broken = 0
+        self._held: set[Host] = set()
+        """The hosts on which the operator holds the culprit."""
+        self._missed_timer: set[Host] = set()
+        self._upgrades, self._last_upgrade_at = 0, 0.0
+        self._exposed = {one for one in self.hosts if self.random.random() >= layout.spares}
+        self._accident_after = self.random.randint(1, min(3, layout.nodes))
+        self.on_boot = self._begin_boot
+        self.on_change.append(self._watch_good_package)
+        self.start_rebooter(layout.rebooter, has_prometheus=layout.has_prometheus)
+        self.agenda.every(DAY, APT_TIMER, lambda: [*map(self._start_timer, self.hosts)])
 
-    # --- who reboots ----------------------------------------------------------------------------
+    # --- the archive and apt --------------------------------------------------------------------
 
-    def _start_rebooter(self) -> None:
+    def publish_packages(self) -> None:
         layout = self.layout
-        if layout.rebooter == SCRIPT:
-            self.agenda.every(DAY, NIGHT, lambda: self._run_script([*self.hosts]))
-        elif layout.rebooter in {Rebooter.KURED, Rebooter.KURED_WINDOW}:
-            has_window = layout.rebooter is Rebooter.KURED_WINDOW
-            Kured(self, has_window=has_window, has_prometheus=layout.has_prometheus)
-        else:
-            rebooters.start(Rebooter(layout.rebooter), self)
-
-    def _run_script(self, hosts: list[Host]) -> None:
-        while hosts:
-            host = hosts.pop(0)
-            node = host.node
-            is_due = node.is_reboot_requested or node.running is not node.wanted
-            if host.is_at_rest and is_due and node.run_may_reboot() == 0:
-                self.reboot(host)
-                self._await_verdict(host, hosts, self.agenda.seconds + HOUR)
-                return
-
-    def _await_verdict(self, host: Host, rest: list[Host], until: float) -> None:
-        if self.agenda.seconds < until and not host.is_at_rest:
-            self.agenda.after(MINUTE, partial(self._await_verdict, host, rest, until))
-        else:
-            self.agenda.after(10, partial(self._run_script, rest))
-
-    def _reboot_for_fix(self, host: Host) -> None:
-        """Let a person reboot a broken node, on which kured cannot start."""
-        if self.layout.fault in host.faults and host.is_up:
-            self.excuses.add("a person rebooted a broken node, because the fix needs a reboot")
-            self.reboot(host)
-
-    # --- packages -------------------------------------------------------------------------------
-
-    def run_packages(self) -> None:
-        """Publish a run, which each host installs within six hours. The first has the fault."""
-        self._runs += 1
-        self.note("cluster", f"package run {self._runs} comes out")
-        # An accident and a blackout together may stop a kernel, as two failed trials do.
-        if self.layout.has_kernel and (self._runs == 1 or not self.layout.fault):
-            self.updates.append(Update(self._runs))
+        self.note("cluster", "new packages come out")
+        self.archive |= dict.fromkeys(
+            (CULPRIT, "tzdata", LIBC if layout.has_libc else "curl"), NEW
+        )
+        if layout.has_kernel:
+            self.archive[KERNEL] = NEW
+            self.updates.append(Update(1))
         self.updates[-1].at = self.agenda.seconds
+
+    def publish_fix(self) -> None:
+        self.note("cluster", "the fix comes out")
+        self.archive[CULPRIT] = FIXED
+        self.updates[-1].at = self.agenda.seconds
+        self._held.clear()
         for host in self.hosts:
-            self.soon(0, 6 * HOUR, partial(self.install, host))
+            if Fault.NO_UPLINK in host.faults:
+                self.agenda.after(self.layout.person_comes, partial(self._carry_fix_to, host))
 
-    def install(self, host: Host) -> None:
-        node = host.node
-        if not host.is_up or host.is_verifying or node.is_going_back:
-            self.agenda.after(7 * MINUTE, partial(self.install, host))
+    def _list_upgradable(self, host: Host) -> Versions:
+        return {
+            name: version
+            for name, version in self.archive.items()
+            if version > self.installed[host][name]
+            and not (name == CULPRIT and host in self._held)
+        }
+
+    def _start_timer(self, host: Host) -> None:
+        if self._list_upgradable(host):
+            self.soon(0, HOUR, partial(self._run_daily_upgrade, host))
+
+    def _run_daily_upgrade(self, host: Host) -> None:
+        if not host.is_up or host.node.is_going_back:
+            self._missed_timer.add(host)
             return
-        self.note(host.name, f"installs run {self._runs}")
-        self._installed[host] = self._runs
-        if self._runs == 1 or self.layout.fix_needs_reboot:
-            node.is_reboot_requested = True
-        if host.menu[node.wanted.entry].number != self.updates[-1].number:
-            self._unpack(host, self.updates[-1])
-        if self.layout.fault in host.faults and self._runs > 1:
-            if self.layout.fix_needs_reboot:
-                self.in_this_boot(host, _PERSON_COMES, partial(self._reboot_for_fix, host))
-            else:
-                del host.faults[self.layout.fault]
-                self._publish_nodes(host)
-        self.in_this_boot(host, 30, partial(self._verify, host))
-        self.changed(host)
+        versions = self._list_upgradable(host)
+        if versions and Fault.NO_UPLINK not in host.faults and self.may_upgrade(host, versions):
+            self._upgrade(host, versions)
 
-    def _begin_boot(self, host: Host) -> None:
-        fault = self.layout.fault
-        if fault and host in self._exposed and self._installed.get(host) == 1:
-            self.note(host.name, "meets the fault")
-            host.faults[fault] = inf
-            self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_service, host))
-        elif fault:
-            host.faults.pop(fault, None)
-        self._publish_nodes(host)
-        if self._accident and self._installed:
-            name, self._accident = self._accident, ""
+    def may_upgrade(self, _host: Host, _versions: Versions) -> bool:
+        """Return whether a host's automatic upgrade installs these. apt asks nobody."""
+        return True
+
+    def _upgrade(self, host: Host, versions: Versions) -> None:
+        self._install(host, versions)
+        self._upgrades, self._last_upgrade_at = self._upgrades + 1, self.agenda.seconds
+        if (name := self.layout.accident) and self._upgrades == self._accident_after:
             self.note(host.name, f"accident: {name}")
             accidents.ACCIDENTS[name](self, host)
 
-    # --- the API server -------------------------------------------------------------------------
+    def _install(self, host: Host, versions: Versions) -> None:
+        """Play a package run, automatic or typed."""
+        layout, node = self.layout, host.node
+        self.note(host.name, f"installs {versions}")
+        self.installed[host] |= versions
+        if KERNEL in versions:
+            self._unpack(host, self.updates[-1])
+        culprit = versions.get(CULPRIT)
+        if LIBC in versions or (culprit == FIXED and layout.fix_needs_reboot):
+            node.is_reboot_requested = True
+        if culprit == NEW and layout.acts_at_once and host in self._exposed:
+            self._break(host)
+        elif culprit in {OLD, FIXED} and layout.fault in host.faults:
+            if layout.fix_needs_reboot or layout.fault is Fault.NO_ROUTES:
+                pause = layout.person_comes if culprit == FIXED else 5 * MINUTE
+                self.in_this_boot(host, pause, partial(self._reboot_by_hand, host))
+            else:
+                self._cure(host)
+        self.in_this_boot(host, 30, partial(self._verify, host))
+        self.changed(host)
 
-    def scene(self, host: Host) -> Scene:
-        scene = super().scene(host)
-        away = {Fault.API_AWAY} if self.api.is_away() else set()
-        return replace(scene, faults=scene.faults | away)
+    # --- the fault ------------------------------------------------------------------------------
 
-    def black_out(self, late: float) -> None:
-        """Cut all power. No pod starts before the API server is back, and so no pod network."""
-        self.note("cluster", "blackout")
-        seconds = 6 * MINUTE + late
-        self.away_until = self.agenda.seconds + seconds
-        for host in self.hosts:
-            self.reset(host)
-            self.afflict(host, Fault.API_AWAY, seconds)
-            self.afflict(host, Fault.NO_POD_NETWORK, seconds + self.random.uniform(30, 150))
-        self.agenda.after(seconds, partial(self.changed, None))
+    def _begin_boot(self, host: Host) -> None:
+        fault = self.layout.fault
+        is_bad = fault and host in self._exposed and self.installed[host][CULPRIT] == NEW
+        if is_bad and fault is not Fault.NO_ROUTES:
+            self._break(host)
+            self.on_api_back(host)
+        elif fault in host.faults:
+            self._cure(host)
+        if host in self._missed_timer:
+            self._missed_timer.remove(host)
+            self._start_timer(host)
 
-    def _watch_api_server(self) -> None:
-        """Let each node that was cut off verify its boot again, as its daemon does."""
-        was_away, self._was_away = self._was_away, self.api.is_away()
-        if is_back := was_away and not self._was_away:
-            self._back_at = self.agenda.seconds
-        for host in (one for one in self.hosts if is_back and one.is_up):
-            if host.is_verifying and host.faults.get(Fault.API_AWAY, 0) < host.node.started:
-                host.is_verifying = False  # it was played as if the server never came back
-                self._restarted[host] = host.epoch
-            self.in_this_boot(host, MINUTE, partial(self._verify, host))
-            self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_service, host))
+    def _break(self, host: Host) -> None:
+        layout = self.layout
+        if layout.fault not in host.faults and layout.repair is not Repair.NONE:
+            self.agenda.after(layout.person_comes, partial(self._repair, host))
+        self.note(host.name, "meets the fault")
+        host.faults[layout.fault] = inf
+        self.broken_in_all.add(host)
+        broken = sum(layout.fault in one.faults for one in self.broken_in_all)
+        self.most_broken = max(self.most_broken, broken)
+        self._publish_nodes(host)
+        if layout.fault is Fault.NO_UPLINK and self.archive[CULPRIT] == FIXED:
+            self.agenda.after(layout.person_comes, partial(self._carry_fix_to, host))
 
-    def _judge(self, host: Host, found: verdicts.Verified, scene: Scene) -> None:
-        is_outdated = Fault.API_AWAY in scene.faults and self._restarted.get(host) == host.epoch
-        if is_outdated:
-            del self._restarted[host]
-        else:
-            super()._judge(host, found, scene)
+    def _cure(self, host: Host) -> None:
+        del host.faults[self.layout.fault]
+        self._publish_nodes(host)
+
+    # --- the operator ---------------------------------------------------------------------------
+
+    def _repair(self, host: Host) -> None:
+        repair = self.layout.repair
+        if self.layout.fault not in host.faults or self.installed[host][CULPRIT] != NEW:
+            return
+        if not host.is_up or host.node.is_going_back:
+            self.agenda.after(7 * MINUTE, partial(self._repair, host))
+            return
+        self.note(host.name, f"the operator {repair.value}")
+        if repair is Repair.RESTART:
+            self._cure(host)
+            self._stir(host)
+            return
+        if repair is Repair.HOLD and self.archive[CULPRIT] == NEW:
+            self._held.add(host)
+        self._install(host, {CULPRIT: OLD})
+
+    def _carry_fix_to(self, host: Host) -> None:
+        """Install the fix at the console of a node that cannot download it."""
+        if not host.is_up or host.node.is_going_back:
+            self.agenda.after(7 * MINUTE, partial(self._carry_fix_to, host))
+        elif Fault.NO_UPLINK in host.faults and self.installed[host][CULPRIT] == NEW:
+            self.excuses.add("a person carried the fix to a node without a network")
+            self._install(host, {CULPRIT: FIXED})
+
+    def _reboot_by_hand(self, host: Host) -> None:
+        if self.layout.fault in host.faults and host.is_up:
+            self.excuses.add("a person rebooted a broken node, to end its repair")
+            self.reboot(host)
 
     # --- the laws -------------------------------------------------------------------------------
 
-    def _watch(self, host: Host | None) -> None:
-        self._watch_api_server()
-        broken = sum(self.layout.fault in one.faults for one in self.hosts)
-        self.most_broken = max(self.most_broken, broken)
-        trial = host.node.trial if host else None
-        if host and trial and not self.layout.fault and trial.phase in AT_REST and trial.broken:
-            if trial.cordon and not host.node.lacks_room:
-                self._break_law("cordon", f"{host.name} is healthy: {trial.broken}")
-            else:
-                self.excuses.add("a healthy node counted as broken for a time, without a cordon")
+    def _watch_good_package(self, host: Host | None) -> None:
+        trial = host.node.trial if host and host.is_at_rest else None
+        if trial and trial.broken and trial.cordon and not self.layout.fault:
+            self.break_law("cordon", f"{host.name} is healthy: {trial.broken}")
+
+    def on_api_back(self, host: Host) -> None:
+        self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_service, host))
 
     def _check_service(self, host: Host) -> None:
-        """Check every few hours that a node with the fault is out of service."""
-        if self.layout.fault not in host.faults:
+        """Check every few hours that a node whose boot has stopped its work is out of service.
+
+        A node works without its GPU, and one without an uplink is not Ready.
+        """
+        layout = self.layout
+        is_exempt = layout.acts_at_once or layout.fault in {Fault.GPU, Fault.NO_UPLINK}
+        if is_exempt or layout.fault not in host.faults:
             return
+        is_due = self.agenda.seconds >= max(self.api_back_at, host.node.started) + _NOTICED_WITHIN
         if self.api.is_away():
             self.excuses.add("the fault took the API server down")
         elif host.is_in_service and host.node.lacks_room:
             self.excuses.add("a broken node stayed in service, because too few others were")
-        elif host.is_in_service and self.agenda.seconds >= self._back_at + _NOTICED_WITHIN:
-            self._break_law("service", f"{host.name} is in service with the fault")
+        elif host.is_in_service and is_due:
+            self.break_law("service", f"{host.name} is in service with the fault")
         self.in_this_boot(host, 5 * HOUR, partial(self._check_service, host))
 
-    def _break_law(self, law: str, how: str) -> None:
-        if law not in self._broken_laws:
-            self.note("cluster", f"breaks the law of {law}")
-            self._broken_laws[law] = how
-
     def _list_lacking(self) -> list[str]:
-        """Return the hosts that lack the last run, its reboot or its kernel, or are cordoned."""
+        """Return the hosts that lack a package, its reboot or its kernel, or are cordoned."""
         reboots = self.layout.rebooter not in {Rebooter.TIMER, Rebooter.PLAY}
         return [
             host.name
             for host in self.hosts
-            if self._installed.get(host) != self._runs
+            if self.installed[host] != self.archive
             or (reboots and host.node.is_reboot_requested)
             or host.proven.number != self.updates[-1].number
             or self.layout.fault in host.faults
@@ -294,44 +329,53 @@ class PackageWorld(Site):
             or not host.is_in_service
         ]
 
-    def play(self) -> PackageResult:
+    def _count_broken_nodes(self) -> None:
+        layout, in_all = self.layout, len(self.broken_in_all)
+        if not in_all:
+            return
+        self.excuses.add("the fault broke at least one node")
+        if layout.rebooter is Rebooter.NIGHTLY and not layout.acts_at_once:
+            if in_all > layout.budget:
+                self.excuses.add("reboots that ask nobody broke more nodes than the budget")
+            return
+        when = "at once" if layout.acts_at_once else "at a boot"
+        if in_all > layout.budget:
+            self.excuses.add(f"a fault {when} broke more nodes in all than the budget")
+        if sum(host.is_server for host in self.broken_in_all) > 1:
+            self.excuses.add(f"a fault {when} broke two servers")
+        # A node works without its GPU, so that loss holds no other node.
+        is_bounded = not layout.acts_at_once and layout.fault is not Fault.GPU
+        if is_bounded and self.most_broken > layout.budget:
+            self.break_law("bound", f"{self.most_broken} broken, of {layout.budget} allowed")
+
+    def play(self) -> WorldResult:
         layout = self.layout
-        self.run_packages()
-        if layout.blackout is not None:
-            self.soon(0, layout.fixed_after, partial(self.black_out, layout.blackout))
-        self.agenda.run_for(layout.fixed_after)
-        self.run_packages()
+        self.publish_packages()
+        if layout.fault:
+            self.agenda.run_for(layout.fixed_after)
+            self.publish_fix()
+        first_timer = self.agenda.seconds + (APT_TIMER - self.agenda.seconds) % DAY
         weeks = 6 + layout.nodes if layout.rebooter in rebooters.WITH_WINDOW else 4
         for _ in range(7 * weeks):
             self.agenda.run_for(DAY)
             if not (lacking := self._list_lacking()):
                 break
         else:
-            self._break_law("progress", f"the updates do not reach {', '.join(lacking[:3])}")
-        if self.most_broken > layout.budget and layout.rebooter is Rebooter.NIGHTLY:
-            self.excuses.add("reboots that ask nobody broke more nodes than the budget")
-        elif self.most_broken > layout.budget:
-            self._break_law("bound", f"{self.most_broken} broken, of {layout.budget} allowed")
-        if self.most_broken:
-            self.excuses.add("the fault broke at least one node")
-        laws = [f"{law}: {how}" for law, how in self._broken_laws.items()]
-        return PackageResult(laws, sorted(self.excuses))
+            self.break_law("progress", f"the updates do not reach {', '.join(lacking[:3])}")
+        self._count_broken_nodes()
+        hours = inf if lacking else (self._last_upgrade_at - first_timer) / HOUR
+        if layout.fault:
+            return self.conclude({"hours until all have the fix": hours})
+        what = f"{layout.nodes} nodes have it, {'with' if layout.accident else 'without'} accident"
+        return self.conclude({f"hours until {what}": hours} if layout.nodes >= 20 else {})
 
 
-def play_package_layout(layout: PackageLayout) -> tuple[PackageResult, str]:
+def play_package_layout(layout: PackageLayout) -> tuple[WorldResult, str]:
     """Return the result of a world, and its trace."""
     with TemporaryDirectory(dir=verdicts.MEMORY) as folder:
         world = PackageWorld(layout, Path(folder))
         return world.play(), world.trace()
 
 
-def play_package_world(seed: int, *, is_healthy: bool = False) -> PackageResult:
-    return play_package_layout(draw_package_layout(seed, is_healthy=is_healthy))[0]
-
-
-def summarize_package_results(results: Sequence[PackageResult]) -> Iterator[str]:
-    """Yield the number of worlds that break each law, and of those with each note."""
-    laws = Counter(law.partition(":")[0] for result in results for law in result.laws)
-    yield from (f"{laws[law]:6} break the law: {law}" for law in LAWS)
-    notes = Counter(note for result in results for note in result.notes)
-    yield from (f"{count:6} {note}" for note, count in notes.most_common())
+def play_package_world(seed: int, *, is_good: bool = False) -> WorldResult:
+    return play_package_layout(draw_package_layout(seed, is_good=is_good))[0]

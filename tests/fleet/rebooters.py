@@ -239,7 +239,8 @@ class Kured:
             self._pause = min(3 * self._pause, HOUR if self._is_open and is_recent else 12 * HOUR)
 
     def _ask_sentinel(self, host: Host) -> bool:
-        if not host.is_at_rest or host.is_drained or self._site.api.is_away():
+        is_cut_off = Fault.NO_UPLINK in host.faults or self._site.api.is_away()
+        if not host.is_at_rest or host.is_drained or is_cut_off:
             return False
         if must_pause_after_blocked_drain(self._given_up.get(host), self._site.agenda.timestamp()):
             return False
@@ -339,7 +340,7 @@ class Kured:
         """Yield the alerts that a host's state fires."""
         trial = host.node.trial
         yield "Watchdog"
-        if not host.is_up or Fault.KUBELET in host.faults:
+        if not host.is_up or host.faults.keys() & {Fault.KUBELET, Fault.NO_UPLINK}:
             yield "RebootGateNodeNotReady"
         if self._site.scene(host).faults & (OF_DAEMONSET | {Fault.RUNTIME}):
             yield "RebootGateDaemonSetIncomplete"

@@ -14,14 +14,16 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final, TypeAlias
 
 from tests.fakes.folder import Clock, folder_host, write
-from tests.fleet.faults import LONG_AGO, Fault, Scene, observe, ping, view_of
+from tests.fleet import faults, true_node
+from tests.fleet.faults import LONG_AGO, Fault, Scene
+from tests.fleet.true_node import TrueScene
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.samples import GOOD, NEW, OTHER
 from trialboot.config import Config, VerifyConfig
 from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import ApiServerContact, BootId, Unknown
 from trialboot.core.checks.network.active_proof import ProofResult
-from trialboot.core.sample.cluster_view import NodePod
+from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
@@ -35,8 +37,8 @@ from trialboot.host.host import Host
 from trialboot.records import node_object_records, trial_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.cluster_view_records import VIEW
-from trialboot.records.ping_records import PROOF
-from trialboot.verification import baseline_store, verification
+from trialboot.records.ping_records import PING_ORDER, PROOF
+from trialboot.verification import baseline_store, proof, verification
 
 Learned: TypeAlias = tuple[tuple[str, str], ...]
 """The name and the text of each record that verifications have left on a node."""
@@ -44,6 +46,8 @@ Learned: TypeAlias = tuple[tuple[str, str], ...]
 MEMORY: Final = "/dev/shm" if Path("/dev/shm").is_dir() else None
 _CONFIG: Final = Config(verify=VerifyConfig(interval_seconds=30))
 """The default limits, with fewer samples."""
+_COARSE: Final = Config(verify=VerifyConfig(interval_seconds=60))
+"""Fewer still, for nodes that differ too much to share many verifications."""
 _BOOT, _EARLIER = BootId("this-boot"), BootId("earlier-boot")
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT[\d:]{8}Z")
 _GIVEN: Final = frozenset({"decision.json", "delivered.json"})
@@ -155,7 +159,8 @@ class _Verification:
             host,
             node_object_records.DeliveredNodeState(desired=ahead, cordoned=True, foreign=False),
         )
-        judgement, seen = verification.verify_this_boot(host, _CONFIG, lambda _: None, self._look)
+        config = _COARSE if isinstance(self._scene, TrueScene) else _CONFIG
+        judgement, seen = verification.verify_this_boot(host, config, lambda _: None, self._look)
         baseline = baseline_store.learn_and_store_baseline(host, judgement, seen)
         baseline_store.store_reached_targets_if_sound(host, judgement)
         if not isinstance(baseline, Unknown):
@@ -177,19 +182,34 @@ class _Verification:
         self._scene = replace(course.scene, faults=course.scene.faults - over)
         write(host.root, "/proc/uptime", f"{course.uptime + seconds:.2f} 0.00\n")
         if Fault.API_AWAY in course.scene.faults:
-            server = ApiServerContact(address="api", answered=Fault.API_AWAY in over, is_own=False)
+            scene = self._scene  # k3s leads its agents to the server through a local process
+            is_own = isinstance(scene, TrueScene) and (scene.is_server or scene.setup.is_k3s)
+            server = ApiServerContact(
+                address="api", answered=Fault.API_AWAY in over, is_own=is_own
+            )
             node_object_records.API_SERVER.save(host, server)
-        pods = view_of(self._scene).pods
+        pods = _view_of(self._scene).pods
         for pid, pod in enumerate(pods, 100):
             if pod not in self._pods or not pod.is_ready:
                 self._start_container(pid, pod)
         self._pods = pods
-        return observe(self._scene)
+        return (true_node if isinstance(self._scene, TrueScene) else faults).observe(self._scene)
+
+    def _ping(self) -> ProofResult:
+        scene, host = self._scene, self._host
+        if not isinstance(scene, TrueScene):
+            return ProofResult(pods=(), pings=faults.ping(scene))
+        before = proof.load_reached_targets(host) or ()
+        return ProofResult(
+            pods=(), pings=true_node.send_pings(scene, PING_ORDER.load(host), before)
+        )
 
     def _start_container(self, pid: int, pod: NodePod) -> None:
         root, (container,) = self._host.root, pod.containers
-        if container.trouble != "ContainerCreating":
-            log = write(root, f"/var/log/pods/ns_pod_{pod.uid}/main/0.log")
+        if isinstance(self._scene, TrueScene) and not true_node.has_sandbox(self._scene, pod):
+            return
+        if container.trouble not in {"ContainerCreating", "ImagePullBackOff"}:
+            log = write(root, f"/var/log/pods/ns_pod_{pod.uid}/{container.name}/0.log")
             os.utime(log, (self._clock.now().timestamp(),) * 2)
         ticks = int(self._clock.seconds * os.sysconf("SC_CLK_TCK"))
         used = ticks if Fault.BUILD in self._scene.faults else 0
@@ -201,25 +221,37 @@ class _Verification:
     def _systemd(self, *words: Any, **_: Any) -> Any:
         match words[3:]:
             case ("StartUnit", "trialboot-prove.service", _):
-                PROOF.save(self._host, ProofResult(pods=(), pings=ping(self._scene)))
+                PROOF.save(self._host, self._ping())
             case ("StartUnit", "trialboot-view-cluster.service", _):
                 is_away = Fault.API_AWAY in self._scene.faults
-                view = Unknown("no answer") if is_away else view_of(self._scene)
+                view = Unknown("no answer") if is_away else _view_of(self._scene)
                 records.save(self._host, VIEW, view, is_large=True)
             case ("Get", _, "Job"):
                 return (0, "/")
+            case ("Get", _, "NRestarts"):
+                return int(self._clock.seconds / 10) if Fault.KUBELET in self._scene.faults else 0
             case ("ListUnitsByNames", _):
                 return []
         return "success"
 
 
-@cache
+def _view_of(scene: Scene) -> ClusterView:
+    return (true_node if isinstance(scene, TrueScene) else faults).view_of(scene)
+
+
 def observe_soak(learned: Learned, scene: Scene, soak: float) -> SoakObservation:
     """Return what the soak's checks say of a node itself, and of its DaemonSets."""
+    if isinstance(scene, TrueScene):  # they send no packets
+        scene = replace(scene, peers=(), has_dns_pod=True)
+    return _observe_soak(learned, scene, soak)
+
+
+@cache
+def _observe_soak(learned: Learned, scene: Scene, soak: float) -> SoakObservation:
     with TemporaryDirectory(dir=MEMORY) as folder:
         host = folder_host(Path(folder))
         for name, text in learned:
             write(host.root, f"{daemon_paths.STATE}/{name}", text)
         now = host.timestamp()
-        view = view_of(scene)
+        view = _view_of(scene)
         return judge_soak(host, view, NEW.boot_set.fingerprint, soak=soak, now=now)
