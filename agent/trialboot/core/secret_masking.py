@@ -51,7 +51,7 @@ def mask_json(value: Any) -> Any:
 
 # --- what only looks like a secret --------------------------------------------------------------
 
-_PACKAGE: Final = r"\w[\w.+-]{0,127}"
+_PACKAGE: Final = r"[a-z\d][a-z\d.+-]{0,127}"
 _VERSION: Final = r"\d[\w.+~^:-]{0,127}"
 _PINNED: Final = rf"'?{_PACKAGE}(?::\w+)?={_VERSION}'?"
 _TAKES_NAMES: Final = (
