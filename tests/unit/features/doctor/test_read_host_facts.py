@@ -247,6 +247,7 @@ def test_unreachable_api_server_is_not_reported_as_missing_board(
 def test_node_that_runs_longhorn_is_warned_if_it_may_not_read_it(
     node: Debian, server: ApiServer
 ) -> None:
+    server.add_board(SHIPPED)
     server.cluster.longhorn.set_node("node-a")
     server.cluster.longhorn.may_be_read = False
     assert look(node).longhorn is None

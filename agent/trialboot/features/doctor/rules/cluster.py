@@ -15,6 +15,7 @@ from trialboot.features.doctor.rules.facts_and_rows import (
 
 METRICS_SOCKET: Final = "trialboot-metrics.socket"
 _INSTALL_BOARD: Final = "install trialboot's Helm chart, or new-board.yaml: see cluster.md"
+_RISK: Final = "a reboot could take a volume's last good replica"
 _LOCAL: Final = ("127.", "[::1]:", "/", "@")
 """The beginnings of socket addresses that no other host can reach."""
 
@@ -60,9 +61,12 @@ def check_longhorn_access(host: DoctorFacts) -> DoctorRow | None:
         return None
     if isinstance(host.longhorn, Unknown):
         return unknown(host.longhorn.why)
+    if host.board is None or host.board == BoardStatus(seen=False):
+        remedy = _INSTALL_BOARD if host.board else f"unset fleet.lock, and {_INSTALL_BOARD}"
+        return warning(f"{_RISK}: only a node with a rollout board waits for storage", remedy)
     if host.longhorn:
         return warning(
-            f"a reboot could take a volume's last good replica: {host.longhorn}",
+            f"{_RISK}: {host.longhorn}",
             "upgrade trialboot's Helm chart with readLonghorn=true, or apply this release's "
             "manifest: see cluster.md",
         )

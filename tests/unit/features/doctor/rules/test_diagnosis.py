@@ -408,9 +408,15 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     ],
     "Longhorn": [
         ({"longhorn": None}, None, ""),
-        ({"longhorn": ""}, Severity.FINE, "while a volume needs"),
+        ({"longhorn": "", **board()}, Severity.FINE, "while a volume needs"),
+        ({"longhorn": "", **board(seen=False)}, Severity.NOTE, "waits for storage → install"),
+        ({"longhorn": "", "board": None}, Severity.NOTE, "→ unset fleet.lock"),
         ({"longhorn": WHY}, Severity.UNKNOWN, "cannot be read"),
-        ({"longhorn": "no right"}, Severity.NOTE, "last good replica: no right → upgrade"),
+        (
+            {"longhorn": "no right", **board()},
+            Severity.NOTE,
+            "last good replica: no right → upgrade",
+        ),
     ],
     "rpm host": [
         ({"rpm": True}, Severity.NOTE, "fixtures"),
