@@ -1,0 +1,96 @@
+"""Reads what an upgrade would install now, by source package, and whether a timer starts one.
+
+It runs no hook, and writes only the package manager's caches. apt takes no lock; dnf locks its
+metadata while it fetches them. These cases are not exact:
+
+- unattended-upgrades may install less: nothing outside its days, and no package that would ask
+  about a conffile. Its removals of unused packages are not listed.
+- dnf lists no new dependencies and no removals. It lists the newest version, even if that cannot
+  be installed or its repository has a lower priority. One version lock hides its whole source.
+"""
+
+import re
+from typing import Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import HostError
+from trialboot.host import apt_simulation
+from trialboot.host.find_program import find_executable
+from trialboot.host.host import Host
+from trialboot.readers.installed_sources import read_installed_sources
+
+_DPKG: Final = "/var/lib/dpkg/status"
+_UNATTENDED: Final = "/usr/bin/unattended-upgrade"
+_PERIODIC: Final = ("a", "APT::Periodic::Enable", "b", "APT::Periodic::Unattended-Upgrade")
+_DNF_SETTINGS: Final = ("/etc/dnf/dnf5-plugins/automatic.conf", "/etc/dnf/automatic.conf")
+"""The second file wins. Early versions of dnf 5 have only the first."""
+_SOURCE_RPM: Final = re.compile(r"(?m)^(\S+)-([^\s-]+-[^\s-]+)\.(?:no)?src\.rpm$")
+_SECONDS: Final = 600.0
+
+
+def read_upgrade_plan(host: Host, *, automatic: bool) -> tuple[tuple[str, str], ...] | Unknown:
+    """Return name and version of each source that an upgrade would change, as in `SourceChange`.
+
+    The version is empty if packages of the source would only be removed. With `automatic`, the
+    upgrade is that of unattended-upgrades or dnf-automatic.
+    """
+    try:
+        if automatic and not _may_install_automatically(host):
+            return ()
+        ask = _ask_apt if host.exists(_DPKG) else _ask_dnf
+        return tuple(sorted(ask(host, automatic=automatic)))
+    except HostError as error:
+        return Unknown(str(error))
+
+
+def has_automatic_upgrades(host: Host) -> bool | Unknown:
+    """Return whether a timer of apt or dnf-automatic installs upgrades."""
+    timers = ("apt-daily-upgrade", "dnf-automatic", "dnf-automatic-install", "dnf5-automatic")
+    try:
+        return any(_has_timer(host, x) for x in timers) and _may_install_automatically(host)
+    except HostError as error:
+        return Unknown(str(error))
+
+
+def _has_timer(host: Host, name: str) -> bool:
+    return host.path(f"/etc/systemd/system/timers.target.wants/{name}.timer").is_symlink()
+
+
+def _may_install_automatically(host: Host) -> bool:
+    if not host.exists(_DPKG):
+        applies = _read_dnf_setting(host, "apply_updates") in {"1", "yes", "true", "on"}
+        return applies or _has_timer(host, "dnf-automatic-install")
+    if not host.exists(_UNATTENDED):
+        return False
+    values = dict(re.findall(r"(?m)^(\w)='(.*)'$", host.run(("apt-config", "shell", *_PERIODIC))))
+    return "0" not in {values.get("a", "1"), values.get("b", "0")}
+
+
+def _read_dnf_setting(host: Host, key: str) -> str:
+    text = "\n".join(host.read_text(path) for path in _DNF_SETTINGS if host.exists(path))
+    return str(["", *re.findall(rf"(?m)^{key}[ \t]*=[ \t]*(\w+)", text)][-1]).lower()
+
+
+def _ask_apt(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
+    argv = ("/usr/bin/python3", "-I", "-B", apt_simulation.__file__, *[_UNATTENDED] * automatic)
+    rows = [line.partition(" ") for line in host.run(argv, timeout=_SECONDS).splitlines()]
+    installed = {name for name, _, version in rows if version}
+    return {(name, version) for name, _, version in rows if version or name not in installed}
+
+
+def _ask_dnf(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
+    dnf = find_executable(host, "dnf5") or "dnf"
+
+    def query(*options: str) -> list[tuple[str, str]]:
+        argv = (dnf, "-q", "repoquery", "--upgrades", "--queryformat=%{sourcerpm}\\n", *options)
+        return _SOURCE_RPM.findall(host.run(argv, timeout=_SECONDS))
+
+    newest = query("--refresh", "--latest-limit=1")
+    names = {name for name, _ in newest}
+    if automatic and _read_dnf_setting(host, "upgrade_type") == "security":
+        names = {name for name, _ in query("--security")}
+    sources = read_installed_sources(host, names)  # repoquery ignores version locks
+    if isinstance(sources, Unknown):
+        raise HostError(sources.why)
+    names -= {name for name, source in sources.items() if source.is_held}
+    return {(name, version) for name, version in newest if name in names}

@@ -1,0 +1,202 @@
+"""The plan of an upgrade is compared with what apt, unattended-upgrades and dnf then install."""
+
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from tests.system import roots, rpms, toys
+from tests.system.packages import Installed
+from tests.system.rpms import RpmHost
+from tests.vm import command
+from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.packages.package_changes import diff_packages, group_by_source
+from trialboot.host import apt_simulation
+from trialboot.readers.packages import read_dpkg_database
+from trialboot.readers.rpmdb import read_rpm_packages
+from trialboot.readers.upgrade_plan import read_upgrade_plan
+
+
+def plan(root: Installed, *, automatic: bool) -> object:
+    host = folder_host(root.place, run=lambda argv, **_: root.run("sh", "-c", _QUIET, *argv))
+    return read_upgrade_plan(host, automatic=automatic)
+
+
+_QUIET: Final = '"$0" "$@" 2>/tmp/said || { cat /tmp/said; exit 1; }'
+"""Leaves out standard error, as the real host does."""
+
+
+def sources_changed_by(
+    read: Callable[[], tuple[Package, ...] | Unknown], upgrade: Callable[[], object]
+) -> tuple[tuple[str, str], ...]:
+    before = read()
+    upgrade()
+    after = read()
+    assert isinstance(before, tuple)
+    assert isinstance(after, tuple)
+    return tuple(sorted((x.name, x.after) for x in group_by_source(diff_packages(before, after))))
+
+
+# --- apt ----------------------------------------------------------------------------------------
+
+_OLD: Final = ("both", "rebuilt", "grows", "held", "banned", "plain", "replaces", "replaced")
+_POCKETS: Final = {
+    "release": [(name, "1", "") for name in _OLD],
+    "security": [
+        ("both", "2", ""),
+        ("rebuilt", "1:2+b1", "Source: rebuilt-source (1:2)\n"),
+        ("grows", "2", "Depends: library\n"),
+        ("library", "7", "Source: library-source\n"),
+        ("held", "2", ""),
+        ("banned", "2", ""),
+    ],
+    "updates": [
+        ("both", "3", ""),
+        ("plain", "2", ""),
+        ("replaces", "2", "Conflicts: replaced\nProvides: replaced\nReplaces: replaced\n"),
+    ],
+}
+_UNATTENDED: Final = """\
+APT::Periodic::Unattended-Upgrade "1";
+Unattended-Upgrade::Origins-Pattern { "a=release"; "a=security"; };
+Unattended-Upgrade::Package-Blacklist { "banned"; };
+Unattended-Upgrade::OnlyOnACPower "false";
+Unattended-Upgrade::Skip-Updates-On-Metered-Connections "false";
+"""
+
+
+def publish_pocket(root: Installed, pocket: str) -> None:
+    folder = root.place / "srv" / pocket
+    for name, version, fields in _POCKETS[pocket]:
+        control = f"Package: {name}\nVersion: {version}\nArchitecture: all\n{fields}"
+        write(folder, f"{name}/DEBIAN/control", f"{control}Maintainer: n <n@x>\nDescription: t\n")
+        command.output("dpkg-deb", "-Zgzip", "--build", folder / name)
+    toys.write_index(folder)
+    release = folder / "Release"
+    release.write_text(release.read_text().replace("Suite: stable", f"Suite: {pocket}"))
+    root.write(
+        f"/etc/apt/sources.list.d/{pocket}.list", f"deb [trusted=yes] file:/srv/{pocket} ./"
+    )
+    root.apt("update")
+
+
+@pytest.fixture(params=["bookworm", "trixie"])
+def apt_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Installed]:
+    packages = None if request.param == "bookworm" else ("unattended-upgrades",)
+    with roots.copy(roots.root(request.param, packages), tmp_path / "host") as place:
+        root = Installed(place)
+        shutil.copy(apt_simulation.__file__, write(place, apt_simulation.__file__, ""))
+        publish_pocket(root, "release")
+        root.apt("install", *_OLD)
+        root.run("apt-mark", "hold", "held")
+        publish_pocket(root, "security")
+        publish_pocket(root, "updates")
+        root.write("/etc/apt/apt.conf.d/99test", _UNATTENDED)
+        yield root
+
+
+def test_plans_name_what_unattended_upgrades_and_then_apt_install(apt_root: Installed) -> None:
+    root = apt_root
+
+    def read() -> tuple[Package, ...] | Unknown:
+        return read_dpkg_database(folder_host(root.place)).packages
+
+    for off in ("Enable", "Unattended-Upgrade"):
+        root.write("/etc/apt/apt.conf.d/99zz", f'APT::Periodic::{off} "0";\n')
+        assert plan(root, automatic=True) == ()
+    root.write("/etc/apt/apt.conf.d/99zz", "")
+    expected = (("both", "2"), ("grows", "2"), ("library-source", "7"), ("rebuilt-source", "1:2"))
+    assert plan(root, automatic=True) == expected
+    assert sources_changed_by(read, lambda: root.run("unattended-upgrade")) == expected
+    assert plan(root, automatic=True) == ()
+
+    rest = (("banned", "2"), ("both", "3"), ("plain", "2"), ("replaced", ""), ("replaces", "2"))
+    assert plan(root, automatic=False) == rest
+    assert sources_changed_by(read, lambda: root.apt("dist-upgrade")) == rest
+    assert plan(root, automatic=False) == ()
+
+
+# --- dnf ----------------------------------------------------------------------------------------
+
+_SPEC: Final = """\
+Name: {name}
+Epoch: 2
+Version: {version}
+Release: 1.fc42
+Summary: a toy
+License: none
+BuildArch: noarch
+%description
+%package libs
+Summary: a toy
+%description libs
+%files libs
+"""
+_ADVISORY: Final = """\
+<updates><update type="security" status="stable" from="n@x" version="1"><id>TOY-1</id>
+<title>t</title><pkglist><collection><package name="open-ssl-libs" epoch="2" version="3"
+release="1.fc42" arch="noarch"><filename>f.rpm</filename></package></collection></pkglist>
+</update></updates>
+"""
+_AUTOMATIC_SETTINGS: Final = """\
+[commands]
+apply_updates = yes
+upgrade_type = security
+network_online_timeout = 0
+[emitters]
+emit_via = stdio
+"""
+_AUTOMATIC: Final = {
+    "bookworm": ("python3", "-c", "from dnf.automatic.main import main; exit(main([]))"),
+    "sid": ("dnf5", "automatic"),
+}
+
+
+def publish_rpms(root: RpmHost, *versions: int) -> None:
+    folder = root.place / "srv/a"
+    with tempfile.TemporaryDirectory() as top:
+        defines = ("--define", f"_topdir {top}", "--define", f"_rpmdir {folder}")
+        for name in ("open-ssl", "plain", "held"):
+            for version in versions:
+                spec = write(Path(top), "a.spec", _SPEC.format(name=name, version=version))
+                command.output("rpmbuild", "-bb", "--quiet", *defines, spec)
+        command.output("createrepo_c", "--quiet", folder)
+        advisory = write(Path(top), "updateinfo.xml", _ADVISORY)
+        command.output("modifyrepo_c", advisory, folder / "repodata")
+
+
+@pytest.mark.parametrize("suite", list(rpms.DNF))
+def test_plans_name_what_dnf_automatic_and_then_dnf_install(suite: str, tmp_path: Path) -> None:
+    with roots.copy(roots.root(suite), tmp_path / "host") as place:
+        root = RpmHost(place, suite)
+        root.write("/etc/rpm/macros", "%_dbpath /usr/lib/sysimage/rpm\n")
+        root.write("/etc/dnf/dnf.conf", "[main]\nplugins=0\n")
+        root.write("/etc/dnf/vars/releasever", "1\n")
+        root.write("/etc/yum.repos.d/a.repo", "[a]\nname=a\nbaseurl=file:///srv/a\ngpgcheck=0\n")
+        publish_rpms(root, 1)
+        root.dnf("install", "open-ssl-libs", "plain-libs", "held-libs")
+        (place / "var/lib/dpkg/status").unlink()
+        if suite == "sid":
+            root.dnf("versionlock", "add", "held-libs")
+        else:  # the root lacks dnf 4's plugin
+            root.write("/etc/dnf/plugins/versionlock.list", "held-libs-2:1-1.fc42.*\n")
+        publish_rpms(root, 2, 3)
+
+        def read() -> tuple[Package, ...] | Unknown:
+            return read_rpm_packages(folder_host(place))
+
+        assert plan(root, automatic=True) == ()
+        root.write("/etc/dnf/automatic.conf", _AUTOMATIC_SETTINGS)
+        expected = (("open-ssl", "3-1.fc42"),)
+        assert plan(root, automatic=True) == expected
+        assert sources_changed_by(read, lambda: root.run(*_AUTOMATIC[suite])) == expected
+
+        rest = (("plain", "3-1.fc42"),)
+        assert plan(root, automatic=False) == rest
+        unlocked = () if suite == "sid" else ("--exclude=held-libs",)
+        assert sources_changed_by(read, lambda: root.dnf("upgrade", *unlocked)) == rest
+        assert plan(root, automatic=False) == ()

@@ -1,0 +1,74 @@
+"""Tests how answers and settings become the plan of an upgrade; tests/system asks apt and dnf."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import HostError
+from trialboot.host.host import Host
+from trialboot.readers.upgrade_plan import has_automatic_upgrades, read_upgrade_plan
+
+
+def apt_host(root: Path, *, periodic: str = "b='1'\n", simulation: str | None = "") -> Host:
+    def run(argv: Sequence[str], **_: object) -> str:
+        if simulation is None:
+            raise HostError("apt has failed")
+        return periodic if argv[0] == "apt-config" else simulation
+
+    write(root, "/var/lib/dpkg/status")
+    write(root, "/usr/bin/unattended-upgrade")
+    return folder_host(root, run=run)
+
+
+def enable(root: Path, timer: str) -> None:
+    folder = root / "etc/systemd/system/timers.target.wants"
+    folder.mkdir(parents=True)
+    (folder / f"{timer}.timer").symlink_to(f"/usr/lib/systemd/system/{timer}.timer")
+
+
+def test_source_counts_as_removed_only_if_nothing_of_it_is_installed(tmp_path: Path) -> None:
+    host = apt_host(tmp_path, simulation="openssl\nopenssl 3.5\nopenssl 3.5\nntp\n")
+    assert read_upgrade_plan(host, automatic=False) == (("ntp", ""), ("openssl", "3.5"))
+
+
+def test_failure_of_the_package_manager_is_not_an_empty_plan(tmp_path: Path) -> None:
+    host = apt_host(tmp_path, simulation=None)
+    enable(tmp_path, "apt-daily-upgrade")
+    assert read_upgrade_plan(host, automatic=False) == Unknown("apt has failed")
+    assert has_automatic_upgrades(host) == Unknown("apt has failed")
+
+
+@pytest.mark.parametrize(
+    ("periodic", "is_on"),
+    [("", False), ("b='0'\n", False), ("a='0'\nb='1'\n", False), ("b='always'\n", True)],
+)
+def test_apt_installs_by_itself_only_if_its_periodic_settings_say_so(
+    tmp_path: Path, periodic: str, *, is_on: bool
+) -> None:
+    host = apt_host(tmp_path, periodic=periodic, simulation="a 1\n")
+    assert read_upgrade_plan(host, automatic=True) == (("a", "1"),) * is_on
+    assert has_automatic_upgrades(host) is False
+    enable(tmp_path, "apt-daily-upgrade")
+    assert has_automatic_upgrades(host) is is_on
+    (tmp_path / "usr/bin/unattended-upgrade").unlink()
+    assert (read_upgrade_plan(host, automatic=True), has_automatic_upgrades(host)) == ((), False)
+
+
+@pytest.mark.parametrize(
+    ("timer", "settings", "is_on"),
+    [
+        ("dnf-automatic", "# apply_updates = yes\napply_updates = no\n", False),
+        ("dnf5-automatic", "apply_updates=True\n", True),
+        ("dnf-automatic-install", "apply_updates = no\n", True),
+        ("dnf-automatic-download", "apply_updates = yes\n", False),
+    ],
+)
+def test_dnf_installs_by_itself_if_its_timer_or_its_settings_say_so(
+    tmp_path: Path, timer: str, settings: str, *, is_on: bool
+) -> None:
+    enable(tmp_path, timer)
+    write(tmp_path, "/etc/dnf/automatic.conf", f"[commands]\n{settings}")
+    assert has_automatic_upgrades(folder_host(tmp_path)) is is_on
