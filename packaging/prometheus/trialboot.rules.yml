@@ -234,6 +234,31 @@ groups:
             drain, 'kubectl trialboot status' names it, with the command that frees it.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
+      # A node reads a cordon that is not its own once an hour. The nodes that are left out keep their
+      # cordon on purpose, and have other alerts.
+      - alert: TrialbootCordonLeft
+        expr: |
+          (
+            trialboot_node_cordoned == 1
+            unless on (cluster, job, instance) (
+              trialboot_phase{phase=~"trial|condemned|stranded"} == 1
+              or trialboot_node_broken == 1
+              or trialboot_return_pending == 1
+            )
+          )
+          * on (cluster, job, instance) group_left (running) trialboot_info
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is still cordoned"
+          description: >-
+            {{ $labels.instance }} (kernel {{ $labels.running }}) has been cordoned for two hours,
+            although it is neither on trial nor broken. 'trialboot status' there says whose cordon
+            it is. If nobody needs it, end it with 'kubectl uncordon'.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootcordonleft
+
   - name: trialboot-next-boot
     rules:
       # Before 0.5.0 a node reports only its phase.

@@ -132,6 +132,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootTrialOverdue": (30, [(20, ON_TRIAL), (20, node(Phase.TRIAL, None, running=NEW))]),
     "TrialbootUnsure": (30, [(40, STATES["unsure-trial"])]),
     "TrialbootNetworkWorse": (5, [(9, STATES["worse"])]),
+    "TrialbootCordonLeft": (120, [(130, STATES["cordon-left"])]),
     "TrialbootRollbackOverdue": (30, [(90, returning(SOUND, recalled=False))]),
     "TrialbootKnownGoodDamaged": (15, [(90, STATES["damaged"])]),
     "TrialbootBootSpaceLow": (60, [(70, STATES["small-boot"])]),
@@ -373,6 +374,16 @@ def test_recalled_node_is_reported_only_if_its_drains_keep_failing(tmp_path: Pat
     play(tmp_path, stories, quiet=29, then=["TrialbootRollbackOverdue worker-7"])
 
 
+@pytest.mark.parametrize(
+    "kept",
+    [STATES["stranded"], {**STATES["worse"], "broken": "x"}, returning(SOUND, recalled=True)],
+)
+def test_cordon_that_has_a_purpose_is_not_reported_as_left(tmp_path: Path, kept: Any) -> None:
+    shown = {**kept, "cluster": {**kept["cluster"], "cordoned": True}}
+    rows = series("worker-7", [(130, shown)], 1)
+    check(tmp_path, rows, 129, {'ALERTS{alertname="TrialbootCordonLeft"}': ""})
+
+
 def test_board_without_a_budget_is_reported_once_per_cluster(tmp_path: Path) -> None:
     story = [(80, STATES["no-budget"])]
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=59, then=["TrialbootNoBudget"])
@@ -426,7 +437,7 @@ def test_no_alert_pauses_a_needed_reboot_with_the_values_of_any_release(
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
     others = {"TrialbootNotBack", "TrialbootNoBudget", "TrialbootReleaseFails"}
     others |= {"TrialbootOneKernel", "TrialbootNotTried", "TrialbootRebootsPaused"}
-    others |= {"TrialbootRebootsHeld"}
+    others |= {"TrialbootRebootsHeld", "TrialbootStorageGateBlind"}
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}
     assert set(rules()) == {*TROUBLES, *others}
     headings = re.findall(r"(?m)^### (\w+)$", RUNBOOK.read_text(encoding="utf-8"))

@@ -192,7 +192,7 @@ GROUPS: Final = {
                 "the turn; wait: until no trial runs",
             ),
             make_flag(
-                "--uncordon", "with wait: remove kured's cordon as soon as the trial has passed"
+                "--uncordon", "with wait: remove kured's cordon as soon as kured may start"
             ),
             make_flag("--no-reserve", "with sentinel: never take a turn; the reboot command does"),
             make_flag(

@@ -77,7 +77,7 @@ complete -c trialboot -n '__fish_seen_subcommand_from may-reboot' -l wait -x -d 
 complete -c trialboot -n '__fish_seen_subcommand_from may-reboot' -l no-reserve -d 'only ask, and take no turn: for monitoring'
 complete -c trialboot -n '__fish_seen_subcommand_from kured' -a 'sentinel reserve wait'
 complete -c trialboot -n '__fish_seen_subcommand_from kured' -l help -d 'show this help message and exit'
-complete -c trialboot -n '__fish_seen_subcommand_from kured' -l uncordon -d 'with wait: remove kured’s cordon as soon as the trial has passed'
+complete -c trialboot -n '__fish_seen_subcommand_from kured' -l uncordon -d 'with wait: remove kured’s cordon as soon as kured may start'
 complete -c trialboot -n '__fish_seen_subcommand_from kured' -l no-reserve -d 'with sentinel: never take a turn; the reboot command does'
 complete -c trialboot -n '__fish_seen_subcommand_from kured' -l reboot-required -d 'with sentinel, reserve: also reboot for /run/reboot-required'
 complete -c trialboot -n '__fish_seen_subcommand_from verify' -l help -d 'show this help message and exit'

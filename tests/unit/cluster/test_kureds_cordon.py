@@ -1,4 +1,4 @@
-"""`trialboot kured wait --uncordon` removes kured's cordon after a trial, and no other cordon."""
+"""`trialboot kured wait --uncordon` removes kured's cordon when it ends, and no other."""
 
 import json
 from typing import Any
@@ -8,13 +8,13 @@ import pytest
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import Clock, folder_host, write
 from trialboot.cli.kured import kured_command
-from trialboot.cluster.kured_cordon import has_recent_kured_cordon
+from trialboot.cluster.kured_cordon import find_start_of_kured_cordon
 from trialboot.config import PATH
 from trialboot.core.errors import HostError
 from trialboot.core.timestamp import Timestamp
 from trialboot.host.host import Host
 
-NOW = Timestamp("2026-01-01T12:00:00Z")
+LONG_AGO = Timestamp("2025-01-01T12:00:00Z")
 
 
 def state(phase: str, outcome: str = "", *against: str, cordon: bool = False) -> dict[str, Any]:
@@ -61,7 +61,7 @@ def wait(host: Host, *answers: dict[str, Any] | None, uncordon: bool = True) -> 
 
 def cordon(server: ApiServer, manager: str = "kured") -> None:
     server.cordon_as(manager)
-    server.nodes["node-a"]["metadata"]["managedFields"][0]["time"] = NOW
+    server.nodes["node-a"]["metadata"]["managedFields"][0]["time"] = LONG_AGO
 
 
 def is_cordoned(server: ApiServer) -> bool:
@@ -74,43 +74,26 @@ def is_cordoned(server: ApiServer) -> bool:
         (AWAY, TRIAL, TRIAL, CORDONED, PROVEN),
         (FAILED, state("recovered", "sound")),
         ({**PROVEN, "boot": "before"}, UNJUDGED, PROVEN),
+        (state("stranded", "worse", "it needs a human"), PROVEN),
+        pytest.param((AWAY, PROVEN), id="the verdict came before kured's pod"),
+        pytest.param((BROKEN, state("steady", "worse")), id="a loss is left"),
+        pytest.param((FAILED, state("recovered", "unsure")), id="no fault is found"),
+        pytest.param((TRIAL, *[CORDONED] * 20), id="trialboot sets and ends its own cordon"),
         (UNJUDGED, *[BROKEN] * 100, CORDONED, PROVEN),
     ],
 )
-def test_kured_cordon_is_removed_after_sound_verdict(host, server, answers, capsys) -> None:
+def test_kured_cordon_of_any_age_is_removed_when_kured_may_start(host, server, answers, capsys):
     cordon(server)
     assert wait(host, *answers)[-1] == "LookAtNode"
     assert not is_cordoned(server)
     assert capsys.readouterr().err.count("waiting: on trial") <= 1
 
 
-@pytest.mark.parametrize(
-    "answers",
-    [
-        pytest.param((AWAY, PROVEN), id="the verdict came before kured's pod"),
-        pytest.param((FAILED, state("recovered", "worse")), id="a fault lies elsewhere"),
-        pytest.param((TRIAL, state("steady")), id="there is no verdict"),
-        pytest.param((TRIAL, *[CORDONED] * 20), id="a cordon is desired"),
-    ],
-)
-def test_kured_cordon_is_kept_without_sound_verdict(host, server, answers) -> None:
-    cordon(server)
-    wait(host, *answers)
-    assert is_cordoned(server)
-
-
-@pytest.mark.parametrize(("first", "stays"), [(UNJUDGED, True), (BROKEN, False)])
-def test_old_kured_cordon_is_removed_only_after_a_repair(host, server, first, stays) -> None:
-    cordon(server)
-    server.nodes["node-a"]["metadata"]["managedFields"][0]["time"] = "2025-12-29T12:00:00Z"
-    wait(host, first, PROVEN)
-    assert is_cordoned(server) is stays
-
-
 @pytest.mark.parametrize("shown", [UNJUDGED, BROKEN])
-def test_observing_node_does_not_hold_kured(host, shown) -> None:
+def test_observing_node_neither_holds_kured_nor_removes_its_cordon(host, server, shown) -> None:
+    cordon(server)
     observing = {**shown, "mode": "observe", "pinned": False, "cluster": {"cordon_wished": False}}
-    assert wait(host, observing) == ["Status"]
+    assert (wait(host, observing), is_cordoned(server)) == (["Status"], True)
 
 
 @pytest.mark.parametrize(
@@ -169,22 +152,10 @@ def test_kured_waits_while_boot_is_unidentified_or_stranded(host, first) -> None
 
 
 @pytest.mark.parametrize(
-    ("managers", "time", "is_recent"),
-    [
-        (["kured"], "2026-01-01T11:00:00Z", True),
-        (["kured"], "2026-01-01T10:59:59Z", False),
-        (["kured"], None, False),
-        (["kured", "flux"], NOW, False),
-        ([], NOW, False),
-    ],
+    ("managers", "since"), [(["kured"], LONG_AGO), (["kured", "flux"], ""), ([], "")]
 )
-def test_cordon_is_attributed_to_kured_only_if_recent_and_without_other_owner(
-    managers, time, is_recent
-) -> None:
+def test_cordon_is_attributed_to_kured_only_without_another_owner(managers, since) -> None:
     owned = {"f:spec": {"f:unschedulable": {}}}
-    entries = [{"manager": name, "time": time, "fieldsV1": owned} for name in managers]
-    other = {"manager": "kubelet", "time": NOW, "fieldsV1": {"f:status": {}}}
-    assert (
-        has_recent_kured_cordon({"metadata": {"managedFields": [other, *entries]}}, NOW)
-        is is_recent
-    )
+    entries = [{"manager": name, "time": LONG_AGO, "fieldsV1": owned} for name in managers]
+    other = {"manager": "kubelet", "time": LONG_AGO, "fieldsV1": {"f:status": {}}}
+    assert find_start_of_kured_cordon({"metadata": {"managedFields": [other, *entries]}}) == since

@@ -198,6 +198,7 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "condemned": node(Phase.CONDEMNED, WORSE, running=NEW),
     "unsure-trial": node(Phase.TRIAL, UNSURE, running=NEW),
     "worse": node(judged=WORSE),
+    "cordon-left": {**HEALTHY, "cluster": {**HEALTHY["cluster"], "cordoned": True}},
     "damaged": node(
         next_boot={"damage": ("vmlinuz is gone",)}, trouble=("known-good: not whole",)
     ),
