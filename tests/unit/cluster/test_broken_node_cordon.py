@@ -126,7 +126,7 @@ def test_reboot_into_a_trial_cordons_despite_the_uncordon(own, server):
 
 def test_cordon_for_a_fault_at_rest_is_restored_after_kureds_uncordon(own, server):
     own.policy = replace(DEFAULTS, cordon_at_rest=True)
-    assert own.gets(replace(WORSE, is_bearable=True))
+    assert own.gets(replace(WORSE, is_bearable=True, has_work_failed_later=True))
     server.uncordon_as("kured")
     assert own.is_cordoned()
 

@@ -22,9 +22,8 @@ from trialboot.core.trial.state import (
 from trialboot.core.trial.state_types import AT_REST
 from trialboot.core.verdict import (
     CheckAnswer,
-    Verdict,
+    has_boot_broken_node,
     is_verdict_without_api_server,
-    lacks_only_manual_setup,
 )
 
 EVERY_CHECK: Final = "*"
@@ -63,16 +62,11 @@ def with_verdict(trial: Trial, event: Judgement) -> Trial:
     if verdict.outcome is Outcome.UNSURE or is_test:
         return trial
     is_settled = EVERY_CHECK in trial.passed or trial.is_left_in_service
-    if not is_settled and _breaks_node(verdict):
+    if not is_settled and has_boot_broken_node(verdict):
         return replace(
             trial, broken=f"{summarize_verdict_reasons(verdict)}{describe_suspect_packages(event)}"
         )
     return trial if is_verdict_without_api_server(verdict) else replace(trial, broken="")
-
-
-def _breaks_node(verdict: Verdict) -> bool:
-    is_spared = verdict.elsewhere or verdict.is_bearable
-    return not (is_spared or lacks_only_manual_setup(verdict.checks))
 
 
 def describe_suspect_packages(event: Judgement) -> str:

@@ -47,7 +47,7 @@ NOW = "2026-02-02T00:00:00Z"
 RUNC = PackageChange(name="runc", architecture="amd64", before="1.3.1", after="1.3.2")
 MOUNTS, PINGS = (Check(name=name, answer=CheckAnswer.PASS) for name in ("mounts", "proof"))
 NO_SERVER = Check(name="cluster", answer=CheckAnswer.NO_VERDICT, reasons=("no answer",))
-BY_HAND = Check(name="routes", answer=CheckAnswer.FAIL, is_runtime_only=True)
+ROUTES = Check(name="routes", answer=CheckAnswer.FAIL)
 ELSEWHERE, BEARABLE = replace(WORSE, elsewhere=True), replace(WORSE, is_bearable=True)
 CUT_OFF = replace(WORSE, checks=(NO_SERVER,))
 
@@ -67,9 +67,7 @@ def test_node_that_comes_up_broken_cordons_itself_and_does_not_reboot(trial):
     assert after(trial, judged(WORSE)).broken == "because worse"
 
 
-@pytest.mark.parametrize(
-    "verdict", [ELSEWHERE, BEARABLE, replace(WORSE, checks=(BY_HAND, PINGS)), UNSURE]
-)
+@pytest.mark.parametrize("verdict", [ELSEWHERE, BEARABLE, UNSURE])
 def test_other_verdicts_break_nothing(verdict):
     trial = after(STEADY, judged(verdict))
     assert (trial.broken, trial.cordon) == ("", False)
@@ -91,7 +89,7 @@ def test_learning_what_runs_keeps_what_has_passed():
 
 
 def test_passed_checks_add_up_until_the_next_boot():
-    verdicts = (replace(WORSE, checks=(check, BY_HAND)) for check in (MOUNTS, PINGS))
+    verdicts = (replace(WORSE, checks=(check, ROUTES)) for check in (MOUNTS, PINGS))
     trial = after(STEADY, *map(judged, verdicts), judged(UNSURE))
     assert list_passed_checks(trial) == ("mounts", "proof")
     assert list_passed_checks(after(trial, booted(GOOD))) == ()
@@ -168,6 +166,20 @@ def test_settings_decide_the_cordon_but_not_whether_the_node_is_broken(
     desired = decision.todo[0].desired
     assert (desired.cordoned, desired.needs_room) == (cordoned, needs_room)
     assert decision.trial.broken
+
+
+@pytest.mark.parametrize(
+    ("verdict", "cordoned", "said"),
+    [
+        (replace(BEARABLE, has_work_failed_later=True), True, "so no reboot: "),
+        (BEARABLE, False, "no cordon while the node can work"),
+        (ELSEWHERE, False, "may lie elsewhere"),
+    ],
+)
+def test_cordon_at_rest_is_only_for_a_node_whose_work_fails(verdict, cordoned, said):
+    policy = replace(DEFAULTS, cordon_at_rest=True)
+    desired = step(after(STEADY, judged(SOUND)), judged(verdict), policy).todo[0].desired
+    assert (desired.cordoned, said in desired.message) == (cordoned, True)
 
 
 def test_cordon_keeps_its_limit_across_a_reboot_unless_that_is_a_trial():

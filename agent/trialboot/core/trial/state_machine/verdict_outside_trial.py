@@ -15,7 +15,7 @@ from trialboot.core.trial.state import (
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
 from trialboot.core.trial.state_types import AT_REST, Pinned
 from trialboot.core.trial.trial_settings import TrialSettings
-from trialboot.core.verdict import is_verdict_without_api_server
+from trialboot.core.verdict import does_work_fail, is_verdict_without_api_server
 
 
 def add_broken_boot_to_timeline(
@@ -47,14 +47,15 @@ def on_verdict(trial: Trial, event: Judgement, policy: TrialSettings) -> Decisio
 def _report_worse_verdict(trial: Trial, event: Judgement, policy: TrialSettings) -> UpdateNode:
     """Return the Node's new state. It also lifts a cordon that is no longer called for."""
     verdict = event.verdict
-    # A fault elsewhere would cordon every node at once.
-    always = policy.cordon_at_rest and not verdict.elsewhere
+    always = policy.cordon_at_rest and does_work_fail(verdict)
     # A node that is cut off may only lack its switch. It is judged again once it gets an answer.
     is_sure = trial.cordon or not is_verdict_without_api_server(verdict)
     after_boot = policy.cordon_after_boot and bool(trial.broken) and is_sure
     no = "no reboot" if always else "no reboot, and no cordon by verify.cordon_at_rest"
     if verdict.elsewhere:
         no = "no reboot, and no cordon for a fault that may lie elsewhere"
+    elif not does_work_fail(verdict):
+        no = "no reboot, and no cordon while the node can work"
     words = f"no update to blame, so {no}: {summarize_verdict_reasons(verdict)}"
     if trial.broken:
         words = f"this boot has broken the node: {trial.broken}"
