@@ -556,10 +556,11 @@ groups:
             nodes to repair.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootsheld
 
-      # The rebuild of a large volume takes hours.
+      # The rebuild of a large volume takes hours. A rollout that goes on has one after each reboot.
       - alert: TrialbootRebootWaitsForStorage
         expr: |
           count by (cluster) (trialboot_reboot_hold{hold="storage"} == 1)
+          unless on (cluster) changes(trialboot_boot_duration_seconds[1h]) > 0
           unless on (cluster) cluster:trialboot_alerts_pause_kured
         for: 6h
         labels:
