@@ -234,8 +234,8 @@ groups:
             drain, 'kubectl trialboot status' names it, with the command that frees it.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
-      # A node reads a cordon that is not its own once an hour. The nodes that are left out keep their
-      # cordon on purpose, and have other alerts.
+      # A node reads a cordon that is not its own once an hour, so this waits for the third reading.
+      # The nodes that are left out keep their cordon on purpose, and have other alerts.
       - alert: TrialbootCordonLeft
         expr: |
           (
@@ -248,7 +248,7 @@ groups:
           )
           * on (cluster, job, instance) group_left (running) trialboot_info
           unless on (cluster) cluster:trialboot_alerts_pause_kured
-        for: 2h
+        for: 130m
         labels:
           severity: warning
         annotations:

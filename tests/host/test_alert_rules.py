@@ -132,7 +132,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootTrialOverdue": (30, [(20, ON_TRIAL), (20, node(Phase.TRIAL, None, running=NEW))]),
     "TrialbootUnsure": (30, [(40, STATES["unsure-trial"])]),
     "TrialbootNetworkWorse": (5, [(9, STATES["worse"])]),
-    "TrialbootCordonLeft": (120, [(130, STATES["cordon-left"])]),
+    "TrialbootCordonLeft": (130, [(140, STATES["cordon-left"])]),
     "TrialbootRollbackOverdue": (30, [(90, returning(SOUND, recalled=False))]),
     "TrialbootKnownGoodDamaged": (15, [(90, STATES["damaged"])]),
     "TrialbootBootSpaceLow": (60, [(70, STATES["small-boot"])]),
@@ -380,8 +380,8 @@ def test_recalled_node_is_reported_only_if_its_drains_keep_failing(tmp_path: Pat
 )
 def test_cordon_that_has_a_purpose_is_not_reported_as_left(tmp_path: Path, kept: Any) -> None:
     shown = {**kept, "cluster": {**kept["cluster"], "cordoned": True}}
-    rows = series("worker-7", [(130, shown)], 1)
-    check(tmp_path, rows, 129, {'ALERTS{alertname="TrialbootCordonLeft"}': ""})
+    rows = series("worker-7", [(140, shown)], 1)
+    check(tmp_path, rows, 139, {'ALERTS{alertname="TrialbootCordonLeft"}': ""})
 
 
 def test_board_without_a_budget_is_reported_once_per_cluster(tmp_path: Path) -> None:
