@@ -7,7 +7,8 @@ and so changes no manager.
 
 from typing import Final
 
-from trialboot.cluster.api import MERGE, ApiClient, Body, dict_or_empty, dicts_or_empty
+from trialboot.cluster.api import MERGE, ApiClient, Body
+from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 
 _MANAGER: Final = "kured"

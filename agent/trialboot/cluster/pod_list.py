@@ -9,8 +9,9 @@ from contextlib import suppress
 from typing import Final
 from urllib.parse import urlencode
 
-from trialboot.cluster.api import ApiClient, Body, TooLargeError, dict_or_empty
+from trialboot.cluster.api import ApiClient, Body, TooLargeError
 from trialboot.core.errors import ClusterError
+from trialboot.core.json_tables import dict_or_empty
 
 PAGE_SIZE: Final = 250
 MAX_PODS: Final = 5000

@@ -17,11 +17,11 @@ from trialboot.cluster.api import (
     ApiClient,
     Body,
     ConflictError,
-    dict_or_empty,
     raise_for_status,
 )
 from trialboot.cluster.drain_detection import DrainProgress
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
+from trialboot.core.json_tables import dict_or_empty
 from trialboot.core.safe_text import escape_to_single_line
 from trialboot.core.trial.desired_node_state import CONDITION, DesiredNodeState, NodeEvent
 

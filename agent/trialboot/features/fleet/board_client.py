@@ -17,11 +17,11 @@ from trialboot.cluster.api import (
     ApiClient,
     ApiResponse,
     ConflictError,
-    dict_or_empty,
     parse_body,
     raise_for_status,
 )
 from trialboot.core.errors import ClusterAwayError, RefusedError
+from trialboot.core.json_tables import dict_or_empty
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.features.fleet.rules.board_format import (

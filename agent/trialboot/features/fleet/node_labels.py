@@ -3,7 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
-from trialboot.cluster.api import Body, dict_or_empty
+from trialboot.cluster.api import Body
+from trialboot.core.json_tables import dict_or_empty
 from trialboot.features.fleet.rules.node_summary import (
     RETRY,
     SUMMARY,

@@ -4,9 +4,10 @@ import http.client
 from dataclasses import replace
 from urllib.parse import quote
 
-from trialboot.cluster.api import AS_TABLE, ApiClient, dicts_or_empty, raise_for_status
+from trialboot.cluster.api import AS_TABLE, ApiClient, raise_for_status
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError
+from trialboot.core.json_tables import dicts_or_empty
 from trialboot.core.rollout.board import Board, NodeObjectFacts
 from trialboot.core.trial.desired_node_state import (
     CONTROL_PLANE_ROLES,
