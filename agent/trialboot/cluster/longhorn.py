@@ -12,9 +12,10 @@ from math import inf
 from typing import Final
 from urllib.parse import urlencode
 
-from trialboot.cluster.api import ApiClient, Body, dict_or_empty, dicts_or_empty, raise_for_status
+from trialboot.cluster.api import ApiClient, Body, raise_for_status
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
+from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.replicated_volumes import (
     Replica,
     ReplicaState,
