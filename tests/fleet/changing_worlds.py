@@ -164,15 +164,27 @@ class ChangingWorld(TrueSite):
             self.agenda.after(one.pause, partial(self._reboot_all, one))
             self.agenda.run_for(DAY)
         self.agenda.run_for(4 * DAY)
-        has_kernel = len(self.updates) > 1  # its trial fails for any loss, which holds the others
         for host in self.hosts:
-            if not host.is_in_service or (host.node.is_reboot_requested and not has_kernel):
-                self.break_law("progress", f"{host.name} is cordoned, or has not been rebooted")
+            self._check_progress(host)
         return self.conclude({
             "boots": self._boots,
             "boots with a worse verdict": len(self._worse),
             "boots with a false cordon": len(self._cordoned),
         })  # fmt: skip
+
+    def _check_progress(self, host: Host) -> None:
+        has_loss = any(
+            one is not host and one.node.trial.judged.outcome is Outcome.WORSE
+            for one in self.servers
+        )
+        if not host.is_in_service:
+            self.break_law("progress", f"{host.name} stays out of service")
+        elif not host.node.is_reboot_requested:
+            return
+        elif host.is_server and has_loss:  # it may be the link that etcd uses
+            self.excuses.add("a server with a loss kept the other servers from rebooting")
+        else:
+            self.break_law("progress", f"kured never reboots {host.name}")
 
     def _change(self, one: Round) -> None:
         self.note("cluster", "; ".join((*one.changes, one.outage or "no outage")))
@@ -243,7 +255,3 @@ def play_changing_layout(layout: ChangingLayout) -> tuple[WorldResult, str]:
     with TemporaryDirectory(dir=verdicts.MEMORY) as folder:
         world = ChangingWorld(layout, Path(folder))
         return world.play(), world.trace()
-
-
-def play_changing_world(seed: int) -> WorldResult:
-    return play_changing_layout(draw_changing_layout(seed))[0]

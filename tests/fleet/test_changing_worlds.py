@@ -6,16 +6,55 @@ import pytest
 
 from tests.fleet.agenda import HOUR
 from tests.fleet.changing_worlds import (
+    AT_ONCE,
+    CHANGES,
+    KURED,
+    OF_ALL_HOSTS,
     POWER_CUT,
     ChangingLayout,
     ChangingWorld,
     Round,
+    draw_changing_layout,
     play_changing_layout,
 )
 from tests.fleet.faults import Fault
-from tests.fleet.true_node import Setup
+from tests.fleet.true_node import Outage, Setup
 
-LAYOUT = ChangingLayout(nodes=3, setup=Setup(), rounds=(Round(reboot="kured"),))
+LAYOUT = ChangingLayout(nodes=3, setup=Setup(), rounds=(Round(reboot=KURED),))
+EVERYTHING = Setup(
+    links=frozenset({"tunnel", "bridge", "macvlan", "storage"}),
+    has_routing_rule=True,
+    mounts=frozenset({"/data", "/shared"}),
+    daemonsets=frozenset({"agent", "exporter", "kube-router", "device-plugin"}),
+)
+ONLY_APPLICATIONS = Setup(is_k3s=True, daemonsets=frozenset(), has_volumes=True, always_pulls=True)
+
+
+def play(setup, one):
+    return play_changing_layout(replace(LAYOUT, nodes=2, setup=setup, rounds=(one,)))[0]
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_change_cordons_no_node(change):
+    assert CHANGES[change](EVERYTHING) != EVERYTHING
+    reboot = AT_ONCE if change in OF_ALL_HOSTS else KURED
+    result = play(EVERYTHING, Round(reboot=reboot, changes=(change,)))
+    assert (result.laws, result.figures["boots"]) == ([], 2)
+
+
+@pytest.mark.parametrize("outage", Outage)
+@pytest.mark.parametrize("setup", [EVERYTHING, ONLY_APPLICATIONS], ids=["everything", "k3s"])
+def test_outage_cordons_no_node(setup, outage):
+    assert play(setup, Round(reboot=POWER_CUT, outage=outage)).laws == []
+
+
+def test_k3s_agent_without_its_server_is_not_broken():
+    assert play(ONLY_APPLICATIONS, Round(reboot=AT_ONCE, api_away=HOUR)).laws == []
+
+
+@pytest.mark.parametrize("seed", [1, 1100025])
+def test_drawn_world_keeps_all_laws(seed):
+    assert play_changing_layout(draw_changing_layout(seed))[0].laws == []
 
 
 @pytest.mark.parametrize("cni", ["flannel", "cilium"])

@@ -5,6 +5,7 @@ by fixed ones, so that a year needs a few hundred verifications: what runs is al
 what ran before it is `GOOD`.
 """
 
+import json
 import os
 import re
 from dataclasses import dataclass, replace
@@ -148,6 +149,10 @@ class _Verification:
         }.items():
             write(root, path, f"{text}\n")
         self._host.path("/run/systemd/system").mkdir(parents=True)
+        if isinstance(course.scene, TrueScene):  # the CNI is read before the first sample too
+            plugin = true_node.observe(course.scene).cni.configuration.plugins[0]
+            write(root, "/etc/cni/net.d/10-pods.conf", json.dumps({"name": "n", "type": plugin}))
+            write(root, "/proc/1/stat", f"1 (systemd) S{' 0' * 50}\n")
 
     def run(self, learned: Learned, trial: Trial) -> Verified:
         host = self._host
