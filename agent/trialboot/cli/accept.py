@@ -102,7 +102,8 @@ def _store_acceptances(
     subjects = _select_subjects(lines, known, "is no line of «trialboot contract»")
     covered = set(known).difference(list_losses_not_accepted(known, subjects))
     _refuse_pinned_lines(host, covered)
-    _warn_of_consequences(baseline, covered, yes=yes)
+    spared = last.now.subjects if last.now and last.now.may_be_intended else ()
+    _warn_of_consequences(baseline, covered, spared, yes=yes)
     new = [
         AcceptedLoss(
             subject=subject,
@@ -129,8 +130,13 @@ def _replace_acceptances(host: Host, subjects: Sequence[str], new: Sequence[Acce
         accepted_loss_records.ACCEPTED.save(host, (*kept, *new))
 
 
-def _warn_of_consequences(baseline: Baseline, subjects: set[str], *, yes: bool) -> None:
-    """Print what else an acceptance covers; at a terminal, ask before accepting a vital loss."""
+def _warn_of_consequences(
+    baseline: Baseline, subjects: set[str], spared: Sequence[str], *, yes: bool
+) -> None:
+    """Print what else an acceptance covers; at a terminal, ask before accepting a vital loss.
+
+    `spared` is what the node has lost and does not need, such as the route to an old gateway.
+    """
     counts = {one.subject: one.count for one in baseline.devices}
     counts |= {one.subject: one.amount for one in baseline.resources}
     for subject in sorted(subjects):
@@ -139,8 +145,9 @@ def _warn_of_consequences(baseline: Baseline, subjects: set[str], *, yes: bool) 
                 f"«{subject}» covers all {counts[subject]}: until the loss is learned, an update "
                 "that loses all of them passes too"
             )
-    if vital := sorted(subjects & list_essential_baseline_items(baseline)):
-        warning = "a node cannot work without these, but an update that breaks them will be kept:"
+    essential = sorted(subjects & list_essential_baseline_items(baseline))
+    if vital := list_losses_not_accepted(essential, spared):
+        warning = "this node may need these, but an update that breaks them will be kept:"
         warn_and_confirm([warning, *(f"  {one}" for one in vital)], yes=yes)
 
 

@@ -3,6 +3,7 @@
 import fcntl
 import json
 import os
+import shlex
 import sys
 from dataclasses import replace
 from io import StringIO
@@ -37,6 +38,7 @@ from trialboot.verification.baseline_amendments import PATH
 STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)
 TWO_CARDS = Moment(K3S.plus(links=(nic("eth1", 2),), routes=(STORAGE,)))
 OOPS = Moment(replace(K3S, host=replace(SERVER, kernel=kernel(7))))
+NO_DISK = Moment(replace(TWO_CARDS.node, host=replace(SERVER, mounts=SERVER.mounts[:-1])))
 FIREWALL = replace(TWO_CARDS, silent=(PingGroup.EGRESS,))
 CARD, ACCEPT = "link: eth1", "trialboot accept 'link: eth1'"
 
@@ -110,8 +112,16 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Operator:
 
 
 def test_stranded_node_is_freed_and_tries_the_update_again(root: Operator) -> None:
+    root.fail_trial(NO_DISK, NO_DISK)
+    reboot = "trialboot may-reboot && systemctl reboot"
+    assert root.offered() == f"trialboot accept 'mount: /data' && {reboot}"
+    assert root.run("accept", "mount: /data") == 0
+    assert (root.state["phase"], root.next_trial(NO_DISK)) == ("steady", "sound")
+
+
+def test_node_that_works_without_a_card_tries_the_update_again(root: Operator) -> None:
     root.fail_trial()
-    assert root.offered() == f"{ACCEPT} && trialboot may-reboot && systemctl reboot"
+    assert root.offered() == ACCEPT
     assert root.run("accept", CARD) == 0
     assert [root.state[key] for key in ("phase", "condemned", "losses")] == ["steady", [], None]
     assert root.next_trial() == "sound"
@@ -141,7 +151,7 @@ def test_update_with_another_fault_stays_failed(root: Operator) -> None:
     assert not root.offered()
 
 
-@pytest.mark.parametrize("known_good", [OOPS, Moment(silent=(PingGroup.API,))])
+@pytest.mark.parametrize("known_good", [NO_DISK, Moment(silent=(PingGroup.API,))])
 def test_node_with_another_fault_stays_stranded(root: Operator, known_good: Moment) -> None:
     root.fail_trial(known_good=known_good)
     assert (root.run("accept", CARD), root.state["phase"]) == (1, "stranded")
@@ -267,6 +277,21 @@ def test_person_is_asked_before_a_vital_line_is_given_up(
         (CARD, False),
     ):  # only the first gets an answer
         assert accept_command(root.host, lines=[again], undo=False, yes=yes) == 0
+
+
+def test_route_to_an_old_gateway_is_offered_and_accepted_without_a_warning(root: Operator) -> None:
+    moved = TWO_CARDS.node.changed("routes", "default *", gateway="10.0.0.254")
+    root.node.verify(Moment(moved.changed("gateways", address="10.0.0.254")))
+    assert "trialboot accept 'route: default via " in root.offered()
+    assert root.run(*shlex.split(root.offered())[1:]) == 0
+    assert "will be kept" not in root.err
+
+
+def test_default_route_without_a_successor_is_not_offered(root: Operator) -> None:
+    root.node.verify(Moment(TWO_CARDS.node.less("routes", "default *")))
+    assert not root.offered()
+    root.run("accept", "route: default*")
+    assert "will be kept" in root.err
 
 
 def test_script_is_only_warned(root: Operator) -> None:
