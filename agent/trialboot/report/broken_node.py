@@ -2,16 +2,10 @@
 
 from typing import Final
 
-from trialboot.core.check_table import CheckName
-from trialboot.core.verdict import CheckAnswer
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, WHY, StatusWithAdvice
 from trialboot.report.common_screen_rows import text_if_in_cluster
 from trialboot.report.state_json_types import StateJson
 
-_OF_THE_CNI: Final = {CheckName.ROLES, CheckName.PODS, CheckName.NEIGHBOURS, CheckName.POLICY}
-_ALSO_OF_THE_CNI: Final = {CheckName.LINKS, CheckName.ROUTES, CheckName.RULES}
-"""What these checks miss is taken for the CNI's work if packets are lost too."""
-_SYMPTOMS: Final = {CheckName.PROOF, CheckName.WORKLOADS, CheckName.NODE}
 _SYSCTL_FILE: Final = "/etc/sysctl.d/99-node.conf"
 
 
@@ -36,7 +30,7 @@ def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWi
             line, load = f"{name} = {lost['before']}", f"sysctl -p {_SYSCTL_FILE}"
             todo += f": add «{line}» to {_SYSCTL_FILE}, and run «{load}»"
         return situation._replace(todo=todo, command=WHY)
-    if _lacks_only_work_of_cni(state):
+    if state["verdict"] and state["verdict"]["only_cni"]:
         steps.append("restart the CNI's agent on this node")
     if others and any(source["likely"] for source in others["sources"]):
         how = "put the previous versions back" if others["undo"] else "undo the changes by hand"
@@ -46,14 +40,6 @@ def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWi
         return situation
     todo = ". If the fault stays, ".join(steps)
     return situation._replace(todo=f"{todo}. {_advise_reboot(state)}", command=command)
-
-
-def _lacks_only_work_of_cni(state: StateJson) -> bool:
-    """Return whether the CNI's agent runs, and only what it sets up at its start is missing."""
-    checks = state["verdict"]["checks"] if state["verdict"] else {}
-    failed = {name for name, answer in checks.items() if answer == CheckAnswer.FAIL}
-    fitting = _OF_THE_CNI | _ALSO_OF_THE_CNI if CheckName.PROOF in failed else _OF_THE_CNI
-    return bool(failed & fitting) and failed <= _OF_THE_CNI | _ALSO_OF_THE_CNI | _SYMPTOMS
 
 
 def _advise_reboot(state: StateJson) -> str:

@@ -100,7 +100,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
     "other_packages": {"hold": "", "settings": [], "undo": "", "why_no_undo": ""},
-    "verdict": {"elsewhere": False, "idle": []},
+    "verdict": {"elsewhere": False, "idle": [], "only_cni": False},
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""
 

@@ -10,6 +10,7 @@ from typing import Final
 from trialboot import __version__
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
+from trialboot.core.cni_restart import lacks_only_work_of_cni
 from trialboot.core.failure_cause import sort_cause_first
 from trialboot.core.packages.transaction import (
     Journal,
@@ -410,6 +411,7 @@ def _verdict_to_json(verdict: Verdict | None) -> VerdictJson | None:
         "outcome": str(verdict.outcome),
         "reasons": list(verdict.reasons),
         "elsewhere": verdict.elsewhere,
+        "only_cni": lacks_only_work_of_cni(verdict),
         "notes": list(verdict.notes),
         "evidence": list(verdict.evidence),
         "headroom": [to_json_without_type_tags(size) for size in verdict.headroom],

@@ -252,6 +252,7 @@ class VerdictJson(TypedDict):
     outcome: str
     reasons: list[str]
     elsewhere: bool
+    only_cni: bool
     notes: list[str]
     evidence: list[str]
     headroom: list[ProgramSizeJson]

@@ -21,7 +21,7 @@ FORWARDING = "sysctl net.ipv4.ip_forward"
 
 
 def why(failed: str, *rows: Any, broken: str = "b", verbose: bool = False, **other: Any) -> str:
-    checks = tuple(Check(name=name, answer=CheckAnswer.FAIL) for name in failed.split())
+    checks = (Check(name=failed, answer=CheckAnswer.FAIL, broken=(f"{failed[:-1]}: a",)),)
     verdict = Verdict(outcome=Outcome.WORSE, reasons=(f"{FORWARDING} is 0, was 1",), checks=checks)
     verdict = replace(verdict, elsewhere=failed == "resources")
     inputs = {"transactions": (run(*rows, time=AT),), "last_sound_start": AT, **other}
@@ -66,25 +66,14 @@ def test_package_that_does_not_fit_the_fault_is_listed_but_not_blamed() -> None:
     assert "undo 'apt-get install" in why("gateway", row("libc6"), verbose=True)
 
 
-@pytest.mark.parametrize(
-    ("failed", "fits"),
-    [
-        ("roles workloads", True),
-        ("routes proof", True),
-        ("routes", False),
-        ("proof", False),
-        ("roles agents", False),
-        ("routes proof gateway", False),
-    ],
-)
-def test_restart_is_advised_only_if_nothing_but_the_cnis_work_is_missing(
-    failed: str, *, fits: bool
-) -> None:
-    assert (RESTART in why(failed, row("libc6"))) is fits
+def test_restart_is_advised_if_only_the_cnis_work_is_missing() -> None:
+    said = why("roles", row("libc6"))
+    assert f"To do: {RESTART}" in said
+    assert "apt" not in said
 
 
 def test_restart_comes_before_a_downgrade() -> None:
-    said = why("routes proof", row("systemd"))
+    said = why("roles", row("systemd"))
     assert f"{RESTART} on this node. If the fault stays, install fixed packages" in said
 
 
