@@ -5,8 +5,9 @@ from __future__ import annotations
 import ctypes
 import os
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from typing import Final, TypeVar
 
 from tests.vm import command
@@ -40,6 +41,18 @@ class Switch:
     def do(self, deed: Callable[[], Answer]) -> Answer:
         """Do it over there: sockets that are opened stay there."""
         return self._thread.submit(deed).result()
+
+    @contextmanager
+    def without_gateway(self) -> Iterator[None]:
+        """Turn the router off for a while. The server's address stays."""
+        address = (f"{GATEWAY}/24", "dev", _BRIDGE)
+        promote = f"echo 1 >/proc/sys/net/ipv4/conf/{_BRIDGE}/promote_secondaries"
+        command.output(*self.enter, "sh", "-c", promote)
+        command.output(*self.enter, "ip", "address", "delete", *address)
+        try:
+            yield
+        finally:
+            command.output(*self.enter, "ip", "address", "add", *address)
 
     def add_tap(self, name: str) -> None:
         """Add a port for a virtual machine, whose QEMU must run behind `enter`."""

@@ -72,6 +72,17 @@ OTHER_NODES_DEAD: Final = Fault(
     f"{_dropped(_TUNNEL)}\n{_dropped('-s 10.244.0.0/16')}",
     _NO_SERVICES | {"other-node", "full-mtu"},
 )
+ROUTES_LOST: Final = Fault(
+    # As systemd-networkd does when it starts, with routes that are not its own.
+    "ip route flush dev overlay",
+    _NO_SERVICES | {"other-node", "full-mtu"},
+)
+DEFAULT_ROUTE_LOST: Final = Fault("ip route delete default")
+FORWARDING_OFF: Final = Fault(
+    # The bridge plugin turns it on for each new pod, so it is turned off again and again.
+    "systemd-run --no-block sh -c 'while sysctl -q net.ipv4.ip_forward=0; do sleep 1; done'",
+    _NO_SERVICES | {"other-node", "full-mtu", "way-out"},
+)
 LARGE_FRAMES_DROPPED: Final = Fault(
     _dropped(f"{_TUNNEL} -m length --length 1281:65535"), frozenset({"full-mtu"})
 )

@@ -25,7 +25,7 @@ class Registry:
     """Serves images between `start` and `stop`; one whose name has no tag, under every tag."""
 
     def __init__(self, switch: Switch, layers: Mapping[str, Path]) -> None:
-        self._switch = switch
+        self.switch = switch
         self._server: ThreadingHTTPServer | None = None
         self._blobs: dict[str, bytes] = {}
         self._manifests = {name: self._add_image(name, layer) for name, layer in layers.items()}
@@ -33,7 +33,7 @@ class Registry:
 
     def start(self) -> None:
         handler = partial(_Handler, self)
-        self._server = self._switch.do(partial(ThreadingHTTPServer, (SERVER, PORT), handler))
+        self._server = self.switch.do(partial(ThreadingHTTPServer, (SERVER, PORT), handler))
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
 
     def stop(self) -> None:
@@ -41,6 +41,10 @@ class Registry:
             self._server.shutdown()
             self._server.server_close()
         self._server = None
+
+    def tag(self, name: str, image: str) -> None:
+        """Let a name with its tag point to another image, as a push does."""
+        self._manifests[name] = self._manifests[image]
 
     def find(self, path: str) -> bytes | None:
         """Return the manifest or blob at a path of the distribution API, if there is one."""

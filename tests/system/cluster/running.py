@@ -49,6 +49,7 @@ class Cluster:
         self.folder = folder
         self.server = server
         self.registry = registry
+        self.switch = registry.switch
         self.nodes = members
         self.seen: list[tuple[float, str]] = []
         """Seconds since the start, and what has changed."""

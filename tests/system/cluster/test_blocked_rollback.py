@@ -9,6 +9,7 @@ from tests.fakes import kured as values
 from tests.system import toys
 from tests.system.cluster import faults
 from tests.system.cluster.applications import DEPLOYMENTS, deployment
+from tests.system.cluster.controlplane import requests_of_trialboot
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, Cluster
 from trialboot.core.checks.application_health import START_SECONDS
@@ -79,6 +80,10 @@ def test_budget_is_named_and_its_command_lets_the_rollback_finish(
     print(plugin, status, events)
     for text in (plugin, status, events):
         assert NAMED in " ".join(text.split())
+    requests = requests_of_trialboot(cluster.folder, "n1")
+    sent = {(each.get("objectRef", {}).get("resource"), each["verb"]) for each in requests}
+    assert ("poddisruptionbudgets", "list") in sent
+    assert {verb for resource, verb in sent if resource == "pods"} <= {"get", "list", "watch"}
 
     (command,) = re.findall(r"(?m)^Run: (.+)$", plugin)
     cluster.type(command)

@@ -12,7 +12,7 @@ from tests.system.cluster.trials import Trial, arm, follow
 
 pytestmark = pytest.mark.long
 
-PLAYED = {"n1": faults.CARDS_GONE, "n2": faults.DNS_DEAD, "n3": faults.CUT_OFF}
+PLAYED = {"n1": faults.CARDS_GONE, "n2": faults.LARGE_FRAMES_DROPPED, "n3": faults.CUT_OFF}
 PACKAGE = faults.userspace_with(faults.NONE).name
 
 
@@ -37,7 +37,7 @@ def is_in_service(cluster: Cluster, name: str) -> bool:
     return cluster.outcome(name) == "sound" and not cluster.is_cordoned(name)
 
 
-@pytest.mark.parametrize("name", ["n1", "n2"], ids=["cards-gone", "dns-dead"])
+@pytest.mark.parametrize("name", ["n1", "n2"], ids=["cards-gone", "large-frames-dropped"])
 def test_shared_fault_neither_blames_kernel_nor_leaves_node_cordoned(trials, name: str) -> None:
     trial = trials[name]
     assert trial.booted == [trial.release, trial.known_good]
