@@ -182,16 +182,20 @@ def _read_mounts(host: Host) -> tuple[MountedFileSystem, ...] | Unknown:
 
 
 def _read_enabled_mount_units(host: Host) -> Iterator[BootMount]:
-    """Yield the mount units that a target pulls in: not `noauto`, automounts or masked units."""
-    names = {
-        link.name
+    """Yield the mount units that a boot pulls in: not `noauto`, automounts or masked units.
+
+    A target pulls them in, or an enabled service, as with `x-systemd.required-by=` in fstab.
+    """
+    pulled = [
+        (needs.stem, link.name)
         for folder in _ENABLING_FOLDERS
-        for target in _list_folder(host.path(folder))
-        if target.name.endswith((".target.wants", ".target.requires"))
-        for link in _list_folder(target)
-        if link.suffix == ".mount"
-    }
-    for name in sorted(names):
+        for needs in _list_folder(host.path(folder))
+        if needs.suffix in {".wants", ".requires"}
+        for link in _list_folder(needs)
+    ]
+    enabled = {name for unit, name in pulled if unit.endswith(".target")}
+    names = enabled.union(name for unit, name in pulled if unit in enabled)
+    for name in sorted(name for name in names if name.endswith(".mount")):
         files = (host.path(f"{folder}/{name}") for folder in _UNIT_FOLDERS)
         unit = parse_key_value_lines(
             next((_read_text_or_empty(f) for f in files if os.path.lexists(f)), "")

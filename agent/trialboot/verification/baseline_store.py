@@ -17,6 +17,7 @@ from trialboot.core.baseline.baseline import (
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
 from trialboot.core.checks.preexisting_faults import PreexistingFaults, find_preexisting_faults
 from trialboot.core.checks.wait_for_baseline import (
     explain_why_no_baseline_learned,
@@ -25,7 +26,7 @@ from trialboot.core.checks.wait_for_baseline import (
 )
 from trialboot.core.errors import StoreError
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.network_facts import Cni, NodeSample
+from trialboot.core.sample.network_facts import Cni, NodeSample, empty_if_unknown
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.host import record_repair
@@ -37,6 +38,7 @@ from trialboot.records import node_object_records, verdict_records
 from trialboot.records.baseline_records import BASELINES, BASELINES_KEPT
 from trialboot.records.cluster_view_records import REACHED
 from trialboot.records.earlier_verification_records import OLD_FAULTS
+from trialboot.records.package_records import JOURNAL
 from trialboot.records.ping_records import PROOF
 from trialboot.verification import proof as proving
 from trialboot.verification.accepted_loss_store import expire_accepted_losses, store_losses
@@ -70,6 +72,14 @@ def is_baseline_outdated_by_new_cni(
 ) -> bool:
     """Return whether the baseline's CNI has been replaced, and the operator has pinned nothing."""
     return isinstance(baseline, Baseline) and not amendments.pin and is_cni_replaced(baseline, cni)
+
+
+def does_baseline_precede_package_run(host: Host, baseline: Baseline | Unknown | None) -> bool:
+    """Return whether packages may have changed this running node since its baseline."""
+    if not isinstance(baseline, Baseline):
+        return False
+    journal = empty_if_unknown(JOURNAL.load(host) or ())
+    return has_package_run_followed_baseline(journal, baseline, host.boot_id())
 
 
 def repair_baseline_records(host: Host) -> None:
@@ -150,6 +160,10 @@ def _store_old_faults(
     if faults is None:
         OLD_FAULTS.remove(host)
         return
+    if does_baseline_precede_package_run(host, newest):  # a package's damage is never old
+        old = OLD_FAULTS.load(host)
+        if not (isinstance(old, PreexistingFaults) and faults.issubset(old.subjects)):
+            return
     proof = PROOF.load(host)
     if isinstance(proof, ProofResult):
         faults |= {one.target for one in proof.reaches if not one.reached}

@@ -22,7 +22,7 @@ from trialboot.core.checks.compare_with_baseline import (
     compare_with_baseline,
 )
 from trialboot.core.checks.failed_earlier_in_boot import BrokenItem
-from trialboot.core.checks.failed_work import judge_if_work_fails
+from trialboot.core.checks.failed_work import judge_if_work_fails, mark_broken_network_as_clear
 from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
 from trialboot.core.checks.network.baseline_comparison import has_cni_changed
 from trialboot.core.checks.network.crash_loops import StartingAgent, mark_crash_loops
@@ -94,6 +94,7 @@ class BootExpectations:
 
     STORED_AS: ClassVar[str] = "Baseline"
     STORED_KEYS: ClassVar[dict[str, str]] = {"baseline": "contract"}
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"follows_package_run"})
 
     baseline: Baseline | Unknown | None
     """Unknown if it is lost, and then no boot is sound. None if nothing was learned yet."""
@@ -118,6 +119,8 @@ class BootExpectations:
     """The faults that may lie elsewhere, if this boot follows a first inconclusive failure."""
     usual_seconds: float = 0.0
     """How long the last sound trial needed for its verdict."""
+    follows_package_run: bool = False
+    """Packages have changed since the baseline was learned, so every loss counts."""
 
     @property
     def known_baseline(self) -> Baseline | None:
@@ -218,6 +221,7 @@ class SampleJudge:
             self.failures,
             on_trial=expectations.on_trial,
             passed=expectations.passed,
+            follows_package_run=expectations.follows_package_run,
         )
         learned = tuple(
             mark_items_as_not_tested(check, expectations.old_faults) for check in learned
@@ -235,6 +239,8 @@ class SampleJudge:
             checks = mark_crash_loops(checks, reading.starting, reading.seen, reading.at)
         others = mark_pods_and_resources_as_awaited(checks)
         checks += mark_ping_loss_as_clear_failure(reading.slow, others, reading.absent)
+        if not self._expectations.on_trial:
+            checks = mark_broken_network_as_clear(checks)
         refusals = find_refusals_of_missing_programs(checks, reading.seen.cni)
         sample = SampledChecks(at=reading.at, checks=checks, refusals=refusals)
         self._samples = [*self._samples, sample][-self._most :]

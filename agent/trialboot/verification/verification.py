@@ -37,6 +37,7 @@ from trialboot.records.earlier_verification_records import SETTLED
 from trialboot.verification.api_server_poll import ClusterPoller
 from trialboot.verification.baseline_amendments import read_baseline_amendments
 from trialboot.verification.baseline_store import (
+    does_baseline_precede_package_run,
     is_baseline_outdated_by_new_cni,
     load_newest_baseline,
     load_preexisting_faults,
@@ -105,6 +106,7 @@ def read_boot_expectations(host: Host, config: Config) -> BootExpectations:
         if _follows_inconclusive_failure(trial)
         else frozenset(),
         usual_seconds=settled if isinstance(settled, float) else 0.0,
+        follows_package_run=does_baseline_precede_package_run(host, baseline),
     )
 
 
@@ -154,7 +156,7 @@ def verify_this_boot(
         config,
         expectations.before,
         old_faults=expectations.old_faults,
-        on_trial=expectations.on_trial,
+        on_trial=expectations.on_trial or expectations.follows_package_run,
     )
     most = min(count_deciding_samples(config.verify), MAX_READINGS)
     readings: deque[SampleReadings] = deque(maxlen=most)

@@ -28,7 +28,11 @@ from trialboot.report.verification_progress import (
     write_verification_progress,
 )
 from trialboot.verification import baseline_store, verification
-from trialboot.verification.judge_samples import SampleWithoutVerdict, VerdictInputs
+from trialboot.verification.judge_samples import (
+    BootExpectations,
+    SampleWithoutVerdict,
+    VerdictInputs,
+)
 from trialboot.verification.kernel_log_errors import remember_errors_if_sound
 from trialboot.verification.sample import take_host_sample
 from trialboot.workers import service
@@ -60,12 +64,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     objects = read_bpf_objects(host)
     with_headroom = add_notes_on_bpf_verifier_limit(judgement, objects)
     verdict_records.JUDGEMENT.save(host, with_headroom)
-    service.save_if_possible(
-        lambda: _learn_baseline_or_store_why_not(host, judgement, observation)
-    )
-    service.save_if_possible(
-        lambda: baseline_store.store_reached_targets_if_sound(host, judgement)
-    )
+    _store_what_was_learned(host, expectations, judgement, observation)
     if (
         expectations.on_trial
         and not expectations.before
@@ -96,6 +95,28 @@ def report_progress(host: Host, pending: SampleWithoutVerdict) -> None:
     }
     with suppress(OSError):  # on a full disk it is still in the journal
         write_verification_progress(host, VerifyProgress(sample.at, deadline, checks))
+
+
+def _store_what_was_learned(
+    host: Host, expectations: BootExpectations, judgement: Judgement, observation: NodeSample
+) -> None:
+    """Store the baseline and the pings' answers, unless a package run has begun meanwhile.
+
+    A sound verdict may then have only noted what a package has just removed.
+    """
+    is_lenient = (
+        judgement.verdict.outcome is Outcome.SOUND and not expectations.follows_package_run
+    )
+    if is_lenient and baseline_store.does_baseline_precede_package_run(
+        host, expectations.baseline
+    ):
+        return
+    service.save_if_possible(
+        lambda: _learn_baseline_or_store_why_not(host, judgement, observation)
+    )
+    service.save_if_possible(
+        lambda: baseline_store.store_reached_targets_if_sound(host, judgement)
+    )
 
 
 def _learn_baseline_or_store_why_not(

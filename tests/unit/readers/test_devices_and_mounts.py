@@ -121,7 +121,9 @@ def test_mounts_are_read_from_pid_1(tmp_path: Path) -> None:
     )
 
 
-def test_mount_is_expected_at_boot_only_if_a_systemd_target_pulls_it_in(tmp_path: Path) -> None:
+def test_mount_is_expected_only_if_a_target_or_an_enabled_service_pulls_it_in(
+    tmp_path: Path,
+) -> None:
     files = {
         f"{GENERATED}/data.mount": "[Mount]\nWhere=/data\nOptions=ro,nofail",
         f"{GENERATED}/local-fs.target.wants/data.mount": f"-> {GENERATED}/data.mount",
@@ -135,10 +137,14 @@ def test_mount_is_expected_at_boot_only_if_a_systemd_target_pulls_it_in(tmp_path
         "usr/lib/systemd/system/srv.mount": "[Mount]\n# Where=/old\nWhere = /srv/100%%/",
         "etc/systemd/system/multi-user.target.requires/srv.mount": "-> lib/srv.mount",
         "etc/systemd/system/backup.service.wants/noauto.mount": f"-> {GENERATED}/noauto.mount",
+        "etc/systemd/system/multi-user.target.wants/k3s.service": "-> lib/k3s.service",
+        f"{GENERATED}/var-lib-rancher.mount": "[Mount]\nWhere=/var/lib/rancher",
+        f"{GENERATED}/k3s.service.requires/var-lib-rancher.mount": "-> var-lib-rancher.mount",
     }
     assert state_of(tmp_path, files).boot_mounts == (
         BootMount(place="/data", options=("ro", "nofail")),
         BootMount(place="/srv/100%"),
+        BootMount(place="/var/lib/rancher"),
     )
 
 

@@ -75,11 +75,13 @@ def compare_with_baseline(
     *,
     on_trial: bool,
     passed: Collection[str] = (),
+    follows_package_run: bool = False,
 ) -> tuple[tuple[Check, ...], tuple[BrokenItem, ...]]:
     """Compare a sample with the baseline.
 
     Also return what has failed in this boot and has not been seen intact since. `failures` is that
-    result for the previous sample. What the `passed` checks lack was removed from a running node.
+    result for the previous sample. What the `passed` checks lack was removed from a running node,
+    and is only noted, unless the sample `follows_package_run`.
     """
     case = build_comparison_context(
         with_node_ready_item_if_unready(baseline, seen.cluster) if on_trial else baseline,
@@ -97,7 +99,9 @@ def compare_with_baseline(
         removed=list_removed_agents(baseline, seen.cluster),
         blocked=list_blocked_agents(seen.cluster),
     )
-    strict = {name for name in CheckName if on_trial and name not in passed}
+    strict = {
+        name for name in CheckName if follows_package_run or (on_trial and name not in passed)
+    }
     for_policy = replace(case, on_trial=CheckName.POLICY in strict)
     policy = [check_network_policy(for_policy, seen.enforcers)] if case.baseline.policies else []
     checks = (*build_network_checks(case), agents, *policy)

@@ -27,6 +27,10 @@ _ERROR_FIELDS: Final = ("error=", "err=")
 
 FELIX_EXIT: Final = re.compile(r"\[(?:FATAL|PANIC)\]\[(\d+)\] felix/")
 """The last words of Calico's felix, with its process id. runit restarts it in its container."""
+GO_PANIC: Final = re.compile(r"(?:panic|fatal error): (?P<is_logged>\(\*logrus\.Entry\))?")
+"""How Go's runtime begins its last words. It also repeats a panic that the logger has written."""
+FELIX_FRAME: Final = re.compile(r"github\.com/projectcalico/(?:calico/)?felix/")
+"""A frame of a stack trace that shows which of the container's programs has panicked."""
 FELIX_WAITS: Final = re.compile(r"typha|config changed", re.IGNORECASE)
 """Exits of felix that the cluster causes."""
 RKE2_KUBELET_EXIT: Final = "Kubelet exited: "

@@ -3,7 +3,7 @@
 import errno
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
@@ -11,7 +11,13 @@ from typing import Final, NamedTuple
 
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS
 from trialboot.core.sample.cni_profiles import REFUSAL
-from trialboot.core.sample.exit_errors_in_logs import FELIX_EXIT, FELIX_WAITS, find_exit_error
+from trialboot.core.sample.exit_errors_in_logs import (
+    FELIX_EXIT,
+    FELIX_FRAME,
+    FELIX_WAITS,
+    GO_PANIC,
+    find_exit_error,
+)
 from trialboot.core.sample.kernel_refusals import (
     RepeatedKernelRefusal,
     extract_refusal_quote,
@@ -99,18 +105,30 @@ def read_felix_exits(
 
 def _parse_felix_exits(text: str, boot: BootTimeSpan) -> FelixExits | None:
     """Count each process once, by its first fatal line: that is the cause of the others."""
-    by_pid: dict[str, tuple[float, str]] = {}
-    for line in text.split("\n"):
-        if found := FELIX_EXIT.search(line):
-            at, words = _parse_log_line(line)
-            if at is not None and boot.includes(at):
-                by_pid.setdefault(found[1], (at, words))
-    exits = [(at, words) for at, words in by_pid.values() if not FELIX_WAITS.search(words)]
+    by_process: dict[str, tuple[float, str]] = {}
+    for process, line in _find_last_words_of_felix(text):
+        at, words = _parse_log_line(line)
+        if at is not None and boot.includes(at):
+            by_process.setdefault(process, (at, words))
+    exits = [(at, words) for at, words in by_process.values() if not FELIX_WAITS.search(words)]
     if not exits:
         return None
     at, words = exits[-1]
     error = sanitize_line(find_exit_error([words], has_ended=True))
     return FelixExits(number=len(exits), ago=boot.now - at, error=error)
+
+
+def _find_last_words_of_felix(text: str) -> Iterator[tuple[str, str]]:
+    """Yield each fatal line with its process id. A plain panic has none, so its line stands in."""
+    panic = ""
+    for line in text.split("\n"):
+        if found := FELIX_EXIT.search(line):
+            yield found[1], line
+        elif GO_PANIC.search(line) and (begun := GO_PANIC.match(_parse_log_line(line)[1])):
+            panic = "" if begun["is_logged"] else line
+        elif panic and FELIX_FRAME.search(line):
+            yield panic, panic
+            panic = ""
 
 
 def _read_log_tail(host: Host, path: str, most: int = _TAIL) -> bytes:

@@ -36,7 +36,11 @@ from trialboot.core.baseline.baseline import (
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.checks.cluster_checks import with_causes_of_back_offs
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
-from trialboot.core.checks.failed_work import judge_if_work_fails, list_failed_work
+from trialboot.core.checks.failed_work import (
+    judge_if_work_fails,
+    list_failed_work,
+    mark_broken_network_as_clear,
+)
 from trialboot.core.checks.network.gateway_and_api_server import (
     list_faults_local_to_node,
     list_subjects_awaiting_api_server,
@@ -371,6 +375,25 @@ def test_only_failed_work_that_came_with_the_boot_breaks_the_node(checks, more, 
 )
 def test_early_verdict_for_another_fault_gives_the_cni_its_time(other, passed):
     assert judge((AGENT, other), until=180, passed=passed) is None
+
+
+ROUTES = Check(name="routes", answer=CheckAnswer.FAIL, broken=("route: a",))
+PINGS = replace(ROUTES, name="proof", broken=("api", "dns"), stops_work=("api",))
+RUNS = Check(name="agents", answer=CheckAnswer.PASS)
+
+
+@pytest.mark.parametrize(
+    ("checks", "clear"),
+    [
+        ((ROUTES, PINGS, RUNS), {"route: a", "api"}),
+        ((ROUTES, PINGS, replace(AGENT, name="mounts")), {"route: a", "api"}),
+        ((replace(ROUTES, answer=CheckAnswer.NO_VERDICT), PINGS), {"api"}),
+        ((ROUTES, PINGS, AGENT), set()),
+        ((ROUTES, replace(PINGS, stops_work=()), replace(AGENT, name="mounts")), set()),
+    ],
+)
+def test_network_of_a_running_node_is_clearly_broken_if_its_work_fails(checks, clear):
+    assert {one for x in mark_broken_network_as_clear(checks) for one in x.clear} == clear
 
 
 def test_visible_work_extends_that_time():

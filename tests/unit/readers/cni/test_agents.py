@@ -415,3 +415,16 @@ def test_exits_of_felix_are_counted_across_its_long_starts(node: Node) -> None:
 def test_other_errors_in_the_container_of_felix_are_no_restart(node: Node, line: str) -> None:
     agent = calico(node, line)
     assert (agent.age, agent.restarts, agent.error) == (500, 0, "")
+
+
+def go_panic(at: str, program: str, words: str = "runtime error: index out of range") -> str:
+    frames = (f"github.com/projectcalico/calico/{program}/{name}()" for name in ("a.B", "c.D"))
+    lines = (f"panic: {words}", "", "goroutine 1 [running]:", *frames)
+    return "".join(f"2024-05-01T09:{at}Z stderr F {line}\n" for line in lines)
+
+
+def test_plain_go_panics_of_felix_count_as_exits(node) -> None:
+    logged = felix_exit(61, "59:10") + go_panic("59:10", "felix", "(*logrus.Entry) 0xc0004")
+    others = go_panic("59:20", "confd") + felix_exit(62, "59:21", "felix/a.go 1: panic: x", "INFO")
+    agent = calico(node, others + logged + go_panic("59:30", "felix") + go_panic("59:58", "felix"))
+    assert (agent.restarts, agent.error) == (3, "panic: runtime error: index out of range")

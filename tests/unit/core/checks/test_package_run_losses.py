@@ -1,0 +1,42 @@
+"""Which package runs make the checks of a running node strict."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.checks.samples import baseline
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
+from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.timestamp import Timestamp
+
+RUN = Transaction(
+    key="1",
+    manager="apt",
+    boot="here",
+    opened_at=1000,
+    closed_at=1600,
+    time=Timestamp("2026-01-01T06:00:00Z"),
+    state=PackageRunState.CLOSED,
+    changed=1,
+    settled=True,
+)
+
+
+@pytest.mark.parametrize(
+    ("run", "learned", "is_strict"),
+    [
+        (RUN, "05:59:00", True),
+        (RUN, "06:14:59", True),
+        (RUN, "06:15:00", False),
+        (replace(RUN, closed_at=None), "06:05:00", False),
+        (replace(RUN, closed_at=None, state=PackageRunState.OPEN), "09:00:00", True),
+        (replace(RUN, boot="earlier"), "05:59:00", False),
+        (replace(RUN, changed=None), "05:59:00", False),
+        (replace(RUN, changed=None, settled=False), "05:59:00", True),
+        (replace(RUN, changes=Unknown("no database")), "05:59:00", True),
+    ],
+)
+def test_run_counts_until_a_baseline_is_learned_five_minutes_after_it(run, learned, is_strict):
+    newest = replace(baseline(), learned_at=Timestamp(f"2026-01-01T{learned}Z"))
+    assert has_package_run_followed_baseline((run,), newest, "here") is is_strict

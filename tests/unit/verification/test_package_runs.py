@@ -1,0 +1,104 @@
+"""What a package run has lost counts until it is back, and never enters the baseline."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.checks.cluster_views import view
+from tests.unit.core.checks.nodes import agent, cni
+from tests.unit.core.checks.samples import route
+from tests.unit.core.trial.samples import GOOD
+from tests.unit.verification.simulated_node import APP, K3S, PROXY, Moment, learned
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.pings import PingGroup
+from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.verdict import does_work_fail, has_own_loss
+from trialboot.features.bundle.replay import replay_bundle
+from trialboot.records.package_records import JOURNAL
+
+STATIC = K3S.plus(routes=(route("10.9.0.0/16"),))
+WITH_GPU = Moment(replace(STATIC, cluster=view(PROXY, APP, gpus=1)))
+NO_GPU = Moment(STATIC)
+NO_ROUTE = Moment(replace(K3S, cluster=WITH_GPU.node.cluster))
+
+
+def run_packages(node):
+    node.host = replace(node.host, now=node.clock.now)
+    run = Transaction(
+        key="1",
+        manager="apt",
+        boot=node.trial.boot,
+        opened_at=node.clock.seconds,
+        time=node.host.timestamp(),
+        state=PackageRunState.CLOSED,
+        changes=Unknown("not read"),
+    )
+    JOURNAL.save(node.host, (run,))
+
+
+def test_loss_counts_until_it_is_back(tmp_path):
+    node = learned(tmp_path, WITH_GPU)
+    run_packages(node)
+    for _ in range(3):
+        verdict = node.verify(NO_GPU)
+        assert (has_own_loss(verdict), does_work_fail(verdict)) == (True, False)
+    assert replay_bundle(node.last_bundle()).reasons == verdict.reasons
+    assert node.verify(WITH_GPU).outcome == "sound"
+    assert node.verify(NO_GPU).outcome == "sound", "somebody has removed it"
+
+
+def test_loss_soon_after_a_sound_verdict_is_still_the_runs(tmp_path):
+    node = learned(tmp_path, WITH_GPU)
+    run_packages(node)
+    assert [node.verify(shows).outcome for shows in (WITH_GPU, NO_GPU)] == ["sound", "worse"]
+
+
+def test_run_that_begins_during_a_verification_teaches_nothing(tmp_path):
+    node = learned(tmp_path, WITH_GPU)
+
+    def shows(_seconds):
+        run_packages(node)
+        return NO_GPU
+
+    assert [node.verify(one).outcome for one in (shows, NO_GPU)] == ["sound", "worse"]
+
+
+@pytest.mark.parametrize(("is_older", "outcome"), [(True, "sound"), (False, "worse")])
+def test_next_boot_excuses_only_a_fault_from_before_the_run(tmp_path, is_older, outcome):
+    node = learned(tmp_path, WITH_GPU)
+    node.verify(NO_ROUTE if is_older else WITH_GPU)
+    run_packages(node)
+    node.verify(NO_ROUTE)
+    node.boot(GOOD)
+    assert node.verify(NO_ROUTE).outcome == outcome
+
+
+NO_PEERS = K3S.less("routes", "* dev flannel.1 *")
+
+
+@pytest.mark.parametrize(
+    ("shows", "cause", "is_quick"),
+    [
+        (Moment(NO_PEERS, silent=(PingGroup.EGRESS,)), "route", True),
+        (Moment(K3S.with_sysctl("net.ipv4.ip_forward", "0")), "ip_forward", True),
+        (Moment(NO_PEERS, silent=(PingGroup.DNS,)), "route", False),
+        (
+            Moment(
+                replace(NO_PEERS, cni=cni("flannel", agent("k3s-agent", age=5.0))),
+                silent=(PingGroup.EGRESS,),
+            ),
+            "route",
+            False,
+        ),
+    ],
+    ids=["routes", "forwarding", "it may work", "its agent has just started"],
+)
+def test_dead_network_of_a_running_node_has_its_verdict_after_two_minutes(
+    tmp_path, shows, cause, is_quick
+):
+    node = learned(tmp_path)
+    began = node.clock.seconds
+    verdict = node.verify(shows)
+    assert cause in verdict.reasons[0]
+    assert (node.clock.seconds - began == 120) is is_quick
+    assert does_work_fail(verdict) is (PingGroup.DNS not in shows.silent)
