@@ -85,12 +85,6 @@ def names_of_broken_items(checks: Iterable[Check]) -> set[str]:
     return {subject for check in failed for subject in check.broken or (check.name,)}
 
 
-def lacks_only_manual_setup(checks: Sequence[Check]) -> bool:
-    """Return whether a node lacks only what any reboot loses, and its pings were judged too."""
-    rest = [check for check in checks if not check.is_runtime_only]
-    return not names_of_broken_items(rest) and any(check.name == CheckName.PROOF for check in rest)
-
-
 class BrokenItemFinding(NamedTuple):
     """One baseline item that does not hold: its subject, and the sentence about it."""
 

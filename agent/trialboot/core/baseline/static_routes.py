@@ -2,6 +2,9 @@
 
 Both have a gateway and the protocol «boot». If unsure, a route leads to another node, so that a
 node which leaves the cluster raises no alarm.
+
+A route is the operator's if the host has no CNI, if its destination is not shaped like this node's
+pod subnet, or if that subnet is not known and the route uses the default gateway.
 """
 
 from collections.abc import Collection

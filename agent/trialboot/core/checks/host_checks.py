@@ -2,6 +2,7 @@
 
 A driver, mount or member that a boot lacks from its start fails that boot. One that is removed
 later is a note, and the next baseline no longer has the line. A pinned line always fails.
+After a package run, each loss counts as it does in a boot.
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence

@@ -2,6 +2,9 @@
 
 Its message does not matter. But most agents also exit while the API server is down, and then wait
 in the kubelet's back-off, so the runs of an outage do not count.
+
+An agent keeps exiting if it is down two minutes or more after its first start, and has been
+restarted three times, twice of them while the API server answered.
 """
 
 from collections.abc import Iterator, Sequence

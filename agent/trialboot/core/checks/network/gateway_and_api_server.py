@@ -2,7 +2,8 @@
 
 A silent gateway may be down itself, if the node still reaches the API server. A silent API server
 may be down too. If it answered just before the reboot, the node goes back and compares; otherwise
-the verdict is unsure.
+the verdict is unsure. A host in observe mode sets no cordon that would show this, so it records
+worse if the server has known the node.
 """
 
 from collections.abc import Collection, Iterator, Sequence

@@ -2,6 +2,9 @@
 
 A card that is still in the machine was not replaced, and one that was there before is only a
 fallback. A card that has lost its driver has no link either: the check of devices fails that.
+
+The same job means that an uplink has the former address and default route, a port is in the same
+bond or bridge, and any other card has all the former routes.
 """
 
 from collections.abc import Iterable, Sequence

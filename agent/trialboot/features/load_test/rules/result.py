@@ -3,6 +3,9 @@
 An object is evidence only if the same loader could load it on the kernel that it was kept on, and
 only a program that the kernel's verifier refuses counts as refused. Any other failure is
 `Unknown(why)`, so that a healthy kernel is never blamed.
+
+A refusal fails no trial if the CNI has changed or is seen to work in spite of it, or if the object
+was compiled on the node and the kernel is older than before.
 """
 
 import re
