@@ -4,6 +4,7 @@ from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from trialboot.core.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.board import Board, NodeObjectFacts
 from trialboot.core.rollout.board_entries import Entry, Failed
 from trialboot.core.timestamp import Timestamp
@@ -43,6 +44,8 @@ class Api:
     """The kinds of waiting nodes that have nothing to write on the board as it is."""
     members: dict["Member", None] = field(default_factory=dict)
     """The nodes that are up."""
+    read_volumes: Callable[..., tuple[ReplicatedVolume, ...]] = lambda _node, **_: ()
+    """As `read_replicated_volumes`, with a node's name and `is_repair`."""
 
     def write(self, node: str, entry: Entry | None) -> bool:
         """Store a node's entry; return whether it has changed."""

@@ -53,6 +53,8 @@ class Host:
     is_drained: bool = False
     pool: str = ""
     pods: list[Pod] = field(default_factory=list)
+    agent_since: float | None = None
+    """When the storage's agent started here; None while it has none."""
     has_load: bool = True
     """As its last verification was told."""
     observed: tuple[object, SoakObservation] | None = None

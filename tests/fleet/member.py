@@ -15,6 +15,7 @@ from tests.fleet.node import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
 from trialboot.core.remembered_pods import KnownWorkloads, list_application_results
+from trialboot.core.replicated_volumes import find_needed_volumes
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     wanted_update_as_named_on_board,
@@ -153,6 +154,10 @@ class Member(Node):
 
     def may_reboot(self, *, reserve: bool = False) -> bool:
         if not (candidate_if_armed(self.trial) or self.trial.wants_reboot):
+            return False
+        is_repair = bool(self.trial.wants_reboot or self.trial.broken)
+        volumes = self._api.read_volumes(self.name, is_repair=is_repair)
+        if find_needed_volumes(volumes, self.name, is_repair=is_repair):
             return False
         kind, now = self._kind(), self._agenda.seconds
         if self._api.refused.get(kind, 0.0) > now:

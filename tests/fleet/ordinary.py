@@ -23,7 +23,7 @@ from tests.fleet.worlds import Bug, Layout, World, draw_layout
 from trialboot.core.rollout.board_entries import Failed
 from trialboot.core.status_enums import BoardAnswer
 
-LAWS: Final = ("bound", "losses", "repair", "progress", "person", "resets", "quorum")
+LAWS: Final = ("bound", "losses", "repair", "progress", "person", "resets", "quorum", "replica")
 _SIZES: Final = (*3 * (1, 2, 3, 3, 3, 4, 5, 6, 6, 8), 9, 9, 12, 12, 21)
 
 
@@ -33,10 +33,23 @@ class Result:
     excuses: list[str] = field(default_factory=list)
     rollouts: Counter[tuple[str, bool]] = field(default_factory=Counter)
     """The good rollouts by their trouble, and by whether applications caused a rollback."""
+    has_storage: bool = False
     cpu_seconds: float = 0.0
 
 
 def draw_ordinary_layout(seed: int, *, is_late: bool = False) -> Layout:
+    """Draw a layout. Half of the clusters get Longhorn, and some a bug that hits it."""
+    dice = random.Random(f"storage {seed}")  # noqa: S311  it is no secret
+    layout = draw_layout_without_storage(seed, is_late=is_late)
+    if layout.nodes == 1 or dice.random() < 1 / 2:
+        return layout
+    bug = layout.bug
+    if not is_late and dice.random() < 1 / 3:
+        bug = Bug(Fault.STORAGE_AGENT, only_in_zone=bug.only_in_zone, chance=bug.chance)
+    return replace(layout, bug=bug, has_storage=True)
+
+
+def draw_layout_without_storage(seed: int, *, is_late: bool = False) -> Layout:
     dice = random.Random(f"ordinary {seed}")  # noqa: S311  it is no secret
     layout, nodes = draw_layout(seed, is_late=is_late), dice.choice(_SIZES)
     bug, zone = layout.bug, dice.choice((0, nodes // 3, nodes // 2))
@@ -160,7 +173,7 @@ class OrdinaryWorld(World):
         return is_failed or node.poll().permission.answer is BoardAnswer.FAILED
 
     def play(self) -> Result:
-        result = Result(self.find_broken_laws())
+        result = Result(self.find_broken_laws(), has_storage=self.layout.has_storage)
         mishaps = {self.layout.accident, *self._mishaps}
         if self._stopped and len(mishaps - {"", "bad release", "bad deployment"}) > 1:
             self.excuses.add("two unrelated mishaps stopped a good kernel until the next one")
@@ -190,6 +203,7 @@ def play_world(seed: int, *, is_late: bool = False) -> Result:
 def summarize_results(results: Sequence[Result]) -> Iterator[str]:
     """Yield the worlds that break each law or need each excuse, and the needless rollbacks."""
     laws = Counter(law.partition(":")[0] for result in results for law in result.laws)
+    yield f"{sum(result.has_storage for result in results):6} have replicated volumes"
     for law in LAWS:
         yield f"{laws[law]:6} break the law: {law}"
     by_hand = sum(any("a person " in one for one in result.excuses) for result in results)

@@ -13,6 +13,7 @@ from tests.fleet.pods import CRASHES, NO_SECRET, SEALED, Pod
 from tests.unit.core.checks.cluster_views import view
 from trialboot.cluster.read_node_and_pods import (
     parse_never_restarting_pods,
+    parse_node_agents,
     parse_pods_that_should_run,
 )
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
@@ -21,6 +22,7 @@ from trialboot.core.timestamp import to_timestamp
 Body = dict[str, Any]
 _BEGIN: Final = Clock().now()
 _READY_AFTER: Final = 90.0
+_ASKED_FOR: Final = {"f:containers": {'k:{"name":"main"}': {}}}
 _TEMPLATE_LABELS: Final = {
     "ReplicaSet": "pod-template-hash",
     "Rollout": "rollouts-pod-template-hash",
@@ -81,12 +83,26 @@ def show_pod(pod: Pod, seconds: float) -> Shown:
 
 
 @lru_cache(4096)
-def view_of_pods(pods: tuple[Shown, ...]) -> ClusterView:
-    """Return what `read_node_and_pods` makes of these pods."""
+def view_of_pods(pods: tuple[Shown, ...], agent_since: float | None = None) -> ClusterView:
+    """Return what `read_node_and_pods` makes of these pods, and of the storage's agent."""
     parsed = [_parse(one) for one in pods]
     lasting = [pod for found, _ in parsed for pod in found]
     tasks = () if lasting else tuple(pod for _, found in parsed for pod in found)
-    return replace(view(*lasting), tasks=tasks)
+    agents = [] if agent_since is None else [build_agent(agent_since)]
+    return replace(view(*lasting), tasks=tasks, agents=parse_node_agents({"items": agents}, "me"))
+
+
+def build_agent(since: float) -> Body:
+    """Return a running Pod with the shape of Longhorn's instance manager."""
+    owner = {"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager", "name": "manager"}
+    metadata = {"namespace": "longhorn-system", "name": "manager", "ownerReferences": [owner]}
+    containers = [{"name": "main", "image": "manager:1"}]
+    ready = [{"type": "Ready", "status": "True"}]
+    return {
+        "metadata": metadata | {"labels": {"longhorn.io/node": "me"}},
+        "spec": {"nodeName": "me", "restartPolicy": "Never", "containers": containers},
+        "status": {"phase": "Running", "startTime": _stamp(since), "conditions": ready},
+    }
 
 
 @lru_cache(4096)
@@ -115,14 +131,15 @@ def build_pod(pod: Shown) -> Body:
             ("containers", "containerStatuses"),
             ("initContainers", "initContainerStatuses"),
         )[pod.proxy % 2]
-        proxy = {"name": "istio-proxy", "image": f"proxyv2:1.{pod.proxy}"}
+        proxy = {"name": "proxy", "image": f"proxyv2:1.{pod.proxy}"}
         spec[key] = [
             *spec.get(key, ()),
             proxy | {"restartPolicy": "Always"} if pod.proxy % 2 else proxy,
         ]
-        runs = {"name": "istio-proxy", "state": {"running": {}}, "restartCount": 0}
+        runs = {"name": "proxy", "state": {"running": {}}, "restartCount": 0}
         status[statuses] = [*status.get(statuses, ()), runs]
     metadata = {"namespace": "ns", "name": name, "uid": name, "ownerReferences": [owner]}
+    metadata["managedFields"] = [{"fieldsV1": {"f:spec": _ASKED_FOR}}]
     return {
         "metadata": metadata | {"labels": {label: template} if label else {}},
         "spec": spec,

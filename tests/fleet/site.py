@@ -365,7 +365,7 @@ class Site:
         """Remember a host's applications, as each verification does."""
         node, pods = host.node, tuple(show_pod(pod, self.agenda.seconds) for pod in host.pods)
         if isinstance(node, Member):
-            node.learns(view_of_pods(pods) if host.is_in_service else None)
+            node.learns(view_of_pods(pods, host.agent_since) if host.is_in_service else None)
 
     def _observe_soak(self, host: Host) -> SoakObservation:
         """Judge a soak as `judge_soak` does, but with the applications' records in memory."""
@@ -385,11 +385,12 @@ class Site:
             else (seconds - pod.bound >= START_SECONDS, seconds - pod.started >= 6 * HOUR)
             for pod in host.pods
         ]
-        inputs = (pods, ages, usual, node.baseline, seen)
+        has_agent = host.agent_since is not None and seconds - host.agent_since >= START_SECONDS
+        inputs = (pods, ages, has_agent, usual, node.baseline, seen)
         if host.observed is None or host.observed[0] != inputs:
             now = self.agenda.timestamp()
             found = check_workloads_during_soak(
-                view_of_pods(pods),
+                view_of_pods(pods, host.agent_since),
                 node.baseline,
                 usual=usual,
                 ignored=self.ignored,
@@ -397,5 +398,5 @@ class Site:
                 now=now,
                 booted=node.booted,
             )
-            host.observed = inputs, replace(found, trouble=seen.trouble)
+            host.observed = inputs, replace(found, trouble=seen.trouble or found.trouble)
         return host.observed[1]

@@ -19,6 +19,7 @@ from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Site
+from tests.fleet.storage import Storage, Volume, draw_volumes
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.trial.how_boots_ended import BootEndKind
 from trialboot.features.fleet.rules.unhealthy_in_soak import describe_soak_trouble
@@ -78,6 +79,8 @@ class Layout:
     """What the good kernel's first trial meets."""
     has_keys: bool = True
     """The board has `budget` and `servers_wait`."""
+    has_storage: bool = False
+    """Longhorn runs on all hosts."""
     seed: int = 1
 
     @property
@@ -142,6 +145,9 @@ class World(Site):
             like = "zone" if is_apart else f"kind {number % layout.kinds}"
             self.add_host(self.updates[0], like, is_server=number < layout.servers, has_load=False)
         self.deploy_applications()
+        self.taken_replica = ""
+        """Which last good replica a reboot has taken, although it had asked."""
+        self.storage = Storage(self, self.draw_volumes()) if layout.has_storage else None
         self._zone = set(self.hosts[first:])
         self.agenda.run_for(HOUR)
         self.on_trial, self.on_boot = self._begin_trial, self._plan_end
@@ -151,6 +157,37 @@ class World(Site):
     def deploy_applications(self) -> None:
         for host in self.hosts:
             self.deploy_usual_load(host)
+
+    def draw_volumes(self) -> list[Volume]:
+        dice = random.Random(f"volumes {self.layout.seed}")  # noqa: S311  it is no secret
+        return draw_volumes(self.hosts, dice)
+
+    def drain(self, host: Host) -> list[Pod]:
+        self._check_last_replicas(host, has_asked=True)
+        left = super().drain(host)
+        if self.storage:
+            self.storage.end_agent(host)
+        return left
+
+    def reboot_at_rest(self, host: Host) -> None:
+        if host.is_at_rest:
+            has_asked = host.is_server or self.layout.rebooter is not Rebooter.WEEKLY
+            self._check_last_replicas(host, has_asked=has_asked)
+        super().reboot_at_rest(host)
+
+    def _check_last_replicas(self, host: Host, *, has_asked: bool) -> None:
+        for name in self.storage.list_last_replicas(host) if self.storage else ():
+            if has_asked:
+                self.taken_replica = f"{host.name} takes the last good replica of {name}"
+            else:
+                self.excuses.add("a reboot that did not ask took a last good replica")
+
+    def _check_agent(self, host: Host) -> None:
+        """Find out whether anybody knows that a kernel has left a host without its agent."""
+        reports = self.api.board.reports_by(host.name)
+        if not (host.node.trial.wants_reboot or any(map(describe_soak_trouble, reports))):
+            self.note(host.name, "leaves its agent dead")
+            self.left_broken = f"the agent stays dead on {host.name}, unreported"
 
     def run_bad_kernels(self) -> None:
         for number in range(self.layout.bad_kernels):
@@ -222,6 +259,8 @@ class World(Site):
             accidents.ACCIDENTS[name](self, host)
 
     def _plan_end(self, host: Host) -> None:
+        if host.runs.fault is Fault.STORAGE_AGENT:
+            self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_agent, host))
         if host.runs.ends_after:
             self.in_this_boot(host, host.runs.ends_after, partial(self._end, host))
 
@@ -349,4 +388,5 @@ class World(Site):
         if self.most_resets > 2 and not bug.is_late:
             laws.append(f"resets: a host needs {self.most_resets} to leave a kernel that hangs")
         laws += [f"repair: {self.left_broken}"] * bool(self.left_broken)
+        laws += [f"replica: {self.taken_replica}"] * bool(self.taken_replica)
         return [*laws, *self.find_broken_law_of_losses()]
