@@ -44,8 +44,8 @@ def judge_soak(
     except ConfigError:  # the verification reports it
         ignored = ()
     soak_baseline = _load_or_create_baseline(host, fingerprint, ignored)
-    if is_new and soak_baseline.passed:
-        soak_baseline = replace(soak_baseline, passed=())
+    if is_new and (soak_baseline.passed or soak_baseline.passed_agents):
+        soak_baseline = replace(soak_baseline, passed=(), passed_agents=())
         _BASELINE.save(host, soak_baseline)
     seen = check_workloads_during_soak(
         view,

@@ -58,7 +58,8 @@ class SoakObservation:
     is_vacant: bool = False
     """No application works here, and none usually does."""
     working: tuple[str, ...] = ()
-    """The digests of the applications that work or are steady, and the names of working agents."""
+    """The digests of the applications that work, and of those that are steady."""
+    working_agents: tuple[str, ...] = ()
     failing: tuple[FailingApplication, ...] = ()
     failed_before: tuple[FailingApplication, ...] = ()
     """Those that also failed on this node before the update. That usually excuses them."""

@@ -42,19 +42,28 @@ _MAX_PASSED: Final = 512
 class SoakBaseline:
     """What the baseline held when the soak began. Later baselines forget what is lost."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"passed"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"passed", "passed_agents"})
 
     fingerprint: Fingerprint
     workloads: tuple[BaselineWorkload, ...] = ()
     resources: tuple[ExtendedResource, ...] = ()
     passed: tuple[str, ...] = ()
-    """The digests of applications and names of agents that worked here after the soak's time."""
+    """The digests of the applications that have worked here after the soak's time."""
+    passed_agents: tuple[str, ...] = ()
+    """The names of the agents that have."""
 
 
 def add_passed_applications(baseline: SoakBaseline, seen: SoakObservation) -> SoakBaseline:
-    """Return the baseline with the applications that work now. The oldest make room."""
-    new = (digest for digest in seen.working if digest not in baseline.passed)
-    return replace(baseline, passed=(*baseline.passed, *new)[-_MAX_PASSED:])
+    """Return the baseline with the applications and agents that work now."""
+    return replace(
+        baseline,
+        passed=_add_newest(baseline.passed, seen.working),
+        passed_agents=_add_newest(baseline.passed_agents, seen.working_agents),
+    )
+
+
+def _add_newest(old: tuple[str, ...], new: Iterable[str]) -> tuple[str, ...]:
+    return (*old, *(one for one in new if one not in old))[-_MAX_PASSED:]
 
 
 def check_workloads_during_soak(
@@ -101,7 +110,7 @@ def check_workloads_during_soak(
             f"agent {agent.name} does not stay ready, it did before"
             for agent in list_missing_agents(usual, view, patience, now)
             if not line_matches_any_pattern(f"workload: agent {agent.name}", ignored)
-            and not _is_agent_excused(agent, view, workloads, baseline.passed)
+            and not _is_agent_excused(agent, view, workloads, baseline.passed_agents)
         ),
     )
     return SoakObservation(
@@ -111,8 +120,8 @@ def check_workloads_during_soak(
         working=(
             *(one.digest for one in present if one.works),
             *(one.crash_digest for one in present if one.is_steady),
-            *(one.name for one in list_working_agents(view, patience, now)),
         ),
+        working_agents=tuple(one.name for one in list_working_agents(view, patience, now)),
         failing=tuple(one for one in failing if before.get(one.digest, True)),
         failed_before=tuple(one for one in failing if not before.get(one.digest, True)),
     )

@@ -74,3 +74,4 @@ def test_agent_that_has_passed_the_soak_may_be_removed_but_must_not_fail():
     passed = add_passed_applications(NEW_SOAK, see((AGENT,)))
     found = [see(agents, baseline=passed).trouble for agents in ((), (unready(AGENT),))]
     assert found == ["", LOST]
+    assert passed.passed == (), "it shows nothing about runners that fail"
