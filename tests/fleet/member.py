@@ -15,7 +15,7 @@ from tests.fleet.node import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
 from trialboot.core.remembered_pods import KnownWorkloads, list_application_results
-from trialboot.core.replicated_volumes import find_needed_volumes
+from trialboot.core.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     wanted_update_as_named_on_board,
@@ -35,7 +35,7 @@ from trialboot.core.rollout.board_entries import (
     Soaking,
 )
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.status_enums import BoardAnswer, BoardReportKind
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
@@ -73,6 +73,7 @@ from trialboot.features.fleet.rules.recall import (
 )
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, add_passed_applications
+from trialboot.features.fleet.rules.storage import is_reboot_a_repair
 
 _AWAY: Final = Permission(answer=BoardAnswer.AWAY, why="the API server does not answer")
 
@@ -155,10 +156,6 @@ class Member(Node):
     def may_reboot(self, *, reserve: bool = False) -> bool:
         if not (candidate_if_armed(self.trial) or self.trial.wants_reboot):
             return False
-        is_repair = bool(self.trial.wants_reboot or self.trial.broken)
-        volumes = self._api.read_volumes(self.name, is_repair=is_repair)
-        if find_needed_volumes(volumes, self.name, is_repair=is_repair):
-            return False
         kind, now = self._kind(), self._agenda.seconds
         if self._api.refused.get(kind, 0.0) > now:
             return False
@@ -179,7 +176,13 @@ class Member(Node):
     def _kind(self) -> Hashable:
         """Return a value that nodes share if the board cannot tell them apart."""
         is_special = self._reservation or self.trial.wants_reboot or self._is_open
-        return self.name if is_special or self._is_server else (self._candidate(),)
+        is_scarce = self._is_server or self._read_volumes()
+        return self.name if is_special or is_scarce else (self._candidate(),)
+
+    def _read_volumes(self) -> tuple[ReplicatedVolume, ...]:
+        if self.trial.phase in {Phase.TRIAL, Phase.CONDEMNED}:
+            return ()
+        return self._api.read_volumes(self.name, is_repair=is_reboot_a_repair(self.trial))
 
     def _candidate(self) -> BoardUpdate | None:
         return wanted_update_as_named_on_board(self.next_boot) if self.next_boot else None
@@ -342,7 +345,7 @@ class Member(Node):
         was_missed = reserving.has_reboot_skipped_candidate(self.trial, now, uptime)
         calls = must_request_reboot(this, held, was_missed=was_missed) and not self._has_flag
         this = replace(this, must_call=calls, observed=seen, work=self.work, ends=self._ends)
-        this = replace(this, is_undrainable=self.is_undrainable)
+        this = replace(this, is_undrainable=self.is_undrainable, volumes=self._read_volumes())
         if self.baseline and has_soaked(self._api.board, this, now):
             self.baseline = add_passed_applications(self.baseline, seen)
         decide = partial(

@@ -13,7 +13,7 @@ from typing import Any, Final
 from urllib.parse import parse_qsl, urlsplit
 
 from tests.fakes.kube_longhorn import Longhorn
-from tests.fleet.agenda import MINUTE
+from tests.fleet.agenda import DAY, MINUTE
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host
 from tests.fleet.site import Site
@@ -63,8 +63,6 @@ class Storage:
         self._shown: tuple[object, ...] = ()
         self._objects = Longhorn()
         self._read: dict[tuple[str, bool], tuple[ReplicatedVolume, ...]] = {}
-        for host in site.hosts:
-            host.agent_since = 0.0
         self._publish()
         site.on_change.append(self._on_change)
         site.api.read_volumes = self._read_volumes
@@ -116,11 +114,22 @@ class Storage:
             self._salvage(volume, serving)
             if volume.is_attached and not volume.last:
                 self._rebuild(volume, serving)
+            elif not volume.is_attached and len(volume.replicas) < min(2, volume.wanted):
+                self._site.agenda.after(DAY, partial(self._attach, volume))
         self._site.agenda.after(_NOTICED_AFTER, self._publish)
+
+    def _attach(self, volume: Volume) -> None:
+        """Do what the alert asks for: Longhorn rebuilds only attached volumes."""
+        self._site.excuses.add("a person attached a volume, so that it was rebuilt")
+        volume.is_attached = True
+        for host in [one for one in volume.replicas if one.agent_since is None]:
+            self._fail_replica(volume, host, self._site.agenda.seconds)
+        self._reconcile()
 
     def _salvage(self, volume: Volume, serving: list[Host]) -> None:
         """Use a faulted volume's last replica again. If that is deleted, restore a backup."""
-        if volume.last and volume.last not in self._site.hosts and serving:
+        is_lost = volume.last not in self._site.hosts and not volume.list_hosts(GOOD)
+        if is_lost and serving:
             volume.last = serving[0]
         if volume.last in serving:
             volume.replicas[volume.last], volume.last = (GOOD, 0.0), None

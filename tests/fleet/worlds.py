@@ -118,6 +118,10 @@ def draw_layout(seed: int, *, is_late: bool = False) -> Layout:
 class World(Site):
     """The course of one layout."""
 
+    left_broken = ""
+    taken_replica = ""
+    """Which last good replica a reboot has taken, although it had asked."""
+
     def __init__(self, layout: Layout) -> None:
         super().__init__(layout.seed)
         self.layout = layout
@@ -136,7 +140,6 @@ class World(Site):
         """The pods that a kernel breaks, each with its start."""
         self._worked: dict[tuple[str, int], float] = {}
         """When each revision of an application was last seen to work without the bug."""
-        self.left_broken = ""
         self._accident = layout.accident
         self._dice = random.Random(f"bug {layout.seed}")  # noqa: S311  it is no secret
         first = layout.nodes - layout.zone
@@ -145,8 +148,6 @@ class World(Site):
             like = "zone" if is_apart else f"kind {number % layout.kinds}"
             self.add_host(self.updates[0], like, is_server=number < layout.servers, has_load=False)
         self.deploy_applications()
-        self.taken_replica = ""
-        """Which last good replica a reboot has taken, although it had asked."""
         self.storage = Storage(self, self.draw_volumes()) if layout.has_storage else None
         self._zone = set(self.hosts[first:])
         self.agenda.run_for(HOUR)
