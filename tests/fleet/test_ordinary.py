@@ -7,9 +7,9 @@ import pytest
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Update
-from tests.fleet.ordinary import play_world
+from tests.fleet.ordinary import OrdinaryWorld, draw_layout_without_storage, play_world
 from tests.fleet.pods import CRASHES, App
-from tests.fleet.rebooters import Rebooter
+from tests.fleet.rebooters import SUNDAY, Rebooter
 from tests.fleet.worlds import Bug, Layout, World
 
 KURED, WINDOW = Rebooter.KURED, Rebooter.KURED_WINDOW
@@ -30,14 +30,19 @@ def list_rollbacks(world):
     return [name for _, name, text in world.log if text == "reboots into kernel 0"]
 
 
-@pytest.mark.parametrize("seed", [*range(10), 354, 431, 1146])
+@pytest.mark.parametrize("seed", [*range(10), 50, 137])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 
 
+@pytest.mark.parametrize("seed", [354, 431, 1146, 810136])
+def test_drawn_world_without_storage_keeps_all_laws(seed):
+    assert OrdinaryWorld(draw_layout_without_storage(seed)).play().laws == []
+
+
 @pytest.mark.parametrize("seed", [136, 100004])
 def test_reset_after_a_late_hang_neither_frees_the_servers_nor_stops_the_next_kernel(seed):
-    assert play_world(seed, is_late=True).laws == []
+    assert OrdinaryWorld(draw_layout_without_storage(seed, is_late=True)).play().laws == []
 
 
 @pytest.mark.parametrize("fault", [Fault.ONE_APP, Fault.VOLUMES])
@@ -98,6 +103,20 @@ def test_host_that_hangs_is_soon_back_however_late_it_is_found(days, uptime, res
 def test_three_servers_need_two_windows():
     world = make_world(3, rebooter=WINDOW, servers=3)
     assert [roll_out(world, 2 * WEEK) for _ in range(3)] == [[n] * 3 for n in (1, 2, 3)]
+
+
+def test_two_empty_servers_do_not_keep_the_third_out_of_the_window():
+    world = make_world(3, rebooter=WINDOW, servers=3)
+    for host in world.hosts[:2]:
+        world.drain(host)
+    for host in world.hosts[:2]:
+        world.uncordon(host)
+    world.updates.append(Update(1))
+    for host, pause in zip(world.hosts, (WEEK, SUNDAY - HOUR / 2, 0), strict=True):
+        world.install(host)
+        world.agenda.run_for(pause)
+    world.agenda.run_for(DAY)
+    assert [host.runs.number for host in world.hosts] == [1] * 3
 
 
 @pytest.mark.parametrize(("nodes", "servers", "behind"), [(3, 1, 1), (3, 3, 2)])

@@ -1,7 +1,14 @@
 """Keeps a young update off the majority of the control plane, so that a late hang spares etcd.
 
 An update is young until it has run for `servers_wait` on a node that is still well. If each window
-brings a newer one, that never happens in time, so the servers take turns at being the minority.
+brings a newer one, that never happens in time, so the servers take turns at being the minority:
+
+- With one or two servers, a server that has missed a kernel does not wait for the next one.
+- With three or more, one that got the last update lets the others go first, for `YIELD_LASTS`,
+  unless it is unhealthy or named in `first`.
+
+The age counts once the node has reported it, which it does about once an hour. If that node is
+reset meanwhile, it may have hung, so its time starts again.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -9,7 +16,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardUpdate, Permission
-from trialboot.core.rollout.board_entries import Passed, Proven, Trying
+from trialboot.core.rollout.board_entries import Passed, Proven, Soaking, Trying
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
@@ -32,8 +39,8 @@ def wait_for_majority_of_servers(
 ) -> Iterator[Permission]:
     """Yield why a server must not get an update yet. One that `is_chosen` yields to no other.
 
-    A minority of the servers may run young updates. So may the only one that could show what an
-    update does.
+    A minority of the servers may run young updates, or be in the first soak of any update. So may
+    the only one that could show what an update does.
     """
     wait = board.rules.servers_wait
     if not wait:
@@ -45,6 +52,9 @@ def wait_for_majority_of_servers(
     aged = _find_aged_parts(old, running, candidate)
     young = [part for part in candidate.parts if part not in aged]
     servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
+    soaking = [e for e in running if e.node in servers and _is_in_first_soak(board, e, now)]
+    if soaking and 2 * (count_distinct_nodes(soaking) + 1) >= len(servers):
+        yield BoardWaitReason.SOAK.answer(soaking[0].node)
     passed = (each for each in board.reports_by(node) if isinstance(each, Passed))
     kernels = (each for each in passed if find_kernel_part(each.candidate))
     own = max(kernels, key=lambda each: each.at, default=None)
@@ -73,6 +83,12 @@ def wait_for_majority_of_servers(
     )
     if may_yield and (behind := _find_server_behind(own, running, servers, now)):
         yield BoardWaitReason.SERVER_BEHIND.answer(behind)
+
+
+def _is_in_first_soak(board: Board, report: Trying | Passed, now: Timestamp) -> bool:
+    """Return whether a node may yet hang, although the update has long run on other nodes."""
+    is_first = isinstance(report, Soaking) and not report.since
+    return is_first and seconds_between(report.at, now) < board.rules.soak
 
 
 def _find_aged_parts(

@@ -177,6 +177,22 @@ def test_inconclusive_failures_on_node_after_node_stop_an_update_although_second
     assert ask(cluster(*(replace(each, doubted=at(0)) for each in series))).answer is GO
 
 
+@pytest.mark.parametrize(
+    ("servers", "change", "answer"),
+    [
+        ("axy", {}, WAIT),
+        ("xyz", {}, GO),
+        ("avxyz", {}, GO),
+        ("axy", {"since": LONG_AGO}, GO),
+        ("axy", {"at": at(570)}, GO),
+    ],
+)
+def test_only_a_minority_of_servers_soaks_even_an_old_update(servers, change, answer):
+    old = [proven(name, at=LONG_AGO, days=6) for name in "pq"]
+    found = cluster(*old, replace(report(Soaking), **change), servers=servers)
+    assert ask(found, control_plane=True).answer is answer
+
+
 def test_success_without_load_does_not_outweigh_the_failure_of_another_kind():
     failed = report(Failed, "b", candidate=replace(NEW, like="gpu"))
     assert [ask(cluster(failed, proven(idle=idle))).answer for idle in (True, False)] == [
