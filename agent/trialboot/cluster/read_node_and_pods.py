@@ -16,11 +16,10 @@ from trialboot.cluster.api import (
     ApiClient,
     Body,
     TooLargeError,
-    dict_or_empty,
-    dicts_or_empty,
     raise_for_status,
 )
 from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
+from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.node_agents import is_node_agent
 from trialboot.core.safe_text import escape_to_single_line, shorten_text
 from trialboot.core.sample.cluster_view import (

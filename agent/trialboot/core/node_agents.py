@@ -6,6 +6,8 @@ Such a controller does what a DaemonSet does. Longhorn's instance manager is an 
 from collections.abc import Mapping
 from typing import Any
 
+from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
+
 
 def is_node_agent(pod: Mapping[str, Any]) -> bool:
     """Return whether a Pod object is an agent of the node that it is bound to.
@@ -17,17 +19,13 @@ def is_node_agent(pod: Mapping[str, Any]) -> bool:
     A virtual machine's launcher has such a label, but a new name each time. The pods of Jobs,
     static pods and debug pods have no owner whose API group is a domain.
     """
-    metadata, spec = _as_mapping(pod.get("metadata")), _as_mapping(pod.get("spec"))
-    owners, node = metadata.get("ownerReferences"), spec.get("nodeName")
-    owner = _as_mapping(owners[0]) if isinstance(owners, list) and owners else {}
+    metadata, spec = dict_or_empty(pod.get("metadata")), dict_or_empty(pod.get("spec"))
+    owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), {})
+    node = spec.get("nodeName")
     if spec.get("restartPolicy") != "Never" or owner.get("name") != metadata.get("name"):
         return False
     group = str(owner.get("apiVersion")).rpartition("/")[0]
     return bool(node) and any(
         key.startswith(f"{group}/") and value == node
-        for key, value in _as_mapping(metadata.get("labels")).items()
+        for key, value in dict_or_empty(metadata.get("labels")).items()
     )
-
-
-def _as_mapping(value: object) -> Mapping[str, Any]:
-    return value if isinstance(value, Mapping) else {}
