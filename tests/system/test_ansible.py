@@ -44,6 +44,12 @@ TRIALBOOT = """\
 cd FOLDER/$NODE
 case "$1" in
 next) exit "$(cat next)" ;;
+may-upgrade)
+  echo "$NODE $2" >>../asked
+  read -r code stopped <upgrade
+  [ "$2" = --done ] || [ "$(wc -l <upgrade)" = 1 ] || sed -i 1d upgrade
+  printf '{\\n "stopped": %s\\n}\\n' "$stopped"
+  exit "$code" ;;
 may-reboot)
   [ "$2" = --no-reserve ] || echo "$NODE" >>../turns
   read -r code rest <now
@@ -97,7 +103,7 @@ def upgrade(tmp_path):
     ):
         write(tmp_path, name, text.replace("FOLDER", str(tmp_path))).chmod(0o755)
 
-    def upgrade(**nodes):
+    def upgrade(tags=("--skip-tags", "packages"), **nodes):
         for name, files in nodes.items():
             for file, text in {"next": "1", "now": "0", **files}.items():
                 write(tmp_path, f"{name}/{file}", text)
@@ -107,7 +113,7 @@ def upgrade(tmp_path):
             "reboot_command": str(tmp_path / "bin/reboot-node"),
         }
         words = play(nodes, "upgrade.yml", **reboots)
-        done = run(tmp_path, *FENCE, *words, "--skip-tags", "packages")
+        done = run(tmp_path, *FENCE, *words, *tags)
         return done, (tmp_path / "rebooted").read_text().split()
 
     return upgrade
@@ -174,6 +180,18 @@ def test_upgrade_playbook_continues_only_while_nodes_succeed(upgrade, tmp_path, 
         assert (tmp_path / "turns").read_text().split() == rebooted
 
 
+@pytest.mark.parametrize(
+    ("answers", "code", "questions"),
+    [("0 false", 0, 1), ("2", 0, 1), ("3 true", 2, 1), ("69", 2, 1), ("3 false\n0 false", 0, 2)],
+    ids=["its turn", "an older trialboot", "a failed version", "an error", "a wait"],
+)
+def test_upgrade_playbook_asks_before_it_upgrades(upgrade, tmp_path, answers, code, questions):
+    done, _ = upgrade(("--tags", "turn"), a={"upgrade": f"{answers}\n"}, b={"upgrade": "0\n"})
+    assert done.returncode == code, done.stdout + done.stderr
+    asked = ["a --json"] * questions + ["a --done"] + ["b --json", "b --done"] * (code == 0)
+    assert (tmp_path / "asked").read_text().splitlines() == asked
+
+
 # --- an installation, on nodes with a systemd ---------------------------------------------------
 
 NODES = ("n1", "n2")
@@ -218,5 +236,8 @@ def test_install_playbook_arms_nodes_and_is_idempotent(nodes: list[Node], tmp_pa
     for node in nodes:
         state = node.state()
         assert (state["mode"], state["pinned"]) == ("armed", True)
+        assert "may-upgrade" in node.machine.run(("systemctl", "cat", "apt-daily-upgrade"))
     again = run(tmp_path, *words)
     assert again.stdout.count("changed=0") == len(NODES), again.stdout + again.stderr
+    run(tmp_path, *words, "--extra-vars", "upgrades_take_turns=false")
+    assert "may-upgrade" not in nodes[0].machine.run(("systemctl", "cat", "apt-daily-upgrade"))

@@ -151,7 +151,7 @@ def disarm_command(host: Host, *, yes: bool = False) -> int:
         )
     for setting in doctor_setting_files.DoctorSetting:
         if doctor_setting_files.drop_in_exists(host, setting):
-            path = doctor_setting_files.DROP_INS[setting].path
+            path = doctor_setting_files.list_drop_in_paths(host, setting)[0]
             print_message_to_stderr(
                 f"{path} stays; «trialboot doctor --unset {setting}» removes it"
             )

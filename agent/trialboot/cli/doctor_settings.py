@@ -34,7 +34,7 @@ from trialboot.readers.boot_time_settings import (
     read_networkd_cleanup_settings,
 )
 from trialboot.writers import doctor_setting_files
-from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting
+from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting, list_drop_in_paths
 
 _TRIAL: Final = "is an update: armed, the next boot is a trial"
 _PANIC: Final = "panic=10"
@@ -54,43 +54,50 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
     ),
     DoctorSetting.METRICS: "in force now",
     DoctorSetting.NETWORKD: "in force from networkd's next start on; it need not be restarted now",
+    DoctorSetting.UPGRADES: "in force from the next automatic upgrade on",
 }
 """When setting or removing each setting takes effect."""
 
 
 def apply_setting(host: Host, setting: DoctorSetting) -> int:
     """Write a setting. Raises `HostError` or `LoaderError`; then nothing has changed."""
+    if already := _write_setting(host, setting):
+        print_message_to_stderr(f"{already} already: nothing to do")
+        return 0
+    print_message_to_stderr(f"written: {', '.join(list_drop_in_paths(host, setting))}")
+    print_message_to_stderr(_describe_when_setting_takes_effect(host, setting))
+    return 0
+
+
+def _write_setting(host: Host, setting: DoctorSetting) -> str:
+    """Write a setting. If there is nothing to do, return what is the case already."""
     match setting:
         case DoctorSetting.PANIC:
-            if not _set_panic_argument(host):
-                print_message_to_stderr(
-                    "panic= is on the next command line already: nothing to do"
-                )
-                return 0
+            return "" if _set_panic_argument(host) else "panic= is on the next command line"
         case DoctorSetting.WATCHDOG:
             _enable_runtime_watchdog(host)
         case DoctorSetting.WATCHDOG_IN_INITRD:
             _enable_initrd_watchdog(host)
         case DoctorSetting.NETWORKD:
             _keep_foreign_routes(host)
+        case DoctorSetting.UPGRADES:
+            is_changed = doctor_setting_files.write_drop_in(host, setting)
+            _reload_units(host)
+            return "" if is_changed else "automatic upgrades take turns"
         case DoctorSetting.METRICS:
             if not _expose_metrics(host):
-                print_message_to_stderr(
-                    "metrics are served on all addresses already: nothing to do"
-                )
-                return 0
+                return "metrics are served on all addresses"
             print_message_to_stderr(
                 "anybody who reaches port 9477 can read the metrics, with the kernel's version"
             )
-    print_message_to_stderr(f"written: {DROP_INS[setting].path}")
-    print_message_to_stderr(_describe_when_setting_takes_effect(host, setting))
-    return 0
+    return ""
 
 
 def remove_setting(host: Host, setting: DoctorSetting) -> int:
     """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays."""
     if not doctor_setting_files.drop_in_exists(host, setting):
-        print_message_to_stderr(f"{DROP_INS[setting].path} is not there: nothing to remove")
+        path = list_drop_in_paths(host, setting)[0]
+        print_message_to_stderr(f"{path} is not there: nothing to remove")
         return 0
     needs_it = doctor_setting_files.drop_in_exists(host, DoctorSetting.WATCHDOG_IN_INITRD)
     if setting is DoctorSetting.WATCHDOG and needs_it:
@@ -102,6 +109,8 @@ def remove_setting(host: Host, setting: DoctorSetting) -> int:
             _add_or_remove_panic_in_boot_entries(host, grub)
         if setting is DoctorSetting.METRICS:
             _restart_metrics_socket(host)
+        if setting is DoctorSetting.UPGRADES:
+            _reload_units(host)
     except TrialbootError:
         doctor_setting_files.write_drop_in(host, setting)
         raise
@@ -233,9 +242,14 @@ def _expose_metrics(host: Host) -> bool:
     return True
 
 
-def _restart_metrics_socket(host: Host) -> None:
+def _reload_units(host: Host) -> None:
     if is_booted_with_systemd(host):
         host.run(("systemctl", "daemon-reload"))
+
+
+def _restart_metrics_socket(host: Host) -> None:
+    _reload_units(host)
+    if is_booted_with_systemd(host):
         # A socket does not start while its service runs.
         host.run(("systemctl", "stop", "trialboot-metrics.service", METRICS_SOCKET))
         host.run(("systemctl", "start", METRICS_SOCKET))

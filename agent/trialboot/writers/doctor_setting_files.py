@@ -23,6 +23,7 @@ class DoctorSetting(TextEnum):
     WATCHDOG_IN_INITRD = "watchdog-in-initrd"
     METRICS = "metrics"
     NETWORKD = "networkd"
+    UPGRADES = "upgrades"
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +32,23 @@ class DropIn:
 
     path: str
     lines: str
+    paths_with_dnf: tuple[str, ...] = ()
+    """They take the place of `path` on a host that dnf runs."""
 
+
+_TAKES_TURNS: Final = "/etc/systemd/system/{}.service.d/50-trialboot-take-turns.conf"
+_ASK_BEFORE_UPGRADE: Final = """\
+[Service]
+# Only exit code 3 skips the upgrade: it runs if trialboot is missing, crashes or hangs.
+# A wait during the boot would keep the system «starting», so then there is only one question.
+# With KillMode=process, a stop signals only the shell.
+ExecCondition=/bin/sh -c '\\
+    [ "$$(systemctl is-system-running)" = starting ] || set -- --wait 12h; \\
+    timeout 13h trialboot may-upgrade --automatic "$$@" & \\
+    trap "kill $$!; wait; exit 0" TERM; \\
+    wait $$!; [ $$? != 3 ]'
+ExecStopPost=-timeout 60 trialboot may-upgrade --done
+"""
 
 DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
     DoctorSetting.PANIC: DropIn(
@@ -56,47 +73,63 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
         "[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no\n"
         "# systemd before 256 warns of this key, and ignores it.\nManageForeignNextHops=no\n",
     ),
+    DoctorSetting.UPGRADES: DropIn(
+        _TAKES_TURNS.format("apt-daily-upgrade"),
+        _ASK_BEFORE_UPGRADE,
+        tuple(
+            map(_TAKES_TURNS.format, ("dnf-automatic", "dnf-automatic-install", "dnf5-automatic"))
+        ),
+    ),
 }
 """The hooks that build initrds read the third. Fedora and RHEL do not read the first: there it
 only records that `doctor` has added the argument."""
 
 
-def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
-    """Write the file of a setting; return whether that changed it. Raises `HostError`."""
+def list_drop_in_paths(host: Host, setting: DoctorSetting) -> tuple[str, ...]:
+    """Return the files of a setting on this host."""
     drop_in = DROP_INS[setting]
+    has_dnf = host.exists("/etc/dnf") and not host.exists("/var/lib/dpkg/status")
+    return drop_in.paths_with_dnf if has_dnf and drop_in.paths_with_dnf else (drop_in.path,)
+
+
+def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
+    """Write the files of a setting; return whether that changed one. Raises `HostError`."""
     header = f"{MARK} (doctor --set {setting}); «trialboot doctor --unset {setting}» removes it.\n"
-    content = f"{header}{drop_in.lines}".encode()
-    path = host.path(drop_in.path)
+    content = f"{header}{DROP_INS[setting].lines}"
+    found = _read_own_files(host, setting)
+    outdated = [x for x in list_drop_in_paths(host, setting) if found.get(x) != content]
     try:
-        if path.exists() and path.read_bytes() == content:
-            return False
-        _require_written_by_trialboot(host, drop_in.path)
-        path.parent.mkdir(parents=True, exist_ok=True)
-        write_durably(path, content, mode=0o644)
+        for path in outdated:
+            host.path(path).parent.mkdir(parents=True, exist_ok=True)
+            write_durably(host.path(path), content.encode(), mode=0o644)
     except OSError as error:
-        raise HostError(f"{drop_in.path}: {error.strerror}; are you root?") from error
-    return True
+        raise HostError(f"{path}: {error.strerror}; are you root?") from error
+    return bool(outdated)
 
 
 def remove_drop_in(host: Host, setting: DoctorSetting) -> bool:
-    """Delete the file of a setting; return whether there was one. Raises `HostError`."""
-    drop_in = DROP_INS[setting]
-    path = host.path(drop_in.path)
+    """Delete the files of a setting; return whether there was one. Raises `HostError`."""
+    found = _read_own_files(host, setting)
     try:
-        if not path.exists():
-            return False
-        _require_written_by_trialboot(host, drop_in.path)
-        remove_durably(path)
+        for path in found:
+            remove_durably(host.path(path))
     except OSError as error:
-        raise HostError(f"{drop_in.path}: {error.strerror}; are you root?") from error
-    return True
+        raise HostError(f"{path}: {error.strerror}; are you root?") from error
+    return bool(found)
 
 
 def drop_in_exists(host: Host, setting: DoctorSetting) -> bool:
-    """Return whether the file of a setting exists."""
-    return host.exists(DROP_INS[setting].path)
+    """Return whether a file of a setting exists."""
+    return any(map(host.exists, list_drop_in_paths(host, setting)))
 
 
-def _require_written_by_trialboot(host: Host, path: str) -> None:
-    if host.exists(path) and not host.read_text(path).startswith(MARK):
-        raise HostError(f"{path} was not written by trialboot: it is left alone")
+def _read_own_files(host: Host, setting: DoctorSetting) -> dict[str, str]:
+    """Return the text of each existing file of a setting. Raises `HostError` for a foreign one."""
+    try:
+        found = {x: host.read_text(x) for x in list_drop_in_paths(host, setting) if host.exists(x)}
+    except OSError as error:
+        raise HostError(f"{error.filename}: {error.strerror}; are you root?") from error
+    for path, text in found.items():
+        if not text.startswith(MARK):
+            raise HostError(f"{path} was not written by trialboot: it is left alone")
+    return found

@@ -21,7 +21,7 @@ def test_completion_files_match_argument_parser() -> None:
     [
         (["ho"], "hold"),
         (["next", "--e"], "--exit-code"),
-        (["doctor", "--set", ""], "panic watchdog watchdog-in-initrd metrics networkd"),
+        (["doctor", "--set", ""], "panic watchdog watchdog-in-initrd metrics networkd upgrades"),
         (["hold", "--until", "2d", "--y"], "--yes"),
         (["drill", "p"], "panic"),
         (["report", "--output", str(BASH)[:-3]], str(BASH)),

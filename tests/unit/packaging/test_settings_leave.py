@@ -45,4 +45,5 @@ def test_deb_and_rpm_removal_scripts_list_every_doctor_drop_in(name: str) -> Non
     text = (ROOT / name).read_text()
     assert f'"{doctor_setting_files.MARK}"*' in text
     for drop_in in DROP_INS.values():
-        assert drop_in.path.lstrip("/") in text
+        for path in (name.endswith(".spec") and drop_in.paths_with_dnf) or (drop_in.path,):
+            assert path.lstrip("/") in text
