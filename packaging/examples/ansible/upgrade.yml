@@ -2,7 +2,7 @@
 # Upgrades nodes and reboots those whose next boot changes. Workers go one by one, or in `batches`
 # that must fit the rollout board's budget. Control plane nodes follow one by one. No node is
 # drained. A node waits for Longhorn's replicas, but not for Ceph's. The play stops if a node does
-# not pass its trial.
+# not pass its trial, or would install a package that has failed on another node.
 - name: Tell control plane nodes from workers
   hosts: "{{ nodes | default('nodes') }}"
   any_errors_fatal: true
@@ -40,21 +40,46 @@
       register: debian
       tags: packages
 
-    - name: Upgrade the packages with apt
+    - name: Fetch apt's lists, so that trialboot sees what it would install
       ansible.builtin.apt:
-        upgrade: dist
         update_cache: true
+      changed_when: false
       when: debian.stat.exists
       tags: packages
 
-    - name: Upgrade the packages with dnf
-      ansible.builtin.dnf:
-        name: "*"
-        state: latest
-        update_only: true
-        update_cache: true
-      when: not debian.stat.exists
+    - name: Upgrade the packages in this node's turn
       tags: packages
+      block:
+        - name: Wait for this node's turn to upgrade
+          # Exit status 3: not now. Exit status 2: this trialboot is too old to know the command.
+          ansible.builtin.command: trialboot may-upgrade --json --wait 2m
+          register: may_upgrade
+          until: >-
+            may_upgrade.rc != 3 or '"stopped": true' in may_upgrade.stdout
+          failed_when: may_upgrade.rc not in [0, 2]
+          retries: "{{ [turn_minutes | default(26 * 60) | int // 3, 1] | max }}"
+          delay: 60
+          changed_when: false
+          tags: turn
+
+        - name: Upgrade the packages with apt
+          ansible.builtin.apt:
+            upgrade: dist
+          when: debian.stat.exists
+
+        - name: Upgrade the packages with dnf
+          ansible.builtin.dnf:
+            name: "*"
+            state: latest
+            update_only: true
+            update_cache: true
+          when: not debian.stat.exists
+      always:
+        - name: Say that the upgrade has ended
+          ansible.builtin.command: trialboot may-upgrade --done
+          changed_when: false
+          failed_when: false
+          tags: turn
 
     - name: Wait until nothing speaks against a reboot
       # Exit status 3 while nothing is armed: the change may be held or refused, and waiting would

@@ -57,6 +57,7 @@ from trialboot.loaders.menu_files import (
 )
 from trialboot.loaders.uefi_boot_order import read_firmware_boot_alternatives
 from trialboot.readers.crashes import read_crash_capture_support
+from trialboot.readers.upgrade_plan import has_automatic_upgrades
 from trialboot.records import (
     accepted_loss_records,
     duration_and_counter_records,
@@ -146,6 +147,11 @@ def read_host_facts(host: Host) -> DoctorFacts:
         disabled=read_host_settings.find_disabled_units(host),
         metrics=read_host_settings.read_metrics_socket_status(host),
         networkd=read_host_settings.read_networkd_cleanup(host),
+        has_automatic_upgrades=api is not None and has_automatic_upgrades(host),
+        upgrades_take_turns=_read_or_unknown(
+            lambda: doctor_setting_files.drop_in_exists(host, DoctorSetting.UPGRADES)
+        )
+        is True,
         verdict=known.judged if is_this_boot else None,
         accepted=tuple(one.subject for one in accepted_loss_records.load_accepted_losses(host)),
         observed=duration_and_counter_records.load_observed_boots(host).boots,

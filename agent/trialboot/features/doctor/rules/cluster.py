@@ -111,3 +111,17 @@ def check_networkd(host: DoctorFacts) -> DoctorRow | None:
         f"its restart, as in an update of systemd, can delete the CNI's {lost}",
         "trialboot doctor --set networkd",
     )
+
+
+def check_automatic_upgrades(host: DoctorFacts) -> DoctorRow | None:
+    """Judge whether a bad package could reach all nodes of the cluster in one night."""
+    if isinstance(host.has_automatic_upgrades, Unknown):
+        return unknown(host.has_automatic_upgrades.why)
+    if not host.has_automatic_upgrades:
+        return None
+    if host.upgrades_take_turns:
+        return fine("they take turns while this node is armed and has a rollout board")
+    return warning(
+        "they do not take turns, so a bad package reaches every node in one night",
+        "trialboot doctor --set upgrades",
+    )

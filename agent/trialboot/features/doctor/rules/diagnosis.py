@@ -60,6 +60,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "Longhorn": cluster.check_longhorn_access,
     "metrics": cluster.check_metrics_socket,
     "networkd": cluster.check_networkd,
+    "automatic upgrades": cluster.check_automatic_upgrades,
     "kexec": boot_loader.check_kexec_does_not_bypass_loader,
     "Secure Boot": boot_loader.check_secure_boot,
     "rpm host": boot_loader.warn_if_rpm_or_bls_host,

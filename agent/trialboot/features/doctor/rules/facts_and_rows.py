@@ -241,6 +241,10 @@ class DoctorFacts:
     """None without systemd or our units, and if the operator has masked the socket."""
     networkd: tuple[str, ...] | Unknown | None = None
     """The settings by which networkd deletes a CNI's routes; None without networkd or a CNI."""
+    has_automatic_upgrades: bool | Unknown = False
+    """A timer of apt or dnf installs upgrades on this node; False outside a cluster."""
+    upgrades_take_turns: bool = False
+    """`doctor --set upgrades` is in force."""
     verdict: Verdict | None = None
     """The daemon's last verdict on the running boot."""
     observed: tuple[ObservedBoot, ...] = ()

@@ -88,6 +88,7 @@ def test_healthy_host_is_fine_in_every_row() -> None:
     assert {made.severity for made in found.rows} == {Severity.FINE}
     assert arming_obstacles(found) == ()
     assert {made.subject for made in found.rows} == set(ROWS) - {
+        "automatic upgrades",
         "accepted losses",
         "room in /usr",
         "rpm host",
@@ -416,6 +417,16 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
             {"longhorn": "no right", **board()},
             Severity.NOTE,
             "last good replica: no right → upgrade",
+        ),
+    ],
+    "automatic upgrades": [
+        ({}, None, ""),
+        ({"has_automatic_upgrades": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"has_automatic_upgrades": True}, Severity.NOTE, "→ trialboot doctor --set upgrades"),
+        (
+            {"has_automatic_upgrades": True, "upgrades_take_turns": True},
+            Severity.FINE,
+            "take turns",
         ),
     ],
     "rpm host": [
