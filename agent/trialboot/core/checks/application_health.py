@@ -183,6 +183,10 @@ def count_recent_crashes(pod: NodePod, now: Timestamp, booted: Timestamp) -> int
 
     The kubelet shows only the last run. If that began long after the pod or the boot, then the run
     before it has ended in service too.
+
+    In a soak, one crash keeps the node at risk, and two fail it. For example, a pod that crashes
+    after 20 minutes counts for the next 40. If it crashes again two hours later, that is the
+    second crash, and it would need four hours to clear itself.
     """
     crash = _find_crash_in_this_boot(pod, booted)
     if crash is None or crash.after_seconds > _LONGEST_RUN:

@@ -39,7 +39,8 @@ def why_bad_soak_rolls_back(
     """Return why a node whose soak stays bad goes back; None if it stays.
 
     Trouble with what had worked on the change, or a verdict that is only unsure, is too little to
-    blame it. Crashes are left to the probation.
+    blame it. Crashes are left to the probation. A worse verdict counts only if it begins during a
+    soak, or while the node still waits for its usual applications.
     """
     good, soak, verdict = trial.known_good, board.rules.soak, trial.judged
     if not (good and soak and verdict) or verdict.outcome is Outcome.UNSURE:

@@ -1,4 +1,8 @@
-"""Gives a board without the key `budget` the pace of 0.5.0, on which released plays rely."""
+"""Gives a board without the key `budget` the pace of 0.5.0, on which released plays rely.
+
+The pace grows with the age of the successes. A fresh one lets one node update, a day-old one three
+nodes at once, and so on, tripling each day up to `MAX_DAYS`.
+"""
 
 from collections.abc import Iterable
 from typing import Final

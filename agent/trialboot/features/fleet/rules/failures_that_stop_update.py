@@ -1,4 +1,18 @@
-"""Decides which reports stop an update: a conclusive failure, or repeated inconclusive ones."""
+"""Decides which reports stop an update: a conclusive failure, or repeated inconclusive ones.
+
+- One conclusive failure stops an update. After `ENOUGH` successes in a node group, it takes as
+  many failed nodes as the board's `failures` says.
+- After one inconclusive failure the others wait for that node's second trial, or until a node that
+  was already under way succeeds. If the node cannot try again, one other node does after `PAUSE`.
+- Two inconclusive failures stop it, on one node or on two. But if it has succeeded under load
+  anywhere, two nodes that have each failed once both get their second trial.
+- A node cannot try again while its known-good shares the fault, as after a bad package, so another
+  node tries. Once the node is repaired, its failure stops nothing, and it gets its second trial.
+- A failure of a DaemonSet or a GPU in one node group leaves the other groups a trial of their own.
+- Too many nodes that need a second trial stop it, even if those trials pass. Two are allowed. A
+  large rollout meets more accidents, so the limit rises to the number of nodes that have succeeded
+  at their first try, but not above the budget.
+"""
 
 from collections.abc import Iterable
 from typing import Final
