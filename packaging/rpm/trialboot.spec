@@ -305,6 +305,9 @@ if [ "$1" -eq 0 ]; then
     for setting in /etc/default/grub.d/trialboot-panic.cfg /etc/trialboot/watchdog-in-initrd \
         /etc/systemd/system.conf.d/50-trialboot-watchdog.conf \
         /etc/systemd/networkd.conf.d/50-trialboot-keep-routes.conf \
+        /etc/systemd/system/dnf-automatic.service.d/50-trialboot-take-turns.conf \
+        /etc/systemd/system/dnf-automatic-install.service.d/50-trialboot-take-turns.conf \
+        /etc/systemd/system/dnf5-automatic.service.d/50-trialboot-take-turns.conf \
         /etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf; do
         [ -f "$setting" ] || continue
         read -r first < "$setting" || continue
@@ -312,6 +315,7 @@ if [ "$1" -eq 0 ]; then
             "# Written by trialboot"*) rm -f "$setting" ;;
         esac
     done
+    [ ! -d /run/systemd/system ] || systemctl daemon-reload >/dev/null 2>&1 || :
 fi
 # Regenerate GRUB's menu without our entry.
 if [ "$1" -eq 0 ] && [ -e /boot/grub/grub.cfg ] && command -v update-grub >/dev/null; then

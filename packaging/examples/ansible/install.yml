@@ -1,7 +1,7 @@
 ---
 # Installs trialboot on nodes with apt or dnf, gives them the same settings and arms them in turn.
 # With arm=false, new nodes only observe. Nothing is rebooted. Run it again for new nodes and for
-# new settings.
+# new settings. An armed node's automatic upgrades take turns, unless upgrades_take_turns=false.
 - name: Install trialboot and arm it
   hosts: "{{ nodes | default('nodes') }}"
   serial: "{{ at_once | default(1) }}"
@@ -74,6 +74,13 @@
       loop: "{{ protection | default(['panic'] if arm | default(true) | bool else []) }}"
       register: set
       changed_when: "'nothing to do' not in set.stdout + set.stderr"
+
+    - name: Let automatic upgrades take turns, or not
+      ansible.builtin.command: >-
+        trialboot doctor --{{ 'set' if upgrades_take_turns | default(true) | bool else 'unset' }} upgrades
+      register: turns
+      changed_when: "'nothing to' not in turns.stdout + turns.stderr"
+      when: arm | default(true) | bool or upgrades_take_turns is defined
 
     - name: Serve the metrics on all addresses, or only on loopback
       ansible.builtin.command: trialboot doctor --{{ 'set' if metrics | bool else 'unset' }} metrics
