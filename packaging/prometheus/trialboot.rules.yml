@@ -556,6 +556,37 @@ groups:
             nodes to repair.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootsheld
 
+      - alert: TrialbootPackageStopped
+        expr: |
+          count by (cluster, package) (
+            group by (cluster, job, instance, package) (trialboot_package_wait{reason="failed"})
+          )
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.package }} has failed on a node, so others do not upgrade or reboot"
+          description: >-
+            {{ $value }} nodes would install or boot that version of {{ $labels.package }}. They get
+            no security update, or no reboot, until that ends. 'kubectl trialboot status' names the
+            suspects, and says how to go on.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootpackagestopped
+
+      - alert: TrialbootPackageWaits
+        expr: |
+          count by (cluster, what, package) (trialboot_package_wait{reason="turn"})
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.what }} for {{ $labels.package }} has waited a day for its turn"
+          description: >-
+            {{ $value }} nodes still wait. 'trialboot status' on one of them says for whom, and
+            'kubectl trialboot status' names the nodes that use the budget.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootpackagewaits
+
       # The rebuild of a large volume takes hours. A rollout that goes on has one after each reboot.
       - alert: TrialbootRebootWaitsForStorage
         expr: |

@@ -17,6 +17,8 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
+from trialboot.core.rollout.may_reboot import list_reboot_holds
+from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot
 from trialboot.core.rollout.turn_at_shutdown import (
     OneShotAction,
     ShutdownFacts,
@@ -28,10 +30,8 @@ from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Event, Judgement, Recalled, SnapshotTaken
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.next_boot_summary import NextBoot, make_booted_event
-from trialboot.core.trial.queries.may_reboot import list_reboot_holds
 from trialboot.core.trial.queries.next_reboot import will_next_boot_set_differ
 from trialboot.core.trial.queries.pending_update import PendingUpdate, track_pending_update
-from trialboot.core.trial.queries.reboot_holds import classify_reasons_against_reboot
 from trialboot.core.trial.state import Decision, Trial, desired_loader_state
 from trialboot.core.trial.state_machine.probation_one_shot import (
     snapshot_after_probation_one_shot_ended,

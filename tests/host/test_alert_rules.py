@@ -437,7 +437,12 @@ def test_no_alert_pauses_a_needed_reboot_with_the_values_of_any_release(
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
     others = {"TrialbootNotBack", "TrialbootNoBudget", "TrialbootReleaseFails"}
     others |= {"TrialbootOneKernel", "TrialbootNotTried", "TrialbootRebootsPaused"}
-    others |= {"TrialbootRebootsHeld", "TrialbootRebootWaitsForStorage", "TrialbootStorageGateBlind"}
+    others |= {
+        "TrialbootRebootsHeld",
+        "TrialbootRebootWaitsForStorage",
+        "TrialbootStorageGateBlind",
+    }
+    others |= {"TrialbootPackageStopped", "TrialbootPackageWaits"}
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}
     assert set(rules()) == {*TROUBLES, *others}
     headings = re.findall(r"(?m)^### (\w+)$", RUNBOOK.read_text(encoding="utf-8"))

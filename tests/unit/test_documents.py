@@ -20,8 +20,8 @@ from trialboot.config import Config
 from trialboot.core import errors
 from trialboot.core.errors import TrialbootError
 from trialboot.core.python_compat import TextEnum
+from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS
 from trialboot.core.status_enums import Phase, ProtectionLevel, RebootRefusal
-from trialboot.core.trial.queries.reboot_holds import REBOOT_HOLDS
 from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal_logging
 from trialboot.features.doctor.rules.diagnosis import ROWS

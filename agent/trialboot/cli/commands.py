@@ -34,6 +34,9 @@ from trialboot.writers.doctor_setting_files import DoctorSetting
 _SETTINGS: Final = [str(setting) for setting in DoctorSetting]
 _FAILURES: Final = ["panic", "hang", "network"]
 _LEVELS: Final = [str(level) for level in ProtectionLevel if level is not ProtectionLevel.NONE]
+_WAIT: Final = make_option(
+    "--wait", type=parse_seconds, default=0.0, metavar="TIME", help="wait for a yes, as in 1h30m"
+)
 GROUPS: Final = {
     "Look": (
         Subcommand(
@@ -172,14 +175,17 @@ GROUPS: Final = {
             "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 the update waits",
             "trialboot may-reboot --wait 1h && systemctl reboot",
             JSON,
-            make_option(
-                "--wait",
-                type=parse_seconds,
-                default=0.0,
-                metavar="TIME",
-                help="wait for a yes, as in 1h30m",
-            ),
+            _WAIT,
             make_flag("--no-reserve", "only ask, and take no turn: for monitoring"),
+        ),
+        Subcommand(
+            "cli.may_upgrade.may_upgrade_command",
+            "take this node's turn for an upgrade of packages; exits with 0 yes, 3 no",
+            "apt-get update && trialboot may-upgrade --wait 1h && apt-get dist-upgrade",
+            JSON,
+            _WAIT,
+            make_flag("--automatic", "ask for what unattended-upgrades would install"),
+            make_flag("--done", "the upgrade has ended: give back a turn that it has not used"),
         ),
         Subcommand(
             "cli.kured.kured_command",
@@ -191,9 +197,7 @@ GROUPS: Final = {
                 help="sentinel: exit with 0 if kured is to reboot; reserve: the same, and take "
                 "the turn; wait: until no trial runs",
             ),
-            make_flag(
-                "--uncordon", "with wait: remove kured's cordon as soon as kured may start"
-            ),
+            make_flag("--uncordon", "with wait: remove kured's cordon as soon as kured may start"),
             make_flag("--no-reserve", "with sentinel: never take a turn; the reboot command does"),
             make_flag(
                 "--reboot-required", "with sentinel, reserve: also reboot for /run/reboot-required"

@@ -62,7 +62,7 @@ def _wait_until_kured_may_start(host: Host) -> StateJson:
 def why_kured_must_not_start(state: StateJson, boot: str) -> str:
     """Return why the node must keep kured's cordon and lock. Empty if kured may start."""
     if _is_armed(state) and (fault := state["broken"]) and _wants_cordon(state):
-        return f"a boot has broken this node: {fault}"
+        return f"this node is broken: {fault}"
     if state["phase"] in {*_ON_TRIAL, Phase.STRANDED}:
         return "; ".join(state["may_reboot"]["reasons"]) or state["meaning"]
     if state["phase"] == Phase.ARMED and not (state["running"] and state["boot"] == boot):

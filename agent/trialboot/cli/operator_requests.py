@@ -13,6 +13,8 @@ from trialboot.core.errors import HostError
 from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import to_timestamp
 from trialboot.host.host import Host
+from trialboot.records.package_result_records import load_package_facts
+from trialboot.records.trial_records import read_trial
 from trialboot.report import state_file
 from trialboot.report.older_state_files import add_missing_state_keys
 from trialboot.report.state_json_types import BootSetJson
@@ -22,7 +24,14 @@ from trialboot.report.why_boot_failed import failure_reasons, is_change_to_blame
 def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
     state = add_missing_state_keys(json.loads(call_daemon(host, "Status")))
+    trial = read_trial(host)
+    failures = load_package_facts(host, trial).results.failures
+    packages = [each for each in failures if each.at > trial.forgiven_at]
     call_daemon(host, "Retry")
+    for each in packages:
+        print_message_to_stderr(
+            f"may be installed and booted again: {', '.join(each.suspects[:8])}"
+        )
     if state["condemned"]:
         for failed in state["condemned"]:
             what = "has failed" if is_change_to_blame(failed) else "did not pass"
@@ -37,7 +46,7 @@ def retry_command(host: Host) -> int:
         )
     elif state["probation"] and state["probation"]["abrupt_ends"]:
         print_message_to_stderr("the crashes and resets on probation no longer count")
-    else:
+    elif not packages:
         print_message_to_stderr("nothing has failed here: there is nothing to retry")
     return 0
 

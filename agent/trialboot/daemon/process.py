@@ -21,9 +21,10 @@ from trialboot.daemon.board_polling import FleetPollScheduler
 from trialboot.daemon.bus import Bus, BusMethodCallbacks, DaemonBusMethods
 from trialboot.daemon.current_config import CurrentConfig
 from trialboot.daemon.event_loop import DueTime, Loop
-from trialboot.daemon.history import HistoryRecorder, add_changed_packages
+from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.notifications import NotificationScheduler
 from trialboot.daemon.operator_requests import RequestHandler
+from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.daemon.pending_update import PendingUpdateTracker
 from trialboot.daemon.rehearsals import RehearsalScheduler
 from trialboot.daemon.scheduler import DaemonContext, Scheduler, Worker
@@ -33,6 +34,7 @@ from trialboot.daemon.trial_runner import TrialRunner
 from trialboot.daemon.verdict_handler import VerdictHandler
 from trialboot.features.history.history_file import (
     read_changes_of_failed_update,
+    read_foreseen_settings,
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host.host import Host
@@ -105,17 +107,21 @@ class Daemon:
             runner.handle_recall,
         )
         self._fleet.on_poll = self._pass_on_news_of_poll
-        self._storage_waits = ""
+        self._waits: object = None
         self._rehearsals = RehearsalScheduler(
             tools,
             lambda: not runner.verdict_can_wait or snapshots.has_unsettled_changes,
             snapshots.due,
         )
         self._judging = VerdictHandler(tools, snapshots, runner, settings)
-        self._judging.add_suspects = lambda judgement: add_changed_packages(
-            self._host, snapshots.runs.journal, judgement
-        )
         self._verifications = self._judging.verifications
+        self._packages = packages = PackageResultTracker(
+            host, snapshots.runs, self._verifications.due, runner.node.update_labels
+        )
+        self._judging.add_suspects = lambda found: packages.follow_verdict(
+            runner.decision.trial, found
+        )
+        scheduler.reconcilers.append(packages.follow_journal)
         scheduler.reconcilers.append(self._follow_trial)
 
     def run(self) -> None:
@@ -189,6 +195,7 @@ class Daemon:
             request_records.ORDERED.remove(self._host)
 
     def _request_verification(self) -> None:
+        self._packages.follow_accepted_losses()
         self._verifications.request()
         self._publisher.write_state_file()  # «trialboot accept» has changed the losses
 
@@ -215,10 +222,11 @@ class Daemon:
     # --- workers that have ended
 
     def _pass_on_news_of_poll(self) -> None:
-        """Tell the plugin of a wait for storage, and the snapshot of firmware that has failed."""
-        asked, before = self._fleet.last_answer, self._storage_waits
-        self._storage_waits = asked.storage_waits if asked else ""
-        if self._storage_waits != before:
+        """Tell the plugin of a new wait, and the snapshot of firmware that has failed."""
+        asked, before = self._fleet.last_answer, self._waits
+        waits = (asked.storage_waits, asked.package_wait, asked.upgrade_wait) if asked else ()
+        self._waits = waits if any(waits) else None
+        if self._waits != before:
             self._runner.node.update_labels()
         failures = load_fleet_firmware_failures(self._host)
         if failures != self._failed_firmware:
@@ -298,6 +306,7 @@ class Daemon:
             probation_seconds=runner.policy.probation_seconds,
             failed_differences=read_changes_of_failed_update(self._host, trial),
             last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
+            foreseen_settings=read_foreseen_settings(self._host, trial),
             behind=self._behind.behind,
             observed=runner.observed,
             losses=losses_to_json(

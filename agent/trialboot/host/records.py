@@ -24,7 +24,7 @@ COPIED: Final = frozenset(
     f"{daemon_paths.STATE}/{name}.json"
     for name in (
         *("decision", "contracts", "reached", "objects", "rehearsal"),
-        *("wish", "delivered", "fleet"),
+        *("wish", "delivered", "fleet", "package-results", "upgrade-turn"),
     )
 )
 """The records that have a copy."""

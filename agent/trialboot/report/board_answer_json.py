@@ -57,6 +57,11 @@ def fleet_answer_to_json(
         "quorum_waits": asked.quorum_waits,
         "reboot_waits": asked.reboot_waits,
         "storage_unknown": asked.storage_unknown,
+        "package_waits": [
+            {"what": what, "package": wait.package, "why": wait.why, "stopped": wait.is_stopped}
+            for what, wait in (("reboot", asked.package_wait), ("upgrade", asked.upgrade_wait))
+            if wait
+        ],
         "has_given_up": asked.has_given_up,
         "lacks_budget": asked.lacks_budget,
         "soak_trouble": asked.soak_trouble,

@@ -14,7 +14,8 @@ def advise_on_broken_node(state: StateJson) -> StatusWithAdvice:
     if not state["verdict"]:
         text = "the last boot had broken this node; this one is being checked"
         return StatusWithAdvice(WAITING, text, command=WATCH)
-    text = f"this boot has broken the node{describe_whether_cordoned(state, 'it')}"
+    cause = "an upgrade" if state["broken_by_upgrade"] else "this boot"
+    text = f"{cause} has broken the node{describe_whether_cordoned(state, 'it')}"
     todo = f"repair the fault. {_advise_reboot(state)}"
     return with_known_remedy(state, StatusWithAdvice(NEEDS_YOU, text, todo, WHY))
 

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
+from trialboot.core.foreseen_settings import select_settings_named_by_verdict
 from trialboot.core.packages.package_commands import (
     build_hold_command,
     build_undo_command,
@@ -10,7 +11,6 @@ from trialboot.core.packages.package_commands import (
 )
 from trialboot.core.packages.suspect_packages import (
     list_changed_packages,
-    select_settings_named_by_verdict,
 )
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import Timestamp

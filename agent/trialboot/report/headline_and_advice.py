@@ -127,6 +127,10 @@ def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
     if (fleet := state["fleet"]) and (why := fleet["reboot_waits"]):
         todo = "repair the broken nodes first: «kubectl trialboot status» says what is wrong there"
         yield StatusWithAdvice(ATTENTION, why, todo)
+    for wait in (x for x in (fleet["package_waits"] if fleet else ()) if x["stopped"]):
+        text = f"the {wait['what']} waits, because {wait['package']} has failed on a node"
+        todo = "wait for a newer version, or see what «kubectl trialboot status» advises"
+        yield StatusWithAdvice(ATTENTION, text, todo)
     yield _BY_PHASE[Phase(state["phase"])](state)
 
 

@@ -247,7 +247,7 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_node_broken",
-        "1 while the node has a fault of its own that came with a boot",
+        "1 while the node cannot work since a boot, or since an upgrade that had a turn",
         lambda state: bool(state["broken"]),
     ),
     Metric(
@@ -385,6 +385,15 @@ METRICS: Final = (
         "trialboot_reboot_held",
         "1 if this node may not reboot, because other nodes are broken and the budget is in use",
         lambda state: bool(fleet["reboot_waits"]) if (fleet := _answered_fleet(state)) else None,
+    ),
+    Metric(
+        "trialboot_package_wait",
+        "1 if a `reboot` or an `upgrade` waits, because a package has `failed`, or for its `turn`",
+        lambda state: {
+            (wait["what"], "failed" if wait["stopped"] else "turn", wait["package"]): 1
+            for wait in (state["fleet"]["package_waits"] if state["fleet"] else ())
+        },
+        ("what", "reason", "package"),
     ),
     Metric(
         "trialboot_fleet_budget_missing",

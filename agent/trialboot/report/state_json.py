@@ -19,27 +19,28 @@ from trialboot.core.packages.transaction import (
     describe_transaction,
 )
 from trialboot.core.protection_level import Protection
+from trialboot.core.rollout.may_reboot import (
+    RebootFacts,
+    current_half_installed_packages,
+    list_reboot_holds,
+)
+from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot, find_hold
 from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.blame import describe_new_dependency_version
 from trialboot.core.trial.checks_of_this_boot import (
+    has_upgrade_broken_node,
     is_boot_still_being_judged,
 )
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnds
-from trialboot.core.trial.queries.may_reboot import (
-    RebootFacts,
-    current_half_installed_packages,
-    list_reboot_holds,
-)
 from trialboot.core.trial.queries.next_reboot import (
     is_arming_due,
     why_change_held_back,
     will_next_boot_set_differ,
 )
 from trialboot.core.trial.queries.pending_update import PendingUpdate
-from trialboot.core.trial.queries.reboot_holds import classify_reasons_against_reboot, find_hold
 from trialboot.core.trial.queries.wait_reasons import (
     WaitReason,
     find_wait_reason_of_stranded_node,
@@ -202,6 +203,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "verdict": _verdict_to_json(trial.judged),
         "awaits_verdict": is_boot_still_being_judged(trial),
         "broken": trial.broken,
+        "broken_by_upgrade": has_upgrade_broken_node(trial),
         "verifying": view.verifying,
         "next": _next_boot_to_json(view),
         "may_reboot": reboot_holds_to_json(list_reboot_holds(replace(view, drain=drain))),

@@ -392,6 +392,15 @@ class BoardEntryJson(TypedDict):
     like: str
 
 
+class PackageWaitJson(TypedDict):
+    """Why a reboot or an upgrade waits because of a package."""
+
+    what: str
+    package: str
+    why: str
+    stopped: bool
+
+
 class FleetJson(TypedDict):
     """The fleet's last answer."""
 
@@ -413,6 +422,7 @@ class FleetJson(TypedDict):
     quorum_waits: str
     reboot_waits: str
     storage_unknown: str
+    package_waits: list[PackageWaitJson]
     has_given_up: bool
     lacks_budget: bool
     soak_trouble: str
@@ -462,6 +472,7 @@ class StateJson(BlameJson):
     verdict: VerdictJson | None
     awaits_verdict: bool
     broken: str
+    broken_by_upgrade: bool
     verifying: bool
     next: NextBootJson | None
     may_reboot: MayRebootJson

@@ -18,6 +18,7 @@ from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
 from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.rollout.package_results import UpgradeTurn
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
@@ -79,6 +80,7 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
+from trialboot.records.package_result_records import TURN
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.verification.remember_pods import load_known_workloads
 from trialboot.workers import service
@@ -157,8 +159,8 @@ def _act_on_board(
     member = _with_node_health_if_soaking(
         host, api, board, _read_local_node_state(host, config, api, trial)
     )
-    member = _with_volumes(host, api, member)
     own_bytes = api.received - board_bytes  # these do not grow with the cluster
+    member = _with_volumes(host, api, member)
     board = prune_board(host, api, replace(board, nodes=read_node_facts(api, board, member)))
     found = _update_entry_and_reservation(
         host, api, board, member, empty, received=api.received - own_bytes
@@ -268,7 +270,7 @@ def _update_entry_and_reservation(
             member, must_call=not reboot_required_file.is_reboot_requested_by_others(host)
         )
     must_reserve = must_reserve_turn(
-        member, held, was_missed=was_missed, is_armed=is_armed(host) is True
+        board, member, held, was_missed=was_missed, is_armed=is_armed(host) is True
     )
     renews, boot = must_reserve and _consume_reservation_request(host), empty.looked.boot
 
@@ -284,6 +286,7 @@ def _update_entry_and_reservation(
         return None
     result = results[-1]
     _store_reservation(host, held, result.reservation)
+    _store_upgrade_turn(host, member.packages.turn, result.upgrade_turn)
     asked = replace(
         result.asked,
         at=empty.asked.at,
@@ -323,6 +326,13 @@ def _store_reservation(
         RESERVATION.remove(host)
     elif after and after != before:
         RESERVATION.save(host, after)
+
+
+def _store_upgrade_turn(host: Host, before: UpgradeTurn | None, after: UpgradeTurn | None) -> None:
+    if after is None and host.exists(TURN):
+        TURN.remove(host)
+    elif after and after != before:
+        TURN.save(host, after)
 
 
 def _query_admission_policy_support(api: ApiClient) -> bool | None:

@@ -62,6 +62,7 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.node_object_records import PODS, DeliveredNodeState, LastPodCheck
+from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.report.blocked_drain_text import describe_blocked_drain
 from trialboot.workers import service
@@ -256,7 +257,8 @@ def _read_node_summary(
         has_lock=bool(config.fleet.lock),
         in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
         behind=duration_and_counter_records.load_pending_update(host),
-        storage_waits=asked.storage_waits if (asked := read_last_fleet_answer(host)) else "",
+        asked=read_last_fleet_answer(host),
+        packages=load_package_facts(host, trial),
     )
 
 

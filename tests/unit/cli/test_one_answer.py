@@ -15,9 +15,9 @@ from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from tests.unit.report.states import state
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
-from trialboot.core.trial.queries.reboot_holds import REBOOT_HOLDS
 from trialboot.report.advice import READY
 from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.metrics import render_metrics_page

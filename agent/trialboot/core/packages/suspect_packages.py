@@ -18,7 +18,6 @@ from trialboot.core.packages.package_run_journal import KEPT
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.packages.vital_packages import can_package_fail_check, is_vital_package
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.update.next_boot_change import NOT_SET, Change
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 _NO_CAUSE: Final = re.compile(
@@ -70,15 +69,6 @@ def list_changed_packages(
         others=tuple(source for fit, source in ranked if not fit),
         why_incomplete=_why_incomplete(journal, runs, since),
     )
-
-
-def select_settings_named_by_verdict(
-    foreseen: Sequence[Change], verdict: Verdict | None
-) -> list[Change]:
-    """Return the settings that were to lose their value, and whose loss a verdict names."""
-    findings = " ".join((*verdict.reasons, *verdict.evidence)) if verdict else ""
-    words = set(re.findall(r"[\w.-]+", findings))
-    return [x for x in foreseen if x.before != NOT_SET and x.subject.split()[-1] in words]
 
 
 def _why_incomplete(journal: Journal, runs: Sequence[Transaction], since: Timestamp) -> str:

@@ -207,6 +207,17 @@ class Recall:
     """A second trial is to follow."""
 
 
+@dataclass(frozen=True, slots=True)
+class PackageWait:
+    """Why a node does not install a package, or does not boot with it."""
+
+    why: str
+    package: str
+    """The source package; of several, the first."""
+    is_stopped: bool = False
+    """Its version has failed, so that waiting alone does not help."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LastBoardAnswer:
     """The last answer, for people and metrics."""
@@ -232,6 +243,9 @@ class LastBoardAnswer:
             "storage_waits",
             "storage_unknown",
             "has_replicas",
+            "package_wait",
+            "upgrade_wait",
+            "upgrade_asked_at",
         }
     )
 
@@ -267,6 +281,11 @@ class LastBoardAnswer:
     """Why this node runs Longhorn and cannot see that; or empty."""
     has_replicas: bool = False
     """This node has a replica of such a volume, so each of its reboots is reserved."""
+    package_wait: PackageWait | None = None
+    """Why this node must not boot with its new packages yet."""
+    upgrade_wait: PackageWait | None = None
+    upgrade_asked_at: Timestamp = NEVER
+    """`upgrade_wait` answers the question that `may-upgrade` asked at this time."""
     has_given_up: bool = False
     """Reboots keep missing the candidate, so this node asks for no more."""
     lacks_budget: bool = False

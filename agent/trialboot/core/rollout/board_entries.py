@@ -22,6 +22,9 @@ CONTROL: Final = BoardUpdate(parts=("control group",), like="")
 """The candidate of an `ApplicationComparisonReport`, which concerns no update of its author."""
 REBOOT: Final = BoardUpdate(parts=("reboot without an update",), like="")
 """The candidate of `Rebooting` and `Broken`."""
+UPGRADE: Final = BoardUpdate(parts=("upgrade of packages",), like="")
+PACKAGES: Final = BoardUpdate(parts=("failure of packages",), like="")
+"""The candidates of `Upgrading` and `PackagesFailed`."""
 _Kind = TypeVar("_Kind", bound="Entry | StoredEntry")
 
 
@@ -34,7 +37,7 @@ class StoredEntry:
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
         | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
-        | {"blamed_before"}
+        | {"blamed_before", "suspects"}
     )
 
     node: str
@@ -68,6 +71,7 @@ class StoredEntry:
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
     serves: bool = False
+    suspects: tuple[str, ...] = ()
     earlier: tuple[Entry, ...] = ()
 
 
@@ -314,6 +318,30 @@ class Broken(Entry):
     unwell: ClassVar[bool] = True
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageReport(Entry):
+    """What the reports on packages have. Releases up to 0.8.0 ignore them, like `Rebooting`."""
+
+    said = BoardReportKind.NEXT
+    volunteers: ClassVar[bool] = True
+
+    suspects: tuple[str, ...] = ()
+    """Versions of source packages, as `NAME@VERSION`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Upgrading(PackageReport):
+    """The node has a turn for an upgrade, and has not been sound for long enough after it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackagesFailed(PackageReport):
+    """The node has lost something that it had before it got these versions."""
+
+    doubts: int = 0
+    """1 if it has recovered with the same versions."""
+
+
 def _find_kind(stored: StoredEntry) -> type[Entry]:
     is_return = any(part.startswith(RETURN) for part in stored.candidate.parts)
     kinds: dict[BoardReportKind, type[Entry]] = {
@@ -327,9 +355,13 @@ def _find_kind(stored: StoredEntry) -> type[Entry]:
         return Stalled if stored.boot and stored.why else Soaking
     if stored.candidate == REBOOT:
         return Broken if stored.said is BoardReportKind.WORSE else Rebooting
-    if stored.candidate == CONTROL:
-        return ApplicationComparisonReport
-    return ControlPlaneTurn if stored.candidate == QUORUM else kinds[stored.said]
+    by_candidate: dict[BoardUpdate, type[Entry]] = {
+        CONTROL: ApplicationComparisonReport,
+        QUORUM: ControlPlaneTurn,
+        UPGRADE: Upgrading,
+        PACKAGES: PackagesFailed,
+    }
+    return by_candidate.get(stored.candidate) or kinds[stored.said]
 
 
 def _copy_fields(source: object, kind: type[_Kind], changes: dict[str, Any]) -> _Kind:

@@ -22,6 +22,7 @@ from trialboot.core.trial.state import (
 from trialboot.core.trial.state_types import AT_REST
 from trialboot.core.verdict import (
     CheckAnswer,
+    does_work_fail,
     has_boot_broken_node,
     is_verdict_without_api_server,
 )
@@ -62,11 +63,18 @@ def with_verdict(trial: Trial, event: Judgement) -> Trial:
     if verdict.outcome is Outcome.UNSURE or is_test:
         return trial
     is_settled = EVERY_CHECK in trial.passed or trial.is_left_in_service
-    if not is_settled and has_boot_broken_node(verdict):
+    # Without a turn the budget has not limited a package run, which could cordon every node.
+    by_upgrade = does_work_fail(verdict) and (trial.broken or event.had_turn)
+    if by_upgrade or (not is_settled and has_boot_broken_node(verdict)):
         return replace(
             trial, broken=f"{summarize_verdict_reasons(verdict)}{describe_suspect_packages(event)}"
         )
     return trial if is_verdict_without_api_server(verdict) else replace(trial, broken="")
+
+
+def has_upgrade_broken_node(trial: Trial) -> bool:
+    """Return whether a node is broken although its boot had been sound."""
+    return bool(trial.broken) and EVERY_CHECK in trial.passed
 
 
 def describe_suspect_packages(event: Judgement) -> str:

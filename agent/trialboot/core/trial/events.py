@@ -72,7 +72,7 @@ class SnapshotTaken:
 class Judgement:
     """The verdict on a boot, as the verify worker stores it."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"packages"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"packages", "had_turn"})
 
     boot: BootId
     at: Timestamp
@@ -80,6 +80,8 @@ class Judgement:
     verdict: Verdict
     packages: tuple[PackageChange, ...] = ()
     """What has changed since the last good boot, if this one is worse. The daemon adds it."""
+    had_turn: bool = False
+    """It finds a new loss after a package run that has the board's turn. The daemon adds it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

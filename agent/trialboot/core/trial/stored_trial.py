@@ -66,7 +66,7 @@ class TrialFields:
     passed: tuple[str, ...] = ()
     """The checks that have passed in `boot` before that verdict: see `list_passed_checks`."""
     broken: str = ""
-    """The fault with which a boot has broken this node. It lasts until a verdict finds it gone."""
+    """The fault with which a boot or a package run has broken this node, until it is gone."""
     is_left_in_service: bool = False
     """An older release has judged `boot`, and not found it broken. An upgrade changes neither."""
     story: tuple[TimelineEntry, ...] = ()

@@ -24,6 +24,7 @@ from trialboot.features.fleet.rules.turn_reservation import (
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 from trialboot.records import fleet_records, next_and_past_boot_records
+from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.workload_records import WORK
 
 LOOKED: Final = Record(f"{daemon_paths.STATE}/looked.json", PollState)
@@ -46,6 +47,7 @@ def read_local_fleet_state(
         last=last if isinstance(last, PollState) else None,
         share=jitter_fraction(_read_machine_or_boot_id(host)),
         reservation=read_reservation(host, trial),
+        packages=load_package_facts(host, trial),
         has_failing_application=isinstance(work, KnownWorkloads) and work.has_failing_application,
     )
 

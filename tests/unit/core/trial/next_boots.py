@@ -10,9 +10,9 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.status_enums import BoardAnswer, ChangeArea, ChangeRisk
 from trialboot.core.trial.next_boot_summary import NextBoot
-from trialboot.core.trial.queries.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state_types import Hold
 from trialboot.core.update.next_boot_change import Change, ChangeKind

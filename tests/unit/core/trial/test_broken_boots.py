@@ -205,7 +205,10 @@ def test_event_and_timeline_name_the_fault_and_the_packages():
     )
     assert decision.todo[0].desired.notices[0].message == text
     trial = after(decision.trial, judged(WORSE), judged(SOUND), judged(SOUND))
-    assert [one.text for one in trial.story] == [text, "the fault that came with a boot is gone"]
+    assert [one.text for one in trial.story] == [
+        text,
+        "the fault that had broken the node is gone",
+    ]
 
 
 @pytest.mark.parametrize("cordons", [True, False])
@@ -285,3 +288,21 @@ SHARED = (
 )
 def test_packages_are_suspects_only_if_no_update_explains_a_fault(trial, until):
     assert find_latest_time_of_suspect_packages(trial, NOW) == until
+
+
+LATER_FAULT = judged(replace(BEARABLE, has_work_failed_later=True))
+IN_TURN = replace(LATER_FAULT, had_turn=True)
+SERVING = after(STEADY, judged(SOUND))
+
+
+def test_upgrade_that_had_a_turn_cordons_a_node_that_cannot_work():
+    trial = after(SERVING, IN_TURN)
+    assert (trial.broken, trial.cordon) == ("because worse", True)
+    assert trial.story[-1].text == "an upgrade has broken the node: because worse"
+    assert after(trial, LATER_FAULT).cordon
+    assert not after(trial, judged(SOUND)).cordon
+
+
+@pytest.mark.parametrize("event", [LATER_FAULT, replace(judged(BEARABLE), had_turn=True)])
+def test_package_run_without_a_turn_or_without_failed_work_cordons_nothing(event):
+    assert not after(SERVING, event).cordon

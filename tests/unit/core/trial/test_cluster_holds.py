@@ -9,11 +9,11 @@ from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import AT, GOOD, NEW, STEADY, WAITING
 from trialboot.core.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
+from trialboot.core.rollout.reboot_holds import find_hold
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.queries.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
-from trialboot.core.trial.queries.reboot_holds import find_hold
 
 SAME = replace(NEXT_BOOT, wanted=GOOD, next_entry=GOOD.entry, changes=())
 YES = Permission(answer=BoardAnswer.GO, why="go")

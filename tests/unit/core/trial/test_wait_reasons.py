@@ -17,11 +17,11 @@ from tests.unit.core.trial.samples import (
     WAITING,
 )
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
+from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS, classify_reasons_against_reboot
 from trialboot.core.status_enums import FleetRefusal, RebootRefusal
-from trialboot.core.trial.queries.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason, track_pending_update
-from trialboot.core.trial.queries.reboot_holds import REBOOT_HOLDS, classify_reasons_against_reboot
 from trialboot.core.trial.queries.wait_reasons import (
     WaitKind,
     WaitReason,

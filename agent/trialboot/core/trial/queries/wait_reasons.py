@@ -58,6 +58,7 @@ class WaitKind(IntEnum):
     CONTROL_PLANE = auto()
     BOARD_AWAY = auto()
     STORAGE = auto()
+    PACKAGES = auto()
     # kured would drain the node in vain.
     DRAIN_BLOCKED = auto()
     OLD_ANSWER = auto()

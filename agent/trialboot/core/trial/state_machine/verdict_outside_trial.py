@@ -5,6 +5,7 @@ from dataclasses import replace
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import UpdateNode
+from trialboot.core.trial.checks_of_this_boot import has_upgrade_broken_node
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import (
     Decision,
@@ -25,12 +26,16 @@ def add_broken_boot_to_timeline(
     if before.phase not in AT_REST or bool(before.broken) == bool(after.broken):
         return after
     if not after.broken:
-        return with_timeline_entry(after, at, "the fault that came with a boot is gone")
+        return with_timeline_entry(after, at, "the fault that had broken the node is gone")
     would = ", and an armed node would have cordoned itself"
     observed = would if policy.cordon_after_boot and not policy.armed else ""
     return with_timeline_entry(
-        after, at, f"this boot has broken the node{observed}: {after.broken}"
+        after, at, f"{_name_cause(after)} has broken the node{observed}: {after.broken}"
     )
+
+
+def _name_cause(trial: Trial) -> str:
+    return "an upgrade" if has_upgrade_broken_node(trial) else "this boot"
 
 
 def on_verdict(trial: Trial, event: Judgement, policy: TrialSettings) -> Decision:
@@ -58,7 +63,7 @@ def _report_worse_verdict(trial: Trial, event: Judgement, policy: TrialSettings)
         no = "no reboot, and no cordon while the node can work"
     words = f"no update to blame, so {no}: {summarize_verdict_reasons(verdict)}"
     if trial.broken:
-        words = f"this boot has broken the node: {trial.broken}"
+        words = f"{_name_cause(trial)} has broken the node: {trial.broken}"
     update = make_node_update_action(
         trial, event.at, "NetworkWorse", words, cordon=always or after_boot
     )

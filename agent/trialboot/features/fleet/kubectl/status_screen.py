@@ -19,6 +19,10 @@ from trialboot.features.fleet.kubectl.budget_rows import (
     render_budget_rows,
     warn_of_missing_budget,
 )
+from trialboot.features.fleet.kubectl.package_rows import (
+    find_package_headlines,
+    render_package_failures,
+)
 from trialboot.features.fleet.rules.board_format import NAME, NAMESPACE
 from trialboot.features.fleet.rules.board_settings import find_recalled_change_part
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
@@ -82,7 +86,7 @@ def render_status_screen(
     all_nodes: bool = False,
 ) -> list[Block]:
     """Return the screen. Without `all_nodes`, a large cluster is abridged."""
-    headline, command = next(_headlines_by_urgency(_NodesByStage(found), board, now))
+    headline, command = next(_headlines_by_urgency(found, board, now))
     changes = [_render_change_row(each) for each in summarize_changes(found, board, now)]
     header = ("UPDATE", "PASSED", "TRYING", "WAITING", "FAILED", "")
     rules = _describe_rollout_rules(board.rules) if board else "none: nodes take no turns"
@@ -100,6 +104,7 @@ def render_status_screen(
             [*budget, ("board", rules), *render_board_error_rows(board.unread if board else ())],
             most=4,
         ),
+        *(render_package_failures(found, board, now) if board else ()),
         *advise_on_blocked_drain(found),
         *advise_on_cni_upgrade(found, board),
         dimmed_text(_OLDER) if has_older else "",
@@ -237,10 +242,10 @@ class _NodesByStage:
 
 
 def _headlines_by_urgency(
-    fleet: _NodesByStage, board: Board | None, now: Timestamp
+    found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
 ) -> Iterator[_Answer]:
     """Yield each true headline, the most urgent first. There is always one."""
-    rules = board.rules if board else BoardSettings()
+    fleet, rules = _NodesByStage(found), board.rules if board else BoardSettings()
     yield from _headlines_for_urgent_nodes(fleet, rules)
     yield from _blocked_drain_headlines(fleet)
     yield from _bad_soak_headlines(fleet)
@@ -254,6 +259,9 @@ def _headlines_by_urgency(
         )
         text = f"no node begins a trial{busy and f'; {busy}'}"
         yield Headline(TextColor.WARNING, "PAUSED", text), "kubectl trialboot resume"
+    yield from (
+        (each, "") for each in (find_package_headlines(found, board, now) if board else ())
+    )
     yield from _recall_and_failure_headlines(fleet, rules)
     if rules.budget == Budget(0) and rules.gate is Gate.ASKS:
         yield (
@@ -261,6 +269,11 @@ def _headlines_by_urgency(
             _EDIT_BOARD,
         )
     yield from _rollout_progress_headlines(fleet, board, now)
+    if upgrading := fleet.nodes_in_stages(RolloutStage.UPGRADING):
+        yield (
+            Headline(TextColor.GOOD, "UPGRADING", _format_node_names_from_statuses(upgrading)),
+            "",
+        )
     if steady := fleet.nodes_in_stages(RolloutStage.STEADY):
         text = f"no update is under way on {format_count(len(steady), 'armed node')}"
         yield Headline(TextColor.GOOD, "STEADY", text), ""

@@ -22,6 +22,7 @@ from trialboot.core.rollout.board_entries import (
     ApplicationComparisonReport,
     Entry,
     Failed,
+    PackageReport,
     Passed,
     Proven,
     RebootRequested,
@@ -32,6 +33,7 @@ from trialboot.core.rollout.board_entries import (
     Trying,
     Undecided,
 )
+from trialboot.core.rollout.package_results import PackageFacts
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.how_boots_ended import BootEnd
@@ -61,6 +63,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     is_soak_waiting_for_load,
     list_blamed_applications,
 )
+from trialboot.features.fleet.rules.package_reports import build_package_reports
 from trialboot.features.fleet.rules.recall import (
     is_report_on_non_trial_reboot,
     own_report_on_non_trial_reboot,
@@ -139,6 +142,7 @@ class OwnNodeFacts:
     """As `PollState.entry`."""
     volumes: tuple[ReplicatedVolume, ...] | Unknown = ()
     """The replicated volumes that its reboot would concern."""
+    packages: PackageFacts = field(default_factory=PackageFacts)
     work: KnownWorkloads = field(default_factory=KnownWorkloads)
     ends: tuple[BootEnd, ...] = ()
     """How its last boots have ended."""
@@ -209,6 +213,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     reboots = (
         own_report_on_non_trial_reboot(board, node, trial, now),
         build_boot_report(board, node, trial, now),
+        *build_package_reports(node, this.packages, trial),
     )
     kept = list(select_still_valid_reports(said, new, board, trial, now))
     resumed = find_resumed_success(said, trial, this.claim)
@@ -288,6 +293,7 @@ def build_entry_for_permitted_trial(
         entry,
         *turn,
         *answers,
+        *build_package_reports(this.node, this.packages, this.trial),
         *select_still_valid_reports(before, (entry,), board, this.trial, claim.at),
     )
 
@@ -403,16 +409,17 @@ def merge_reports_into_entry(*said: Entry) -> Entry | None:
     if not rest:
         return first
     room, earlier = MAX_BYTES - _size(first) - len(',"earlier":[]'), []
-    for each in sorted(
-        rest,
-        key=lambda each: (
-            not (is_control_plane_turn(each) or is_report_on_boot_without_trial(each))
-        ),
-    ):
+    for each in sorted(rest, key=lambda each: not _is_about_no_update(each)):
         if (size := _size(each)) <= room:
             earlier.append(each)
             room -= size + 1
     return replace(first, earlier=tuple(earlier))
+
+
+def _is_about_no_update(report: Entry) -> bool:
+    """Return whether a report is one of the few that limit all reboots, and so must fit."""
+    is_on_boot = is_control_plane_turn(report) or is_report_on_boot_without_trial(report)
+    return is_on_boot or isinstance(report, PackageReport)
 
 
 @lru_cache(256)  # one poll joins the same reports several times
@@ -424,7 +431,7 @@ def _report_sort_key(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
     if isinstance(report, ApplicationComparisonReport):
         return len(_ORDER) + 1
-    if is_control_plane_turn(report) or is_report_on_boot_without_trial(report):
+    if _is_about_no_update(report):
         return len(_ORDER)
     is_elsewhere = isinstance(report, Undecided)
     said = BoardReportKind.TRYING if isinstance(report, Soaking) else report.said

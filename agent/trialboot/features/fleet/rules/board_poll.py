@@ -27,9 +27,9 @@ from trialboot.core.rollout.board_entries import (
     RollbackRequested,
     Trying,
 )
+from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.queries.may_reboot import list_cluster_holds
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.features.fleet.rules.application_comparison import (
     build_comparison_report,
@@ -55,6 +55,10 @@ from trialboot.features.fleet.rules.etcd_quorum import (
 )
 from trialboot.features.fleet.rules.evidence_on_update import gather_evidence
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.package_turns import (
+    find_wait_of_reboot,
+    must_reserve_for_packages,
+)
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
     is_report_on_non_trial_reboot,
@@ -118,6 +122,9 @@ def must_list_nodes(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     others = board.reports_by_others(this.node)
     if isinstance(this.wanted, BoardUpdate):
         return any(not isinstance(each, RebootRequested) for each in others)
+    needs_budget = this.packages.request or this.packages.results.unbooted
+    if needs_budget and any(not isinstance(each, RebootRequested | Proven) for each in others):
+        return True
     if any(e.is_proven and e.works_on for e in list_firmware_failures(board, this.node, now)):
         return True
     return any(is_broken(each) or is_reboot_overdue(each, now) for each in others)
@@ -145,7 +152,9 @@ def decide_entry_and_permission(
 ) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
     storage = why_storage_holds_reboot(board, this.node, this.trial, this.volumes)
-    if storage:  # it asks for nothing, because the node that it waits for may need the turn
+    package = find_wait_of_reboot(board, this, now)
+    why = storage or (package.why if package else "")
+    if why:  # it asks for nothing, because the node that it waits for may need the turn
         this = replace(this, must_call=False, leaves=False, reserved=NEVER, is_undrainable=True)
     result = _decide_candidate_permission(board, this, now)
     turn, report = decide_non_trial_reboot_permission(
@@ -168,8 +177,10 @@ def decide_entry_and_permission(
         )
     result = replace(result, entry=entry, return_turn=turn)
     result = replace(result, reboot_waits=_why_reboot_waits(board, this, result, now))
-    if storage:
-        result = _as_refused(replace(result, storage_waits=storage), this, storage)
+    if why:
+        result = _as_refused(
+            replace(result, storage_waits=storage, package_wait=package), this, why
+        )
     result = _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
     return _with_reboot_announced(result, board, this, now)
 
@@ -186,8 +197,9 @@ def _as_refused(result: PollDecision, this: OwnNodeFacts, why: str) -> PollDecis
 def _with_reboot_announced(
     result: PollDecision, board: Board, this: OwnNodeFacts, now: Timestamp
 ) -> PollDecision:
-    """Report that a node with replicas goes down, if nothing holds it and no report says so."""
-    if not (this.leaves and this.has_replicas) or any(list_cluster_holds(this.trial, result)):
+    """Report that a node with replicas or new packages goes down, unless a report says so."""
+    is_awaited = this.has_replicas or must_reserve_for_packages(board, this)
+    if not (this.leaves and is_awaited) or any(list_cluster_holds(this.trial, result)):
         return result
     turn = result.return_turn or result.permission
     if not turn.is_granted and not is_exempt_from_permission(this.trial):

@@ -15,6 +15,7 @@ from trialboot.core.rollout.board_entries import (
     Soaking,
     Stalled,
     Trying,
+    Upgrading,
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.update_on_board import BoardUpdate
@@ -44,6 +45,7 @@ class AtRiskReason(TextEnum):
     UNWELL = "unhealthy"
     TRYING = "trying"
     REBOOTING = "rebooting"
+    UPGRADING = "upgrading"
     SOAKING = "soaking"
     IDLE = "without load"
     REQUESTED = "to be rebooted"
@@ -69,16 +71,19 @@ def is_node_report_overdue(board: Board, report: Entry, now: Timestamp) -> bool:
 
 
 def find_nodes_at_risk(
-    board: Board, candidate: BoardUpdate, now: Timestamp
+    board: Board, candidate: BoardUpdate, now: Timestamp, *, with_reboots: bool = False
 ) -> dict[str, AtRiskReason]:
-    """Return the nodes that count against the budget for a node with this candidate."""
+    """Return the nodes that count against the budget for a node with this candidate.
+
+    Reboots without an update count `with_reboots`, or once a node is broken.
+    """
     broken = find_broken_nodes(board, now)
     found = dict(broken)
     for report in board.reports:
         is_node = report.node not in board.nodes.gone and not report.node.startswith(NOTE)
         if is_node and (exposure := _find_exposure(board, report, candidate, now)):
             found.setdefault(report.node, exposure)
-    for report in board.reports if broken else ():
+    for report in board.reports if broken or with_reboots else ():
         if (
             isinstance(report, Rebooting | ControlPlaneTurn)
             and report.node not in board.nodes.gone
@@ -107,8 +112,8 @@ def _is_not_back(board: Board, report: Entry, now: Timestamp) -> bool:
 
 
 def is_reboot_overdue(report: Entry, now: Timestamp) -> bool:
-    """Return whether a report is of a reboot from which a healthy node would be Ready by now."""
-    is_reboot = report.is_under_way or isinstance(report, Rebooting)
+    """Return whether a report is of a reboot or upgrade after which a node should be Ready now."""
+    is_reboot = report.is_under_way or isinstance(report, Rebooting | Upgrading)
     return is_reboot and seconds_between(report.at, now) >= OVERDUE
 
 
@@ -147,6 +152,8 @@ def _find_exposure(
             exposure = AtRiskReason.UNWELL
         case Trying():
             exposure = AtRiskReason.TRYING
+        case Upgrading():
+            exposure = AtRiskReason.UPGRADING
         case Soaking() if report.boot or _is_recent(report, now):  # or it is cordoned for good
             exposure = AtRiskReason.SOAKING
         case Proven():

@@ -4,7 +4,7 @@ from itertools import islice
 from typing import Final
 
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.board_entries import Entry, Proven
+from trialboot.core.rollout.board_entries import Entry, PackageReport, Proven
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.board_entry import CROWDED
@@ -45,6 +45,8 @@ def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
 
 def _is_obsolete(report: Entry, now: Timestamp) -> bool:
     if seconds_between(report.at, now) < RECENT_DAYS * DAY or report.to_stored_form().unwell:
+        return False
+    if isinstance(report, PackageReport):
         return False
     if isinstance(report, Proven):
         return not report.doubted

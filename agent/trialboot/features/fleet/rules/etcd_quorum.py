@@ -8,7 +8,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.board_entries import QUORUM, ControlPlaneTurn, Entry
+from trialboot.core.rollout.board_entries import QUORUM, ControlPlaneTurn, Entry, Upgrading
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
@@ -34,7 +34,8 @@ def why_control_plane_node_must_wait(board: Board, node: str) -> str:
     """
     servers = board.nodes.servers
     for report in board.reports_by_others(node):
-        if not report.is_under_way or report.node in board.nodes.gone:
+        is_at_risk = report.is_under_way or isinstance(report, Upgrading)
+        if not is_at_risk or report.node in board.nodes.gone:
             continue
         if is_control_plane_turn(report) or (
             not isinstance(servers, Unknown) and report.node in servers

@@ -14,13 +14,15 @@ from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.drain_blockers import DrainBlocker, parse_blockers
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
+from trialboot.core.rollout.package_results import MAX_VERSIONS, PackageFacts
 from trialboot.core.safe_text import shorten_text
 from trialboot.core.secret_masking import mask_json
 from trialboot.core.status_enums import FleetRefusal, Phase, phase_display_name, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.next_boot_summary import NextBoot
-from trialboot.core.trial.queries.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.trial.queries.next_reboot import why_change_held_back
 from trialboot.core.trial.queries.pending_update import PendingUpdate
 from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
@@ -73,6 +75,9 @@ class NodeSummary:
     behind_since: Timestamp = NEVER
     behind_reason: str = ""
     """`behind_since` and `behind_reason` are those of `PendingUpdate`; empty without one."""
+    unbooted: str = ""
+    planned: str = ""
+    """Digests of the package versions of this boot, and of those that an upgrade waits with."""
     blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
 
@@ -90,12 +95,16 @@ def build_node_summary(
     has_lock: bool = False,
     in_vain: str = "",
     behind: PendingUpdate | None = None,
-    storage_waits: str = "",
+    asked: LastBoardAnswer | None = None,
+    packages: PackageFacts | None = None,
 ) -> NodeSummary:
     """Return a node's summary. `in_vain` is why no reboot is requested for its candidate."""
     good = trial.known_good if trial.pinned else None
     crashes = trial.probation.crashes if trial.probation else 0
-    history = (trial.forgiven_at, crashes, *(failed.at for failed in trial.condemned))
+    packages = packages or PackageFacts()
+    failures = (*trial.condemned, *packages.results.failures)
+    history = (trial.forgiven_at, crashes, *(failed.at for failed in failures))
+    plan = packages.request.plan if packages.request and asked and asked.upgrade_wait else ()
     summary = NodeSummary(
         phase=trial.phase,
         known_good=good.release if good else "",
@@ -104,6 +113,10 @@ def build_node_summary(
         token=short_fingerprint(sha256(repr(history).encode()).hexdigest()),
         behind_since=behind.since if behind else NEVER,
         behind_reason=str(behind.reason) if behind else "",
+        unbooted=" ".join(map(digest_version, packages.results.unbooted)),
+        planned=""
+        if isinstance(plan, Unknown)
+        else " ".join(map(digest_version, plan[:MAX_VERSIONS])),
     )
     change = _find_pending_or_failed_boot_set(trial, next_boot)
     if change is None:
@@ -124,13 +137,13 @@ def build_node_summary(
     is_exempt = is_exempt_from_permission(trial)
     refusal = FleetRefusal(in_vain) if in_vain and not is_exempt else None
     held = why_change_held_back(trial, next_boot, no_permission=refusal)
-    # The plugin adds the board's holds, which would be outdated here.
+    # The plugin adds the holds that follow from the board alone, which would be outdated here.
     holds = list_reboot_holds(
         RebootFacts(at=NEVER, mode="armed", trial=trial, next_boot=next_boot)
     )
-    held = held or next(
-        map(describe_reason_against_reboot, holds if next_boot else ()), storage_waits
-    )
+    held = held or next(map(describe_reason_against_reboot, holds if next_boot else ()), "")
+    if asked and not held:
+        held = asked.storage_waits or (asked.package_wait.why if asked.package_wait else "")
     return replace(
         summary,
         waits=True,
@@ -139,6 +152,11 @@ def build_node_summary(
         since=trial.armed_at,
         late=int(late),
     )
+
+
+def digest_version(version: str) -> str:
+    """Return a package version in a few characters, so that a summary has room for hundreds."""
+    return sha256(version.encode()).hexdigest()[:6]
 
 
 def _find_pending_or_failed_boot_set(

@@ -6,9 +6,10 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
 from trialboot.core.rollout.board_entries import Entry, Passed
+from trialboot.core.rollout.may_reboot import list_cluster_holds
+from trialboot.core.rollout.package_results import UpgradeTurn
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.queries.may_reboot import list_cluster_holds
 from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.state_types import BootSetWithEntry
@@ -36,6 +37,7 @@ from trialboot.features.fleet.rules.board_poll import (
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.package_turns import decide_upgrade, must_reserve_for_packages
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.turn_decision import grant_by_operator_override
@@ -59,6 +61,7 @@ class PollResult:
     asked: LastBoardAnswer
     looked: PollState
     reservation: TurnReservation | None
+    upgrade_turn: UpgradeTurn | None
 
 
 def collect_own_node_facts(
@@ -85,6 +88,7 @@ def collect_own_node_facts(
         reserved=reservation_time_if_still_valid(known.reservation, clock),
         in_vain=why_stop_requesting_reboots(known.reservation),
         last=known.last.entry if known.last else None,
+        packages=known.packages,
     )
 
 
@@ -99,10 +103,17 @@ def must_request_reboot(
 
 
 def must_reserve_turn(
-    this: OwnNodeFacts, held: TurnReservation | None, *, was_missed: bool, is_armed: bool
+    board: Board,
+    this: OwnNodeFacts,
+    held: TurnReservation | None,
+    *,
+    was_missed: bool,
+    is_armed: bool,
 ) -> bool:
     """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
-    is_scarce = bool(this.is_control_plane) or this.has_replicas
+    is_scarce = (
+        bool(this.is_control_plane) or this.has_replicas or must_reserve_for_packages(board, this)
+    )
     if candidate_if_armed(this.trial):
         return is_scarce or bool(held or was_missed)
     return is_scarce and is_armed
@@ -142,6 +153,8 @@ def decide_poll(
 ) -> PollResult:
     """Decide a poll. With `renews` it reserves the turn. `now` is the API server's time."""
     trial, armed = this.trial, candidate_if_armed(this.trial)
+    packages, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
+    this = replace(this, packages=packages)
     interrupted = why_reset_in_soak_rolls_back(
         board, this.node, trial, this.reset, second_trial=this.second_trial
     )
@@ -162,7 +175,9 @@ def decide_poll(
         this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
         found = decide_entry_and_permission(board, this, now=now)
     settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
-    is_free = this.is_control_plane and not (found.quorum_waits or found.storage_waits)
+    is_free = this.is_control_plane and not (
+        found.quorum_waits or found.storage_waits or found.package_wait
+    )
     has_turn = renews and (is_free or found.reserved_at)
     recall = (
         find_recall_of_known_good(board.rules, trial, this.claim)
@@ -187,12 +202,16 @@ def decide_poll(
         storage_waits=found.storage_waits,
         storage_unknown=this.volumes.why if isinstance(this.volumes, Unknown) else "",
         has_replicas=this.has_replicas,
+        package_wait=found.package_wait,
+        upgrade_wait=upgrade_wait,
+        upgrade_asked_at=packages.request.at if packages.request else NEVER,
     )
     return PollResult(
         entry=found.entry,
         asked=asked,
         looked=build_state_for_next_poll(settled, this, found, boot=boot, now=now),
         reservation=update_reservation(held, trial, this.reserved),
+        upgrade_turn=packages.turn,
     )
 
 

@@ -7,7 +7,7 @@ change, because it is their control. In a large cluster `poll_spacing.py` stretc
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from hashlib import sha256
 from typing import Final
 
@@ -20,7 +20,17 @@ from trialboot.core.rollout.board import (
     LastBoardAnswer,
     LastTakenTurn,
 )
-from trialboot.core.rollout.board_entries import Entry, Failed, Proven, Soaking, Trying
+from trialboot.core.rollout.board_entries import (
+    Entry,
+    Failed,
+    Proven,
+    Rebooting,
+    Soaking,
+    Trying,
+    Upgrading,
+)
+from trialboot.core.rollout.may_reboot import list_cluster_holds
+from trialboot.core.rollout.package_results import PackageFacts
 from trialboot.core.status_enums import (
     BoardAnswer,
     KnownGoodComparison,
@@ -29,7 +39,6 @@ from trialboot.core.status_enums import (
     short_fingerprint,
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.core.trial.queries.may_reboot import list_cluster_holds
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_machine.second_trial import (
@@ -74,6 +83,7 @@ class LocalFleetState:
     share: float
     """See `jitter_fraction`."""
     reservation: TurnReservation | None = None
+    packages: PackageFacts = field(default_factory=PackageFacts)
     has_failing_application: bool = False
     """An application failed here at the last poll, and other nodes may yet say why."""
 
@@ -97,6 +107,7 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
         claim=membership.claim,
         wanted=wanted,
         refused=known.refused,
+        packages=known.packages,
         reserved=reservation_time_if_still_valid(known.reservation, now),
     )
     if membership.seen and (
@@ -135,8 +146,10 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
             known.asked is not None and known.asked.permission.answer is BoardAnswer.FAILED
         )
         yield max(spacing, RARELY if has_failed else SOON)
-    if trial.wants_reboot:
+    if trial.wants_reboot or known.packages.turn:
         yield SOON
+    if known.asked and known.asked.upgrade_wait:
+        yield max(spacing, RARELY)
     if known.asked and any(list_cluster_holds(trial, known.asked)):
         yield max(spacing, SOON)
     if last and last.has_quorum_turn:
@@ -155,6 +168,8 @@ def _poll_intervals_for_reports(
     for report in last.entry.all_reports if last.entry else ():
         if last.boot != trial.boot and _is_watching(report, last, claim, now):
             yield 0.0  # servers must not take the time of a hang for the age of its success
+        elif isinstance(report, Rebooting):  # others wait until it is withdrawn
+            yield SOON
         elif isinstance(report, Soaking):
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
         elif _awaits_load(report, last, claim, now) or _may_go_back(report, trial):
@@ -174,7 +189,8 @@ def do_others_wait_for_own_report(last: PollState | None) -> bool:
         is_report_on_boot_without_trial(e) or (isinstance(e, Failed) and e.unwell) for e in reports
     )
     return is_unwell or any(
-        e.is_under_way or isinstance(e, Soaking) or is_soak_waiting_for_load(e) for e in reports
+        e.is_under_way or isinstance(e, Soaking | Upgrading) or is_soak_waiting_for_load(e)
+        for e in reports
     )
 
 

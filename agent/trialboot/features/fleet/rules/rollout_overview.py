@@ -21,12 +21,14 @@ from trialboot.core.rollout.board_entries import (
     ANY,
     Broken,
     Entry,
+    PackageReport,
     Passed,
     Proven,
     Rejected,
     Soaking,
     Stalled,
     Undecided,
+    Upgrading,
 )
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
@@ -82,6 +84,8 @@ class RolloutStage(TextEnum):
     """Its trial has failed without proof, and will be repeated."""
     TRYING = "trying"
     SOAKING = "soaking"
+    UPGRADING = "upgrading"
+    """It has its turn for an upgrade of packages."""
     RECALLED = "recalled"
     BLOCKED = "blocked"
     """Its change has failed on another node, or is recalled."""
@@ -231,7 +235,7 @@ def _is_about_change(report: Entry) -> bool:
         is_comparison_report,
         is_report_on_boot_without_trial,
     )
-    return not any(is_other(report) for is_other in others)
+    return not (isinstance(report, PackageReport) or any(is_other(report) for is_other in others))
 
 
 def _derive_node_status(
@@ -247,6 +251,7 @@ def _derive_node_status(
         *_status_if_on_trial(node, reports, now),
         *_status_if_broken(node, board.reports_by(node.name) if board else (), now),
         *_status_if_soaking(node, reports, board.rules if board else BoardSettings(), now),
+        *_status_if_upgrading(node, board.reports_by(node.name) if board else (), now),
     )
     if stages:
         return stages[0]
@@ -267,6 +272,17 @@ def _status_if_broken(
             yield found
         elif not node.is_ready and is_reboot_overdue(report, now):
             yield replace(found, stage=RolloutStage.SILENT, why="it is not back from a reboot")
+
+
+def _status_if_upgrading(
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    for report in (each for each in reports if isinstance(each, Upgrading)):
+        found = NodeRolloutStatus(node=node, stage=RolloutStage.UPGRADING, since=report.at)
+        if not node.is_ready and is_reboot_overdue(report, now):
+            yield replace(found, stage=RolloutStage.SILENT, why="it is not back from its upgrade")
+        elif node.reason not in _WORSE:
+            yield found
 
 
 def _status_of_returning_node(

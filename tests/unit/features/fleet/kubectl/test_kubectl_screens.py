@@ -29,6 +29,7 @@ MORE = {
     "silent": ["why w1"],
     "gone": ["why w1", "retry w1 --yes"],
     "failed": ["why w1 --context staging", "retry w1", "retry w1 --yes", "status"],
+    "package_stopped": ["retry w1 --yes"],
     "stranded": ["why w1"],
     "steady": [f"recall {NEW} --yes", f"recall --cancel {NEW}", "recall 6.99 --yes"],
     "first_trial": ["pause", "resume"],

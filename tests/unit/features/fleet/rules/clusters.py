@@ -5,7 +5,13 @@ from typing import Any, NamedTuple
 
 from tests.unit.features.fleet.rules.samples import altered, at, says
 from trialboot.core.drain_blockers import DrainBlocker
-from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.rollout.board_entries import (
+    PACKAGES,
+    UPGRADE,
+    Entry,
+    PackagesFailed,
+    Upgrading,
+)
 from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
 from trialboot.features.fleet.rules.board_settings import SHIPPED
@@ -13,6 +19,7 @@ from trialboot.features.fleet.rules.node_summary import (
     RETRY,
     SUMMARY,
     NodeSummary,
+    digest_version,
     format_summary_annotation,
 )
 
@@ -101,6 +108,15 @@ BY_0_3_0 = (
     '"why":"no route","set":"d83b4604c187","earlier":[{"is":"sound","at":"2026-01-01T00:45:00Z",'
     '"like":"ice","parts":["kernel 6.1.0-58-amd64 #1"],"set":"7e957e4716dd"}]}'
 )
+SYSTEMD = "systemd@257.8-1"
+PACKAGE_FAILURE = PackagesFailed(
+    node="w1", at=at(40), candidate=PACKAGES, why="forwarding is off", suspects=(SYSTEMD,)
+)
+
+
+def upgrading(name: str) -> Entry:
+    return Upgrading(node=name, at=at(30), candidate=UPGRADE, suspects=(SYSTEMD,))
+
 
 SAMPLES = {
     "not_armed": Sample([node("w1", reason=""), node("w2", reason="Observing")], None),
@@ -220,6 +236,25 @@ SAMPLES = {
             *(report(n, BoardReportKind.SOUND, 5) for n in ("w4", "w5")),
             **SHIPPED,
         ),
+    ),
+    "upgrading": Sample(
+        [node("w1", STEADY), node("w2", STEADY)], data(upgrading("w1"), **SHIPPED)
+    ),
+    "upgrade_not_back": Sample(
+        [node("w1", STEADY, ready=False), node("w2", STEADY, "NetworkWorse", "no GPU")],
+        data(upgrading("w1"), upgrading("w2"), **SHIPPED),
+    ),
+    "package_stopped": Sample(
+        [
+            node("w1", STEADY),
+            node("w2", replace(STEADY, unbooted=digest_version(SYSTEMD))),
+            node("w3", replace(STEADY, planned=digest_version(SYSTEMD))),
+        ],
+        data(PACKAGE_FAILURE, **SHIPPED),
+    ),
+    "package_inconclusive": Sample(
+        [node("w1", STEADY), node("w2", replace(STEADY, unbooted=digest_version(SYSTEMD)))],
+        data(replace(PACKAGE_FAILURE, doubts=1, suspects=(SYSTEMD, "tzdata@2027a-1")), **SHIPPED),
     ),
     "budget_too_small": Sample(
         [node("w1", BLESSED), *(node(f"w{n}", replace(ARMED, since=LONG_AGO)) for n in (2, 3, 4))],

@@ -56,13 +56,19 @@ def test_soaking_node_observes_its_work_and_others_wait_for_it():
 def test_missed_candidate_needs_a_request_and_a_reservation():
     for missed in (False, True):
         assert must_request_reboot(waiting_node(), None, was_missed=missed) is missed
-        assert must_reserve_turn(waiting_node(), None, was_missed=missed, is_armed=True) is missed
+        assert (
+            must_reserve_turn(board(), waiting_node(), None, was_missed=missed, is_armed=True)
+            is missed
+        )
 
 
 def test_server_without_a_change_reserves_only_if_armed():
     server = this_node(BLESSED, is_control_plane=True)
     for is_armed in (False, True):
-        assert must_reserve_turn(server, None, was_missed=False, is_armed=is_armed) is is_armed
+        assert (
+            must_reserve_turn(board(), server, None, was_missed=False, is_armed=is_armed)
+            is is_armed
+        )
 
 
 def test_shutdown_writes_its_trial_only_with_permission():

@@ -11,7 +11,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
 from trialboot.core.rollout.board import BoardSettings, Budget, Gate
 from trialboot.core.rollout.board_entries import REBOOT, Broken, Rebooting, Trying
-from trialboot.core.trial.queries.may_reboot import list_cluster_holds
+from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
@@ -98,4 +98,4 @@ def test_only_a_worker_with_replicas_reserves_each_reboot(trial):
     this = OwnNodeFacts(node="a", trial=trial, claim=None)
     for volumes, must in (((WHOLE,), True), ((), False), (Unknown("no right"), False)):
         found = replace(this, volumes=volumes)
-        assert must_reserve_turn(found, None, was_missed=False, is_armed=True) is must
+        assert must_reserve_turn(EMPTY, found, None, was_missed=False, is_armed=True) is must

@@ -146,6 +146,8 @@ def list_cluster_holds(
         yield WaitReason(WaitKind.BOARD_AWAY, asked.permission.why)
     if asked.storage_waits:
         yield WaitReason(WaitKind.STORAGE, asked.storage_waits)
+    if asked.package_wait:
+        yield WaitReason(WaitKind.PACKAGES, asked.package_wait.why)
 
 
 def _drain_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:

@@ -1,0 +1,248 @@
+"""Tracks what package runs have done to this node: its failures, and the end of its turn.
+
+A failure begins with a verdict that finds a new loss after packages have changed. It outlasts the
+repair, which only shows what is to blame. Versions are named by `name_version`.
+"""
+
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from typing import Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.package_changes import PackageChange, group_by_source
+from trialboot.core.packages.suspect_packages import list_changed_packages
+from trialboot.core.packages.transaction import Journal
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.state import Trial, is_network_drill_active, summarize_verdict_reasons
+from trialboot.core.verdict import (
+    Verdict,
+    does_work_fail,
+    has_own_loss,
+    is_verdict_without_api_server,
+    names_of_broken_items,
+)
+
+SOUND_FOR: Final = 300.0
+"""Seconds for which a node must be sound after its upgrade, unless the board's soak is shorter."""
+UNUSED_TURN_LASTS: Final = 7200.0
+"""Seconds from a yes to the package run, which include the download."""
+MAX_FAILURES: Final = 3
+MAX_VERSIONS: Final = 300
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageFailure:
+    """A loss that came with changed packages."""
+
+    at: Timestamp
+    why: str
+    suspects: tuple[str, ...]
+    """The likeliest first."""
+    losses: tuple[str, ...] = ()
+    """The subjects that it has broken; empty once the node has them back."""
+    is_certain: bool = True
+    """False while the cause may lie outside the node. Only the node's turn holds others then."""
+    is_accepted: bool = False
+    in_doubt: bool = False
+    """The node has recovered with the same versions."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageResults:
+    """What the daemon knows of this node's package runs."""
+
+    failures: tuple[PackageFailure, ...] = ()
+    old_losses: tuple[str, ...] = ()
+    """The node's own losses that no later package run can have caused."""
+    unbooted: tuple[str, ...] = ()
+    """The versions that were installed in this boot."""
+    last_run: Timestamp = NEVER
+    sound_since: Timestamp = NEVER
+    """In a turn: the first verdict after the last run of a series without a new loss."""
+    passed_turn: Timestamp = NEVER
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UpgradeRequest:
+    """The last question of `may-upgrade` that has had no yes."""
+
+    at: Timestamp
+    plan: tuple[str, ...] | Unknown
+    """What the upgrade would install. What has waited longest comes first."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UpgradeTurn:
+    """The board's permission for an upgrade."""
+
+    at: Timestamp
+    plan: tuple[str, ...]
+    losses: tuple[str, ...] = ()
+    """What the node lacked before."""
+    sound_for: float = SOUND_FOR
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageFacts:
+    """All that a poll needs to know of packages."""
+
+    results: PackageResults = PackageResults()
+    turn: UpgradeTurn | None = None
+    """None once it has ended."""
+    request: UpgradeRequest | None = None
+
+
+def name_version(source: str, version: str) -> str:
+    """Return a source package's version as the board names it. No rule masks this form."""
+    return f"{source}@{version or 'removed'}"
+
+
+def get_source(version: str) -> str:
+    """Return the source package of a name from `name_version`."""
+    return version.partition("@")[0]
+
+
+def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
+    """Return the versions that changes have brought, in their order."""
+    sources = group_by_source(changes)[:MAX_VERSIONS]
+    return tuple(name_version(source.name, source.after) for source in sources)
+
+
+def list_losses(verdict: Verdict | None) -> set[str]:
+    """Return the subjects that a worse verdict has found broken."""
+    is_worse = verdict is not None and verdict.outcome is Outcome.WORSE
+    return names_of_broken_items(verdict.checks) if verdict and is_worse else set()
+
+
+def find_open_turn(
+    turn: UpgradeTurn | None,
+    results: PackageResults,
+    trial: Trial,
+    done_at: Timestamp,
+    now: Timestamp,
+) -> UpgradeTurn | None:
+    """Return a turn unless it has ended. `done_at` is when an upgrade last reported its end."""
+    if turn is None or turn.at == results.passed_turn or turn.at < trial.forgiven_at:
+        return None
+    is_awaited = done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_TURN_LASTS
+    return turn if is_awaited or results.last_run >= turn.at else None
+
+
+def has_turn_brought_loss(
+    results: PackageResults, turn: UpgradeTurn | None, verdict: Verdict
+) -> bool:
+    """Return whether a package run has used a turn, and the node has a new loss since."""
+    if turn is None or results.last_run < turn.at:
+        return False
+    return not list_losses(verdict).issubset(turn.losses)
+
+
+def with_package_runs(results: PackageResults, journal: Journal, boot: str) -> PackageResults:
+    """Return the results with the journal's latest runs."""
+    last = journal[-1].time if journal else NEVER
+    own = tuple(run for run in journal if run.boot == boot)
+    latest = max((run.time for run in own), default=NEVER)
+    unbooted = list_versions(list_changed_packages(own, NEVER, latest).rows)
+    since = results.sound_since if last == results.last_run else NEVER
+    return replace(results, unbooted=unbooted, last_run=last, sound_since=since)
+
+
+def with_accepted_losses(results: PackageResults, times: Collection[Timestamp]) -> PackageResults:
+    """Return the results after the operator has accepted losses at these times."""
+    failures = (
+        replace(each, is_accepted=True)
+        if each.losses and max(times, default=NEVER) >= each.at
+        else each
+        for each in results.failures
+    )
+    return replace(results, failures=tuple(failures))
+
+
+def with_package_verdict(
+    results: PackageResults,
+    turn: UpgradeTurn | None,
+    trial: Trial,
+    event: Judgement,
+    journal: Journal,
+) -> PackageResults:
+    """Return the results after a verdict. In a trial only the known-good's verdict counts."""
+    verdict = event.verdict
+    if trial.phase is Phase.TRIAL or is_network_drill_active(trial):
+        return results
+    # What a run has changed is known only after its end, which another verdict follows.
+    if verdict.outcome is Outcome.UNSURE or not all(run.settled for run in journal[-1:]):
+        return replace(results, sound_since=NEVER)
+    results = _without_forgiven_failures(results, trial.forgiven_at)
+    new = list_losses(verdict).difference(results.old_losses, turn.losses if turn else ())
+    results = _with_failure_updated(results, trial, event, journal, new, has_turn=turn is not None)
+    if new or turn is None or results.last_run < turn.at:
+        return replace(results, sound_since=NEVER)
+    if results.sound_since and seconds_between(results.sound_since, event.at) >= turn.sound_for:
+        return replace(results, sound_since=NEVER, passed_turn=turn.at)
+    return replace(results, sound_since=results.sound_since or event.at)
+
+
+def _without_forgiven_failures(results: PackageResults, at: Timestamp) -> PackageResults:
+    lasting = {loss for each in results.failures if each.at <= at for loss in each.losses}
+    return replace(
+        results,
+        failures=tuple(each for each in results.failures if each.at > at),
+        old_losses=tuple(sorted(lasting.union(results.old_losses))),
+    )
+
+
+def _with_failure_updated(
+    results: PackageResults,
+    trial: Trial,
+    event: Judgement,
+    journal: Journal,
+    new: set[str],
+    *,
+    has_turn: bool,
+) -> PackageResults:
+    """Begin, continue or end the failure whose losses the node has now."""
+    verdict, losses = event.verdict, list_losses(event.verdict)
+    ended = tuple(each for each in results.failures if not each.losses)
+    failure = next((each for each in results.failures if each.losses), None)
+    # Beside an older loss of its own, only failed work shows that the new one is the node's too.
+    is_own = does_work_fail(verdict) or (
+        has_own_loss(verdict) and losses.isdisjoint(results.old_losses)
+    )
+    if failure is None and new and event.packages and trial.pinned and (is_own or has_turn):
+        failure = PackageFailure(
+            at=event.at,
+            why=summarize_verdict_reasons(verdict),
+            suspects=list_versions(event.packages),
+            losses=tuple(sorted(new)),
+            is_certain=is_own,
+        )
+    elif failure and new and is_own:
+        why = failure.why if failure.is_certain else summarize_verdict_reasons(verdict)
+        failure = replace(failure, why=why, losses=tuple(sorted(new)), is_certain=True)
+    elif failure and _has_recovered(failure, verdict):
+        failure = _blame_after_recovery(failure, journal, event.at)
+    failures = (*ended, failure)[-MAX_FAILURES:] if failure else ended
+    if failure and failure.losses:
+        return replace(results, failures=failures)
+    old = losses if has_own_loss(verdict) else losses.intersection(results.old_losses)
+    return replace(results, failures=failures, old_losses=tuple(sorted(old)))
+
+
+def _has_recovered(failure: PackageFailure, verdict: Verdict) -> bool:
+    is_back = list_losses(verdict).isdisjoint(failure.losses)
+    is_only_elsewhere = failure.is_certain and not has_own_loss(verdict)
+    return (is_back or is_only_elsewhere) and not is_verdict_without_api_server(verdict)
+
+
+def _blame_after_recovery(
+    failure: PackageFailure, journal: Journal, now: Timestamp
+) -> PackageFailure | None:
+    """Narrow a failure to the suspects that the repair has replaced; None if it is withdrawn."""
+    since = list_versions(list_changed_packages(journal, failure.at, now).rows)
+    replaced = {get_source(version) for version in since if version not in failure.suspects}
+    if gone := tuple(each for each in failure.suspects if get_source(each) in replaced):
+        return replace(failure, suspects=gone, losses=(), is_certain=True)
+    is_withdrawn = failure.is_accepted or not failure.is_certain
+    return None if is_withdrawn else replace(failure, losses=(), in_doubt=True)

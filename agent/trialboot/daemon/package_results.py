@@ -1,0 +1,74 @@
+"""Keeps the record of what package runs have done to this node. It needs no network."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import StoreError
+from trialboot.core.packages.transaction import Journal
+from trialboot.core.rollout.package_results import (
+    PackageResults,
+    has_turn_brought_loss,
+    with_accepted_losses,
+    with_package_runs,
+    with_package_verdict,
+)
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.state import Trial
+from trialboot.daemon.event_loop import DueTime
+from trialboot.daemon.history import add_changed_packages
+from trialboot.daemon.package_runs import PackageRuns
+from trialboot.host.host import Host
+from trialboot.records.accepted_loss_records import load_accepted_losses
+from trialboot.records.package_result_records import RESULTS, load_package_facts
+
+
+class PackageResultTracker:
+    """Follows the journal of package runs, the verdicts and the accepted losses."""
+
+    def __init__(
+        self, host: Host, runs: PackageRuns, verify: DueTime, on_change: Callable[[], object]
+    ) -> None:
+        """`on_change` is called when the failures or the versions of this boot have changed."""
+        self._host, self._runs, self._verify, self._on_change = host, runs, verify, on_change
+        self._journal: Journal | None = None
+        stored = RESULTS.load(host)
+        if isinstance(stored, Unknown):
+            with suppress(StoreError):
+                RESULTS.set_aside(host)
+        self._results = stored if isinstance(stored, PackageResults) else PackageResults()
+        self._stored = self._results
+
+    def follow_journal(self) -> None:
+        """Take note of new package runs."""
+        if self._journal is not self._runs.journal:
+            self._journal = journal = self._runs.journal
+            self._store(with_package_runs(self._results, journal, self._host.boot_id()))
+
+    def follow_accepted_losses(self) -> None:
+        """Take note of accepted losses, which are forgotten once a baseline has learned them."""
+        times = [loss.at for loss in load_accepted_losses(self._host)]
+        self._store(with_accepted_losses(self._results, times))
+
+    def follow_verdict(self, trial: Trial, judgement: Judgement) -> Judgement:
+        """Take note of a verdict, and return it with what the packages have to do with it."""
+        self.follow_journal()
+        self.follow_accepted_losses()
+        journal, turn = self._runs.journal, load_package_facts(self._host, trial).turn
+        judgement = add_changed_packages(self._host, journal, judgement)
+        self._store(with_package_verdict(self._results, turn, trial, judgement, journal))
+        if turn and self._results.sound_since:
+            self._verify.mark(turn.sound_for)
+        return replace(
+            judgement, had_turn=has_turn_brought_loss(self._results, turn, judgement.verdict)
+        )
+
+    def _store(self, results: PackageResults) -> None:
+        self._results, before = results, self._stored
+        if results != before:
+            with suppress(StoreError):  # the node keeps its turn, and the next verdict tries again
+                RESULTS.save(self._host, results)
+                self._stored = results
+            if (results.failures, results.unbooted) != (before.failures, before.unbooted):
+                self._on_change()

@@ -1,0 +1,100 @@
+"""Lays out failures of packages in the plugin: the suspects, and the nodes that have them."""
+
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.board_entries import PackagesFailed
+from trialboot.core.rollout.package_results import get_source
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.node_summary import digest_version
+from trialboot.features.fleet.rules.package_reports import (
+    find_failures_by_version,
+    is_version_stopped,
+    list_package_failures,
+)
+from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
+from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
+
+_SHOWN_FOR: Final = 7 * DAY
+"""Seconds for which a failure is shown although no node is known to wait because of it."""
+_MAX_NAMES: Final = 8
+_MAX_HELD: Final = 3
+_SOURCE: Final = re.compile(r"[a-z0-9][-a-z0-9+.]+")
+
+
+def _list_current_failures(
+    found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
+) -> list[PackagesFailed]:
+    """Return the failures of packages that are recent, or that a node waits for."""
+    return [
+        each
+        for each in list_package_failures(board)
+        if seconds_between(each.at, now) < _SHOWN_FOR or any(_find_affected_nodes(found, each))
+    ]
+
+
+def find_package_headlines(
+    found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
+) -> Iterator[Headline]:
+    """Yield a headline for each failure that keeps a node from an upgrade or a reboot."""
+    for each in _list_current_failures(found, board, now):
+        if (stopped := _list_stopped(board, each)) and any(_find_affected_nodes(found, each)):
+            yield Headline(TextColor.BAD, "STOPPED", f"{_join(stopped, 2)} failed on {each.node}")
+
+
+def render_package_failures(
+    found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
+) -> Iterator[Block]:
+    """Yield the rows of each failure, with what to do."""
+    for each in _list_current_failures(found, board, now):
+        stopped, (having, waiting) = _list_stopped(board, each), _find_affected_nodes(found, each)
+        rows = (
+            ("suspects", _join(each.suspects, 2 * _MAX_NAMES)),
+            ("inconclusive" if each.doubts else "failed", f"on {each.node}: {each.why}"),
+            ("have them", having and f"{_join(having)}: not rebooted since"),
+            ("waiting", waiting and f"{_join(waiting)}: would install them"),
+            (
+                "to do",
+                "wait for a newer version; or downgrade and hold it where it is installed"
+                if stopped
+                else "nothing: nodes get them one at a time, and a second failure stops them",
+            ),
+        )
+        yield ""
+        yield Table([(label, text) for label, text in rows if text], most=4)
+        sources = [*map(get_source, stopped)]
+        if 0 < len(sources) <= _MAX_HELD and all(map(_SOURCE.fullmatch, sources)):
+            names = (re.sub(r"[+.]", r"[\g<0>]", source) for source in sources)
+            command = ["apt-mark", "hold", *(f"?installed?source-package(^{x}$)" for x in names)]
+            yield SuggestedCommand(
+                shlex.join(command), "To let other updates go on, on nodes with apt that lack it:"
+            )
+        if stopped:
+            yield SuggestedCommand(
+                f"kubectl trialboot retry {each.node}", "If it is harmless now:"
+            )
+
+
+def _list_stopped(board: Board, failure: PackagesFailed) -> list[str]:
+    found = find_failures_by_version(board, failure.suspects)
+    return [version for version, failures in found.items() if is_version_stopped(failures)]
+
+
+def _find_affected_nodes(
+    found: Sequence[NodeRolloutStatus], failure: PackagesFailed
+) -> tuple[list[str], list[str]]:
+    """Return the nodes that have a suspect and have not booted it, and those that want one."""
+    digests = set(map(digest_version, failure.suspects))
+    summaries = {each.node.name: each.node.summary for each in found if each.node.summary}
+    return (
+        [name for name, x in summaries.items() if not digests.isdisjoint(x.unbooted.split())],
+        [name for name, x in summaries.items() if not digests.isdisjoint(x.planned.split())],
+    )
+
+
+def _join(names: Sequence[str], most: int = _MAX_NAMES) -> str:
+    return ", ".join(names[:most]) + (f" and {len(names) - most} more" if names[most:] else "")

@@ -1,0 +1,71 @@
+"""Derives a node's reports on packages, and finds the failures that concern a version."""
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final
+
+from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.board_entries import (
+    PACKAGES,
+    UPGRADE,
+    PackageReport,
+    PackagesFailed,
+    Upgrading,
+)
+from trialboot.core.rollout.package_results import PackageFacts
+from trialboot.core.safe_text import shorten_text
+from trialboot.core.trial.state import Trial
+
+_ROOM: Final = 600
+"""The bytes of a report for its versions. Nodes that get the same upgrade match on any of them."""
+_LONGEST_WHY: Final = 160
+
+
+def build_package_reports(node: str, facts: PackageFacts, trial: Trial) -> Iterator[PackageReport]:
+    """Yield a node's turn for an upgrade, and its failures that no retry has withdrawn."""
+    if turn := facts.turn:
+        yield Upgrading(node=node, at=turn.at, candidate=UPGRADE, suspects=_fit(turn.plan))
+    for failure in facts.results.failures:
+        if failure.is_certain and failure.at > trial.forgiven_at:
+            yield PackagesFailed(
+                node=node,
+                at=failure.at,
+                candidate=PACKAGES,
+                why=shorten_text(failure.why, _LONGEST_WHY),
+                suspects=_fit(failure.suspects),
+                doubts=int(failure.in_doubt),
+            )
+
+
+def _fit(versions: Iterable[str]) -> tuple[str, ...]:
+    """Return as many of the first versions as fit, in the order in which the board is read."""
+    kept, room = [], _ROOM
+    for version in versions:
+        room -= len(version) + len('"",')
+        kept += [version] if room >= 0 else []
+    return tuple(sorted(kept))
+
+
+def list_package_failures(board: Board) -> list[PackagesFailed]:
+    """Return all failures of packages. A Node deleted in its turn is an inconclusive one."""
+    return [
+        each
+        if isinstance(each, PackagesFailed)
+        else each.as_kind(PackagesFailed, doubts=1, why="its Node was deleted in its turn")
+        for each in board.reports
+        if isinstance(each, PackagesFailed)
+        or (isinstance(each, Upgrading) and each.node in board.nodes.gone)
+    ]
+
+
+def find_failures_by_version(
+    board: Board, versions: Iterable[str]
+) -> dict[str, list[PackagesFailed]]:
+    """Return those of the versions that are suspects, each with its failures."""
+    failures = list_package_failures(board)
+    found = {version: [x for x in failures if version in x.suspects] for version in versions}
+    return {version: some for version, some in found.items() if some}
+
+
+def is_version_stopped(failures: Collection[PackagesFailed]) -> bool:
+    """Return whether these failures of a version stop it: a conclusive one, or any two."""
+    return len(failures) > 1 or any(not each.doubts for each in failures)

@@ -1,0 +1,162 @@
+"""Decides whether a node may install package versions, or boot with them for the first time.
+
+Either may break the node, so both get the same answer: no version that has failed, one node at a
+time after an inconclusive failure, and otherwise as many nodes as the budget has room for.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import Board, Gate, PackageWait
+from trialboot.core.rollout.board_entries import ANY, PackagesFailed, Rebooting, Trying, Upgrading
+from trialboot.core.rollout.package_results import (
+    SOUND_FOR,
+    PackageFacts,
+    UpgradeTurn,
+    get_source,
+    list_losses,
+)
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.budget import (
+    OUT_OF_ORDER,
+    AtRiskReason,
+    budget_size,
+    describe_nodes_at_risk,
+    find_nodes_at_risk,
+)
+from trialboot.features.fleet.rules.etcd_quorum import why_control_plane_node_must_wait
+from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.package_reports import (
+    find_failures_by_version,
+    is_version_stopped,
+    list_package_failures,
+)
+from trialboot.features.fleet.rules.storage import is_reboot_a_repair
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
+
+ASKER_WAITS: Final = 120.0
+"""Seconds for which `may-upgrade` may still be there to use a yes."""
+REQUEST_LASTS: Final = 3 * DAY
+"""Seconds after which a node that has not asked again no longer counts as waiting."""
+_BLIND_FOR: Final = 7 * DAY
+"""Seconds after a failure for which an upgrade whose plan is not known may bring its suspects."""
+
+
+def find_wait_of_reboot(board: Board, this: OwnNodeFacts, now: Timestamp) -> PackageWait | None:
+    """Return why a node must not boot with its new packages yet; None if it may."""
+    versions = _list_versions_at_stake(board, this)
+    if wait := _find_wait_for_suspects(board, this, versions, now):
+        return wait
+    # The turn for a trial has its own place in the budget.
+    needs_room = versions and board.rules.budget and not candidate_if_armed(this.trial)
+    why = _why_budget_is_full(board, this.node, now) if needs_room else ""
+    return PackageWait(why, get_source(versions[0])) if why else None
+
+
+def must_reserve_for_packages(board: Board, this: OwnNodeFacts) -> bool:
+    """Return whether other nodes must see a reboot coming, because it boots new packages."""
+    versions = _list_versions_at_stake(board, this)
+    is_plain = bool(versions and board.rules.budget) and not candidate_if_armed(this.trial)
+    return is_plain or bool(find_failures_by_version(board, versions))
+
+
+def _list_versions_at_stake(board: Board, this: OwnNodeFacts) -> tuple[str, ...]:
+    """Return what a reboot would try; nothing if the node needs that reboot, or asks nobody."""
+    results = this.packages.results
+    is_repair = is_reboot_a_repair(this.trial) or any(each.losses for each in results.failures)
+    is_free = is_repair or not this.trial.pinned or board.rules.gate is Gate.OPEN
+    return () if is_free else results.unbooted
+
+
+def decide_upgrade(
+    board: Board, this: OwnNodeFacts, *, clock: Timestamp, now: Timestamp
+) -> tuple[PackageFacts, PackageWait | None]:
+    """Answer `may-upgrade`: return the facts with any new turn, and why the node waits."""
+    facts, request = this.packages, this.packages.request
+    age = abs(seconds_between(request.at, clock)) if request else REQUEST_LASTS
+    if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
+        return facts, None
+    plan = () if isinstance(request.plan, Unknown) else request.plan
+    recent = (x for x in list_package_failures(board) if seconds_between(x.at, now) < _BLIND_FOR)
+    feared = plan or [version for failure in recent for version in failure.suspects]
+    wait = _find_wait_for_suspects(board, this, feared, now)
+    if not wait and not facts.turn and (why := _why_upgrade_has_no_turn(board, this, now)):
+        wait = PackageWait(why, get_source(plan[0]) if plan else "unknown")
+    if wait or facts.turn or age >= ASKER_WAITS:
+        return facts, wait
+    turn = UpgradeTurn(
+        at=request.at,
+        plan=plan,
+        losses=tuple(sorted(list_losses(this.trial.judged))),
+        sound_for=min(SOUND_FOR, board.rules.soak),
+    )
+    return replace(facts, turn=turn), None
+
+
+def _why_upgrade_has_no_turn(board: Board, this: OwnNodeFacts, now: Timestamp) -> str:
+    verdict, gate = this.trial.judged, board.rules.gate
+    if isinstance(gate, Unknown):
+        return BoardWaitReason.GATE_UNKNOWN.describe(why=gate.why)
+    if gate is Gate.CLOSED:
+        return BoardWaitReason.GATE_CLOSED.describe()
+    if not budget_size(board):
+        return BoardWaitReason.ZERO_BUDGET.describe()
+    is_busy = this.trial.phase in {Phase.TRIAL, Phase.CONDEMNED} or this.trial.report_only
+    if is_busy or verdict is None or verdict.outcome is Outcome.UNSURE:
+        return "an upgrade could not be judged now: «trialboot status» says why"
+    # A broken server has nothing to lose, and another may be broken until it has the fix too.
+    is_server = this.is_control_plane and not this.trial.broken
+    why = why_control_plane_node_must_wait(board, this.node) if is_server else ""
+    return why or _why_budget_is_full(board, this.node, now)
+
+
+def _find_wait_for_suspects(
+    board: Board, this: OwnNodeFacts, versions: Sequence[str], now: Timestamp
+) -> PackageWait | None:
+    found = find_failures_by_version(board, versions)
+    for version, failures in found.items():
+        if is_version_stopped(failures):
+            first = min(failures, key=lambda each: each.doubts)
+            why = f"{version} has failed on {first.node}: {first.why}"
+            return PackageWait(why, get_source(version), is_stopped=True)
+    for version, (failure,) in found.items():
+        if why := _why_other_node_tries_first(board, this, failure, now):
+            why = f"{version} may have failed on {failure.node}, so {why}"
+            return PackageWait(why, get_source(version))
+    return None
+
+
+def _why_other_node_tries_first(
+    board: Board, this: OwnNodeFacts, failure: PackagesFailed, now: Timestamp
+) -> str:
+    """Return why a node must not be the one that follows an inconclusive failure."""
+    busy = (
+        x
+        for x in board.reports_by_others(this.node)
+        if isinstance(x, Upgrading | Rebooting | Trying)
+    )
+    if other := next((x.node for x in busy if x.node not in board.nodes.gone), ""):
+        return f"nodes go one at a time, and {other} is not done"
+    servers = board.nodes.servers
+    was_server = isinstance(servers, Unknown) or failure.node in servers
+    is_recent = this.is_control_plane and seconds_between(failure.at, now) < DAY
+    return (
+        "the control plane leaves it to the workers for a day" if was_server and is_recent else ""
+    )
+
+
+def _why_budget_is_full(board: Board, node: str, now: Timestamp) -> str:
+    """Return who uses up the budget. A node that only waits for load does not delay a fix."""
+    users = find_nodes_at_risk(board, ANY, now, with_reboots=True)
+    users = {name: why for name, why in users.items() if why is not AtRiskReason.IDLE}
+    size = budget_size(board)
+    if users.pop(node, None) in OUT_OF_ORDER or len(users) < max(1, size):
+        return ""
+    return BoardWaitReason.BUDGET.describe(
+        describe_nodes_at_risk(users), f"{len(users)} of {size}"
+    )

@@ -1,0 +1,45 @@
+"""Stores what package runs have done to this node, and its turn for an upgrade.
+
+Each record has one writer, which its description names.
+"""
+
+from typing import Final
+
+from trialboot.core.daemon_paths import RUN, STATE
+from trialboot.core.rollout.package_results import (
+    PackageFacts,
+    PackageResults,
+    UpgradeRequest,
+    UpgradeTurn,
+    find_open_turn,
+)
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.state import Trial
+from trialboot.host.host import Host
+from trialboot.host.records import Record
+
+RESULTS: Final = Record(f"{STATE}/package-results.json", PackageResults)
+"""The daemon's."""
+TURN: Final = Record(f"{STATE}/upgrade-turn.json", UpgradeTurn)
+"""The fleet worker's."""
+REQUEST: Final = Record(f"{STATE}/upgrade-request.json", UpgradeRequest)
+"""That of `may-upgrade`."""
+DONE: Final = Record(f"{RUN}/upgrade-done.json", Timestamp)
+"""When `may-upgrade --done` last ran."""
+
+
+def load_package_facts(host: Host, trial: Trial) -> PackageFacts:
+    """Return these records. One that cannot be read counts as missing."""
+    results, turn, request, done = (each.load(host) for each in (RESULTS, TURN, REQUEST, DONE))
+    results = results if isinstance(results, PackageResults) else PackageResults()
+    return PackageFacts(
+        results=results,
+        turn=find_open_turn(
+            turn if isinstance(turn, UpgradeTurn) else None,
+            results,
+            trial,
+            Timestamp(done) if isinstance(done, str) else NEVER,
+            host.timestamp(),
+        ),
+        request=request if isinstance(request, UpgradeRequest) else None,
+    )

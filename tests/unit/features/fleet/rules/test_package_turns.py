@@ -1,0 +1,344 @@
+"""Upgrades, and reboots with new packages, take turns and stop for a version that has failed."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.samples import HERE, SOUND, STEADY, TRYING, UNSURE, WAITING, WORSE
+from tests.unit.features.fleet.rules.samples import NEW, at, board
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardSettings,
+    Budget,
+    Gate,
+    LastTakenTurn,
+    NodeObjectFacts,
+)
+from trialboot.core.rollout.board_entries import (
+    PACKAGES,
+    REBOOT,
+    UPGRADE,
+    Broken,
+    PackagesFailed,
+    Proven,
+    Rebooting,
+    Upgrading,
+)
+from trialboot.core.rollout.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    UpgradeRequest,
+    UpgradeTurn,
+)
+from trialboot.core.timestamp import add_seconds
+from trialboot.core.trial.state import Trial
+from trialboot.core.verdict import Check, CheckAnswer
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
+from trialboot.features.fleet.rules.board_poll import must_list_nodes
+from trialboot.features.fleet.rules.budget import why_reboot_waits
+from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
+from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    decide_poll,
+    decide_shutdown,
+    must_reserve_turn,
+)
+from trialboot.features.fleet.rules.poll_times import (
+    RARELY,
+    SOON,
+    LocalFleetState,
+    seconds_until_next_poll,
+)
+from trialboot.features.fleet.rules.turn_decision import decide_permission
+
+NOW, TWO = at(20), BoardSettings(budget=Budget(2))
+HEALTHY = replace(STEADY, judged=SOUND)
+PLAN = ("tzdata@2", "systemd@2")
+ASKS = PackageFacts(request=UpgradeRequest(at=NOW, plan=PLAN))
+HAS = PackageFacts(results=PackageResults(unbooted=PLAN))
+TURN = UpgradeTurn(at=at(10), plan=PLAN)
+FAILURE = PackageFailure(at=at(5), why="no routes", suspects=("systemd@2",))
+BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])
+
+
+def upgrading(node, minute=19):
+    return Upgrading(node=node, at=at(minute), candidate=UPGRADE, suspects=tuple(sorted(PLAN)))
+
+
+def failed(node, doubts=0, version="systemd@2"):
+    return PackagesFailed(
+        node=node,
+        at=at(5),
+        candidate=PACKAGES,
+        why="no routes",
+        suspects=(version,),
+        doubts=doubts,
+    )
+
+
+def fleet(*entries, rules=TWO, **nodes):
+    return replace(board(*entries, rules=rules), nodes=NodeObjectFacts(**nodes))
+
+
+def this(facts, trial=HEALTHY, **more):
+    return OwnNodeFacts(node="x", trial=trial, claim=None, wanted=NEW, packages=facts, **more)
+
+
+def poll(on, facts, trial=HEALTHY, *, now=NOW, renews=True, **more):
+    node = this(facts, trial, **more)
+    return decide_poll(on, node, None, renews=renews, boot=HERE, clock=now, now=now)
+
+
+def wait(on, facts, trial=HEALTHY, **more):
+    asked = poll(on, facts, trial, **more).asked
+    return asked.upgrade_wait or asked.package_wait
+
+
+def test_yes_is_on_the_board_and_remembers_what_the_node_lacked():
+    lacking = replace(WORSE, checks=(Check(name="raids", answer=CheckAnswer.FAIL),))
+    found = poll(fleet(rules=replace(TWO, soak=60)), ASKS, replace(STEADY, judged=lacking))
+    assert found.upgrade_turn == UpgradeTurn(at=NOW, plan=PLAN, losses=("raids",), sound_for=60)
+    assert (found.entry, found.asked.upgrade_asked_at) == (upgrading("x", 20), NOW)
+
+
+def test_reboot_with_new_packages_is_on_the_board_once_it_is_reserved():
+    assert isinstance(poll(fleet(), HAS).entry, Rebooting)
+    assert poll(fleet(), HAS, renews=False).entry is None
+
+
+@BOTH_WAYS
+def test_no_more_nodes_go_than_the_budget(facts):
+    rebooting = Rebooting(node="b", at=NOW, candidate=REBOOT, boot="b")
+    assert wait(fleet(upgrading("a")), facts) is None
+    found = poll(fleet(upgrading("a"), rebooting), facts)
+    assert (found.entry, found.upgrade_turn) == (None, None)
+    waits = found.asked.upgrade_wait or found.asked.package_wait
+    assert waits.why == "the budget is in use by b (rebooting), a (upgrading): 2 of 2"
+    assert (waits.package, waits.is_stopped) == ("tzdata", False)
+
+
+def test_silent_nodes_keep_counting_against_everything():
+    silent, later = (
+        fleet(upgrading("a"), upgrading("b"), down=frozenset("ab")),
+        add_seconds(NOW, 30 * DAY),
+    )
+    asks = PackageFacts(request=UpgradeRequest(at=later, plan=PLAN))
+    assert "a (not reporting)" in wait(silent, asks, now=later).why
+    assert why_reboot_waits(silent, "x", later)
+    assert not decide_permission(
+        fleet(upgrading("a"), upgrading("b")), "x", NEW, now=NOW
+    ).is_granted
+
+
+def test_nodes_that_only_lack_load_delay_no_upgrade():
+    idle = [Proven(node=name, at=at(0), candidate=NEW, idle=True) for name in "ab"]
+    assert wait(fleet(*idle, rules=replace(TWO, soak=60)), ASKS) is None
+
+
+def test_node_that_has_its_turn_or_is_broken_may_fetch_its_fix():
+    full = (upgrading("a"), upgrading("b"))
+    assert poll(fleet(*full), replace(ASKS, turn=TURN)).upgrade_turn == TURN
+    assert wait(fleet(*full), replace(ASKS, turn=TURN)) is None
+    broken = Broken(node="x", at=at(0), candidate=REBOOT, why="no runc")
+    faulty = replace(STEADY, judged=WORSE, broken="no runc")
+    on = fleet(*full, broken, servers=frozenset("ax"))
+    assert wait(on, ASKS, faulty, is_control_plane=True) is None
+
+
+def test_servers_go_one_at_a_time():
+    on = fleet(upgrading("a"), servers=frozenset("ax"))
+    assert "control plane node a" in wait(on, ASKS, is_control_plane=True).why
+    assert poll(on, PackageFacts(), is_control_plane=True).asked.quorum_waits
+    assert (
+        wait(fleet(upgrading("a"), servers=frozenset("bx")), ASKS, is_control_plane=True) is None
+    )
+
+
+@BOTH_WAYS
+@pytest.mark.parametrize("failures", [[failed("a")], [failed("a", 1), failed("b", 1)]])
+def test_a_conclusive_failure_or_any_two_stop_a_version(facts, failures):
+    waits = wait(fleet(*failures), facts)
+    assert waits.why == "systemd@2 has failed on a: no routes"
+    assert (waits.package, waits.is_stopped) == ("systemd", True)
+    assert wait(fleet(*failures, rules=replace(TWO, gate=Gate.OPEN)), facts) is None
+
+
+@BOTH_WAYS
+def test_another_version_is_not_stopped(facts):
+    assert wait(fleet(failed("a", version="systemd@1")), facts) is None
+
+
+def test_node_does_not_install_again_what_has_failed_on_it():
+    assert wait(fleet(failed("x")), replace(ASKS, turn=TURN)).is_stopped
+
+
+@BOTH_WAYS
+def test_one_node_at_a_time_follows_an_inconclusive_failure(facts):
+    many = replace(TWO, budget=Budget(9))
+    assert wait(fleet(failed("a", 1), rules=many), facts) is None
+    waits = wait(fleet(failed("a", 1), upgrading("b"), rules=many), facts)
+    assert ("one at a time, and b is not done" in waits.why, waits.is_stopped) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("servers", "hours", "waits"),
+    [
+        (frozenset("ax"), 1, True),
+        (Unknown("no right"), 1, True),
+        (frozenset("ax"), 25, False),
+        (frozenset("x"), 1, False),
+    ],
+)
+def test_server_leaves_what_may_have_broken_a_server_to_the_workers(servers, hours, waits):
+    on, now = fleet(failed("a", 1), servers=servers), add_seconds(NOW, 3600 * hours)
+    assert bool(wait(on, HAS, now=now, is_control_plane=True)) is waits
+
+
+def test_node_that_is_deleted_in_its_turn_is_an_inconclusive_failure():
+    assert wait(fleet(upgrading("a"), gone=frozenset("a")), ASKS) is None
+    on = fleet(upgrading("a"), failed("b", 1), gone=frozenset("ab"))
+    assert wait(on, ASKS).is_stopped
+    assert find_obsolete_entries(on, add_seconds(NOW, 30 * DAY)) == []
+
+
+@pytest.mark.parametrize(
+    ("trial", "failures"),
+    [
+        (replace(HEALTHY, broken="no routes"), ()),
+        (flat_replace(HEALTHY, wants_reboot="recalled"), ()),
+        (Trial(judged=SOUND), ()),
+        (HEALTHY, (replace(FAILURE, losses=("gpu",)),)),
+    ],
+)
+def test_reboot_for_a_repair_and_an_unarmed_node_never_wait(trial, failures):
+    facts = PackageFacts(results=PackageResults(unbooted=PLAN, failures=failures))
+    assert wait(fleet(failed("a")), facts, trial) is None
+
+
+def test_no_trial_boots_with_a_suspect_even_if_nobody_has_asked():
+    claim = LastTakenTurn(
+        fingerprint=WAITING.candidate.boot_set.fingerprint, candidate=NEW, at=NOW
+    )
+    permission, entry = decide_shutdown(fleet(failed("a")), this(HAS, WAITING), claim)
+    assert (permission.is_granted, entry) == (False, None)
+
+
+def test_trial_keeps_the_nodes_reports_on_packages():
+    claim = LastTakenTurn(
+        fingerprint=WAITING.candidate.boot_set.fingerprint, candidate=NEW, at=NOW
+    )
+    facts = PackageFacts(results=PackageResults(failures=(FAILURE,)), turn=TURN)
+    _, entry = decide_shutdown(fleet(), this(facts, WAITING), claim)
+    assert {upgrading("x", 10), failed("x")} < set(entry.all_reports)
+
+
+@pytest.mark.parametrize(
+    ("on", "trial", "must"),
+    [
+        (fleet(), HEALTHY, True),
+        (fleet(), WAITING, False),
+        (fleet(failed("a", 1)), WAITING, True),
+        (fleet(rules=BoardSettings()), HEALTHY, False),
+    ],
+)
+def test_which_reboots_with_new_packages_are_reserved(on, trial, must):
+    assert must_reserve_turn(on, this(HAS, trial), None, was_missed=False, is_armed=True) is must
+
+
+def test_trials_and_boards_without_a_budget_keep_their_pace():
+    busy = [Rebooting(node=name, at=NOW, candidate=REBOOT, boot="b") for name in "ab"]
+    assert wait(fleet(*busy), HAS, WAITING) is None
+    assert wait(fleet(*busy, rules=BoardSettings()), HAS) is None
+    assert wait(fleet(rules=BoardSettings(budget=Budget(0))), HAS) is None
+
+
+@pytest.mark.parametrize(
+    ("rules", "trial", "why"),
+    [
+        (replace(TWO, gate=Gate.CLOSED), HEALTHY, "paused"),
+        (replace(TWO, gate=Unknown("a typo")), HEALTHY, "a typo"),
+        (BoardSettings(budget=Budget(0)), HEALTHY, "the budget is 0"),
+        (TWO, replace(TRYING, judged=SOUND), "could not be judged"),
+        (TWO, replace(HEALTHY, report_only="set aside"), "could not be judged"),
+        (TWO, replace(STEADY, judged=None), "could not be judged"),
+        (TWO, replace(STEADY, judged=UNSURE), "could not be judged"),
+    ],
+)
+def test_upgrade_waits_for_the_operator_and_for_a_verdict(rules, trial, why):
+    assert why in wait(fleet(rules=rules), ASKS, trial).why
+
+
+def test_old_question_takes_no_turn_and_waits_only_for_some_days():
+    assert poll(fleet(), ASKS, now=at(30)).upgrade_turn is None
+    assert wait(fleet(failed("a")), ASKS, now=at(30)).is_stopped
+    assert wait(fleet(failed("a")), ASKS, now=add_seconds(NOW, 3 * DAY)) is None
+
+
+@pytest.mark.parametrize(("days", "waits"), [(0, True), (8, False)])
+def test_unknown_plan_takes_a_turn_unless_something_has_just_failed(days, waits):
+    now = add_seconds(NOW, days * DAY)
+    blind = PackageFacts(request=UpgradeRequest(at=now, plan=Unknown("no python3-apt")))
+    assert (poll(fleet(failed("a")), blind, now=now).upgrade_turn is None) is waits
+    assert wait(fleet(upgrading("a"), upgrading("b")), blind, now=now).package == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("failure", "forgiven_at", "entry"),
+    [
+        (FAILURE, "", failed("x")),
+        (replace(FAILURE, in_doubt=True), "", failed("x", 1)),
+        (replace(FAILURE, is_certain=False), "", None),
+        (FAILURE, at(5), None),
+    ],
+)
+def test_failure_is_on_the_board_until_a_retry(failure, forgiven_at, entry):
+    facts = PackageFacts(results=PackageResults(failures=(failure,)))
+    assert (
+        poll(fleet(failed("x")), facts, replace(HEALTHY, forgiven_at=forgiven_at)).entry == entry
+    )
+
+
+def test_largest_reports_fit_the_board_and_are_read_as_written():
+    many = tuple(f"some-source-package-{n}@1:2.3.4-5+deb12u6" for n in range(300, 0, -1))
+    failures = tuple(replace(FAILURE, at=at(n), why="w" * 900, suspects=many) for n in range(3))
+    facts = PackageFacts(results=PackageResults(failures=failures), turn=replace(TURN, plan=many))
+    entry = poll(fleet(), facts).entry
+    text = serialize_entry(entry)
+    assert (len(entry.all_reports), len(text) <= MAX_BYTES) == (4, True)
+    assert all(many[0] in each.suspects for each in entry.all_reports)
+    assert parse_board({"node.x": text}, "").entries == (entry,)
+
+
+@BOTH_WAYS
+def test_nodes_are_counted_only_if_the_budget_is_in_use(facts):
+    node = replace(this(facts), wanted=Unknown("nothing is armed"))
+    assert must_list_nodes(fleet(upgrading("a")), node, NOW)
+    assert not must_list_nodes(fleet(Proven(node="a", at=at(0), candidate=NEW)), node, NOW)
+
+
+def seconds_to_poll(on, facts, later=None):
+    found = poll(on, facts)
+    known = LocalFleetState(
+        trial=HEALTHY,
+        wanted=None,
+        membership=BoardMembership(seen=True, looked_at=NOW),
+        asked=found.asked,
+        last=found.looked,
+        share=0.9,
+        packages=later or replace(facts, turn=found.upgrade_turn),
+    )
+    return seconds_until_next_poll(known, now=NOW)
+
+
+def test_node_polls_while_others_wait_for_it_and_at_once_with_news():
+    assert seconds_to_poll(fleet(), PackageFacts()) > RARELY
+    assert seconds_to_poll(fleet(), ASKS) == seconds_to_poll(fleet(), HAS) == SOON
+    assert seconds_to_poll(fleet(failed("a")), ASKS) == RARELY
+    assert seconds_to_poll(fleet(failed("a")), HAS) == SOON
+    assert seconds_to_poll(fleet(), ASKS, later=PackageFacts()) == 0
+    news = PackageFacts(results=PackageResults(failures=(FAILURE,)))
+    assert seconds_to_poll(fleet(), PackageFacts(), later=news) == 0

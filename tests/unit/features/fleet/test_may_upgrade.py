@@ -1,0 +1,170 @@
+"""`may-upgrade` with the real poll and the daemon's record, against the fake API server."""
+
+import json
+import os
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from tests.fakes.folder import Clock, write
+from tests.unit.cli.shell import Screen
+from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WORSE
+from tests.unit.features.fleet.member_host import armed_host, configure, remembers
+from trialboot.core.errors import ClusterError, HostError
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.transaction import Transaction
+from trialboot.core.rollout.board_entries import PACKAGES, PackagesFailed, Upgrading
+from trialboot.core.trial.events import Judgement
+from trialboot.core.verdict import Check, CheckAnswer
+from trialboot.daemon.event_loop import DueTime
+from trialboot.daemon.package_results import PackageResultTracker
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.records import verdict_records
+from trialboot.records.package_result_records import REQUEST, RESULTS
+from trialboot.workers import fleet as poll_worker
+
+TRIAL = replace(STEADY, judged=SOUND)
+FAILED = PackagesFailed(
+    node="b",
+    at="2026-01-01T00:00:00Z",
+    candidate=PACKAGES,
+    why="no routes",
+    suspects=("systemd@2",),
+)
+
+
+class Node(Screen):
+    """An armed node whose daemon polls when it is asked to, and whose apt has a plan."""
+
+    plan, has_daemon, polls = "systemd 2\n", True, 0
+
+    def __init__(self, root, keys, server):
+        self.server, self.clock = server, Clock()
+        clock = {
+            "now": self.clock.now,
+            "monotonic": self.clock.monotonic,
+            "sleep": self.clock.sleep,
+        }
+        self.host = replace(
+            armed_host(root, keys, server), call=self._call, run=self._run, **clock
+        )
+        configure(self.host)
+        remembers(self.host, TRIAL)
+        write(self.host.root, "/var/lib/dpkg/status", "")
+        poll_worker.work(self.host)
+        self.runs, self.verify = SimpleNamespace(journal=()), DueTime(self.host)
+        self.tracker = PackageResultTracker(self.host, self.runs, self.verify, lambda: None)
+
+    def _run(self, _argv, **_):
+        return self.plan
+
+    def _call(self, *_words, **_):
+        if not self.has_daemon:
+            raise HostError("the daemon does not answer")
+        self.polls += 1
+        try:
+            poll_worker.work(self.host)
+        except ClusterError:
+            return
+
+    def ask(self, *options):
+        return self.main(self.host, "may-upgrade", *options)
+
+    def install(self, before, after):
+        self.clock.sleep(60)
+        change = PackageChange(name="systemd", architecture="amd64", before=before, after=after)
+        run = Transaction(
+            key=after, manager="apt", boot=HERE, opened_at=0, time=self.host.timestamp()
+        )
+        self.runs.journal += (replace(run, changes=(change,), settled=True),)
+
+    def judge(self, verdict, after=60):
+        self.clock.sleep(after)
+        found = Judgement(boot=HERE, at=self.host.timestamp(), verdict=verdict)
+        if verdict == SOUND:
+            verdict_records.LAST_SOUND.save(self.host, found)
+        found = self.tracker.follow_verdict(TRIAL, found)
+        poll_worker.work(self.host)
+        return found
+
+    @property
+    def reports(self):
+        return [type(each) for each in parse_board(self.server.board, "").reports_by("node-a")]
+
+
+@pytest.fixture
+def node(tmp_path, keys, server, monkeypatch):
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    return Node(tmp_path, keys, server)
+
+
+def test_turn_lasts_until_the_node_has_been_sound_for_some_minutes(node):
+    assert (node.ask(), node.out, node.reports) == (
+        0,
+        "yes: it is this node's turn\n",
+        [Upgrading],
+    )
+    node.install("1", "2")
+    assert (node.ask("--done"), node.reports) == (0, [Upgrading])
+    node.judge(SOUND)
+    assert (node.reports, node.verify.at - node.clock.seconds) == ([Upgrading], 300)
+    node.judge(SOUND, after=300)
+    assert node.reports == []
+
+
+def test_failure_outlasts_the_repair_and_stops_the_same_version(node):
+    node.judge(SOUND)
+    node.ask()
+    node.install("1", "2")
+    found = node.judge(replace(WORSE, checks=(Check(name="routes", answer=CheckAnswer.FAIL),)))
+    assert (found.had_turn, set(node.reports)) == (True, {Upgrading, PackagesFailed})
+    node.install("2", "1")
+    node.judge(SOUND)
+    node.judge(SOUND, after=300)
+    assert node.reports == [PackagesFailed]
+    assert (node.ask("--json"), json.loads(node.out)["stopped"]) == (3, True)
+    assert json.loads(node.out)["reason"] == "systemd@2 has failed on node-a: because worse"
+    node.plan = "systemd 3\n"
+    assert node.ask() == 0
+
+
+def test_upgrade_that_installs_nothing_gives_its_turn_back(node):
+    node.ask()
+    assert (node.ask("--done"), node.reports) == (0, [])
+
+
+def test_night_without_updates_asks_nobody(node):
+    node.plan = ""
+    assert (node.ask("--wait", "1h"), node.polls, node.clock.seconds) == (0, 0, 0)
+
+
+@pytest.mark.parametrize("settings", ['mode = "observe"', 'mode = "armed"\nnode.enabled = false'])
+def test_node_that_observes_or_has_no_board_never_waits(node, settings):
+    node.server.cluster.board.setdefault("data", {})["node.b"] = serialize_entry(FAILED)
+    write(node.host.root, "/etc/trialboot/trialboot.toml", settings)
+    assert (node.ask("--wait", "1h"), node.ask("--done"), node.polls) == (0, 0, 0)
+
+
+def test_wait_is_told_once_remembered_for_the_alert_and_ended_by_a_hold(node):
+    node.server.cluster.board.setdefault("data", {})["node.b"] = serialize_entry(FAILED)
+    assert node.ask("--wait", "10m") == 3
+    assert node.err.count("waiting: systemd@2 has failed on b: no routes") == 1
+    node.plan = "a 1\nsystemd 2\n"
+    assert (node.ask(), node.ask("--done")) == (3, 0)
+    assert REQUEST.load(node.host).plan == ("systemd@2", "a@1")
+    node.plan = "a 1\n"
+    assert (node.ask(), REQUEST.load(node.host)) == (0, None)
+
+
+def test_absent_api_server_is_a_no_and_an_absent_daemon_an_error(node):
+    node.server.refuse_connections()
+    assert (node.ask(), "the rollout board is not reached" in node.out) == (3, True)
+    node.has_daemon = False
+    assert node.ask("--wait", "5m") == HostError.exit_code
+
+
+def test_unreadable_results_are_set_aside(node):
+    node.host.path(RESULTS).write_text("{")
+    PackageResultTracker(node.host, node.runs, node.verify, lambda: None)
+    assert RESULTS.load(node.host) is None
