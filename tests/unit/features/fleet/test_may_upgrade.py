@@ -78,6 +78,7 @@ class Node(Screen):
             key=after, manager="apt", boot=HERE, opened_at=0, time=self.host.timestamp()
         )
         self.runs.journal += (replace(run, changes=(change,), settled=True),)
+        self.tracker.follow_journal()
 
     def judge(self, verdict, after=60):
         self.clock.sleep(after)
