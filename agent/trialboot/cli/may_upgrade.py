@@ -13,6 +13,7 @@ from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.package_results import UpgradeRequest, get_source, name_version
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.host.host import Host
+from trialboot.readers.package_hook_notes import read_package_hook_notes
 from trialboot.readers.upgrade_plan import read_upgrade_plan
 from trialboot.records.fleet_records import LAST_ANSWER, load_fleet_membership
 from trialboot.records.package_result_records import DONE, REQUEST
@@ -39,7 +40,9 @@ def may_upgrade_command(
     """Print whether an upgrade may begin, and return 0 or `WAITS`. Raises `HostError`."""
     require_root()
     if done:
-        DONE.save(host, host.timestamp())
+        # Until the daemon has taken a run's notes, the turn would look unused.
+        if not read_package_hook_notes(host).notes:
+            DONE.save(host, host.timestamp())
         _request_poll_if_member(host)
         return 0
     answer = _wait_for_turn(host, wait, automatic=automatic)

@@ -135,6 +135,12 @@ def test_upgrade_that_installs_nothing_gives_its_turn_back(node):
     assert (node.ask("--done"), node.reports) == (0, [])
 
 
+def test_turn_is_kept_for_a_run_that_the_daemon_has_not_seen_yet(node):
+    node.ask()
+    write(node.host.root, "/var/lib/trialboot/spool/1-1.ev", "event=begin\nend\n")
+    assert (node.ask("--done"), len(node.reports)) == (0, 1)
+
+
 def test_night_without_updates_asks_nobody(node):
     node.plan = ""
     assert (node.ask("--wait", "1h"), node.polls, node.clock.seconds) == (0, 0, 0)
