@@ -6,7 +6,7 @@ metadata while it fetches them. These cases are not exact:
 - unattended-upgrades may install less: nothing outside its days, and no package that would ask
   about a conffile. Its removals of unused packages are not listed.
 - dnf lists no new dependencies and no removals. It lists the newest version, even if that cannot
-  be installed or its repository has a lower priority. One version lock hides its whole source.
+  be installed or its repository has a lower priority. A version lock counts as a hold.
 """
 
 import re
@@ -17,14 +17,18 @@ from trialboot.core.errors import HostError
 from trialboot.host import apt_simulation
 from trialboot.host.find_program import find_executable
 from trialboot.host.host import Host
-from trialboot.readers.installed_sources import read_installed_sources
 
 _DPKG: Final = "/var/lib/dpkg/status"
 _UNATTENDED: Final = "/usr/bin/unattended-upgrade"
 _PERIODIC: Final = ("a", "APT::Periodic::Enable", "b", "APT::Periodic::Unattended-Upgrade")
 _DNF_SETTINGS: Final = ("/etc/dnf/dnf5-plugins/automatic.conf", "/etc/dnf/automatic.conf")
 """The second file wins. Early versions of dnf 5 have only the first."""
-_SOURCE_RPM: Final = re.compile(r"(?m)^(\S+)-([^\s-]+-[^\s-]+)\.(?:no)?src\.rpm$")
+_SOURCE_RPM: Final = re.compile(r"(?m)^(\S+) (\S+)-([^\s-]+-[^\s-]+)\.(?:no)?src\.rpm$")
+_VERSION_LOCKS: Final = {
+    "/etc/dnf/plugins/versionlock.list": r"(?m)^([^\s#!]\S*)-\d+:",
+    "/etc/dnf/versionlock.toml": r'(?m)^name *= *"([^"]+)"',
+}
+"""The files in which dnf 4 and dnf 5 keep their holds, and where the names stand in them."""
 _SECONDS: Final = 600.0
 
 
@@ -81,16 +85,14 @@ def _ask_apt(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
 def _ask_dnf(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
     dnf = find_executable(host, "dnf5") or "dnf"
 
-    def query(*options: str) -> list[tuple[str, str]]:
-        argv = (dnf, "-q", "repoquery", "--upgrades", "--queryformat=%{sourcerpm}\\n", *options)
+    def query(*options: str) -> list[tuple[str, str, str]]:
+        form = "--queryformat=%{name} %{sourcerpm}\\n"
+        argv = (dnf, "-q", "repoquery", "--upgrades", form, *options)
         return _SOURCE_RPM.findall(host.run(argv, timeout=_SECONDS))
 
     newest = query("--refresh", "--latest-limit=1")
-    names = {name for name, _ in newest}
-    if automatic and _read_dnf_setting(host, "upgrade_type") == "security":
-        names = {name for name, _ in query("--security")}
-    sources = read_installed_sources(host, names)  # repoquery ignores version locks
-    if isinstance(sources, Unknown):
-        raise HostError(sources.why)
-    names -= {name for name, source in sources.items() if source.is_held}
-    return {(name, version) for name, version in newest if name in names}
+    only_security = automatic and _read_dnf_setting(host, "upgrade_type") == "security"
+    names = {name for name, _, _ in (query("--security") if only_security else newest)}
+    for path, pattern in _VERSION_LOCKS.items():  # repoquery ignores them
+        names -= set(re.findall(pattern, host.read_text(path) if host.exists(path) else ""))
+    return {(source, version) for name, source, version in newest if name in names}

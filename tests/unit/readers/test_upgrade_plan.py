@@ -72,3 +72,20 @@ def test_dnf_installs_by_itself_if_its_timer_or_its_settings_say_so(
     enable(tmp_path, timer)
     write(tmp_path, "/etc/dnf/automatic.conf", f"[commands]\n{settings}")
     assert has_automatic_upgrades(folder_host(tmp_path)) is is_on
+
+
+@pytest.mark.parametrize(
+    ("path", "text", "is_held"),
+    [
+        ("plugins/versionlock.list", "# Added lock\nkernel-core-0:6.12.0-55.el10.*\n", True),
+        ("plugins/versionlock.list", "!kernel-core-0:6.13.0-1.el10.*\n", False),
+        ("versionlock.toml", '[[packages]]\nname = "kernel-core"\n', True),
+        ("versionlock.toml", '[[packages]]\nname = "kernel-tools"\n', False),
+    ],
+)
+def test_version_lock_of_dnf_is_a_hold(
+    tmp_path: Path, path: str, text: str, *, is_held: bool
+) -> None:
+    write(tmp_path, f"/etc/dnf/{path}", text)
+    host = folder_host(tmp_path, run=lambda *_, **__: "kernel-core kernel-6.14-2.el10.src.rpm\n\n")
+    assert read_upgrade_plan(host, automatic=False) == (("kernel", "6.14-2.el10"),) * (not is_held)
