@@ -133,7 +133,7 @@ class ProveConfig:
     enabled: bool = False
     """The targets are tried from inside pods."""
     targets: tuple[str, ...] = ("gateway", "service")
-    """In the syntax of `core.checks.network.active_proof.parse_target`."""
+    """In the syntax of `core.probe_targets.parse_target`."""
     seconds: float = 5.0
     """How long to wait for an answer."""
 

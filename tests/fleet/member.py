@@ -43,7 +43,7 @@ from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.rules import poll_times
 from trialboot.features.fleet.rules import turn_reservation as reserving
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
-from trialboot.features.fleet.rules.board_poll import PollState, build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.board_poll import build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
 from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
 from trialboot.features.fleet.rules.evidence_on_update import (
@@ -60,6 +60,7 @@ from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     must_request_reboot,
     must_reserve_turn,
 )
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SHORTEST,

@@ -13,9 +13,9 @@ from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.status_enums import IN_VAIN
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 from trialboot.core.trial.state_machine.second_trial import UNWELL_PAUSE
+from trialboot.features.fleet.rules.evidence_on_update import NEXT_LASTS
 from trialboot.features.fleet.rules.failures_that_stop_update import PAUSE, RETRY_LASTS
 from trialboot.features.fleet.rules.server_majority import YIELD_LASTS
-from trialboot.features.fleet.rules.turn_decision import NEXT_LASTS
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 STEERING = (PACKAGING.parent / "docs/operations/steering.md").read_text()

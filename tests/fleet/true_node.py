@@ -17,7 +17,6 @@ from tests.unit.core.checks.cluster_views import DNS, down, refused
 from tests.unit.core.checks.host_states import fstab, mounted
 from tests.unit.core.checks.nodes import BOOT, CILIUM, KERNEL_RULES, LXC, VETH, Node
 from tests.unit.core.checks.samples import KERNEL, link, route, rule
-from trialboot.core.checks.network.active_proof import ProbeAddress
 from trialboot.core.checks.network.addresses_to_ping import PeerNode
 from trialboot.core.checks.network.ping_plan import (
     LocalPod,
@@ -30,6 +29,7 @@ from trialboot.core.checks.network.ping_plan import (
     plan_queries_from_pods,
 )
 from trialboot.core.checks.network.pings import Ping
+from trialboot.core.probe_targets import ProbeAddress
 from trialboot.core.sample.cluster_view import ClusterView, NodePod, Service, ServiceEndpoint
 from trialboot.core.sample.cni_profiles import AGENT_OF
 from trialboot.core.sample.devices_and_mounts import HostState

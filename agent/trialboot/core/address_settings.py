@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from trialboot.core.checks.network.active_proof import parse_target
+from trialboot.core.probe_targets import parse_target
 
 _MAX_TARGETS: Final = 16
 _PORTS: Final = {"https": 443, "http": 80}

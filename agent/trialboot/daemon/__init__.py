@@ -15,7 +15,6 @@ loader, the node worker to the API server, and logind reboots.
 """
 
 import sys
-from argparse import ArgumentParser
 from contextlib import suppress
 
 from trialboot import __version__
@@ -49,6 +48,8 @@ def _reset_systemd_start_limit() -> None:
 
 def _print_help_version_or_usage(arguments: list[str]) -> int:
     """Print the help or the version. Any other argument is a usage error, and exits with 2."""
+    from argparse import ArgumentParser  # noqa: PLC0415  the daemon would keep it in memory
+
     parser = ArgumentParser(
         prog="trialbootd",
         description="The daemon that makes each changed boot a trial. It takes no arguments: "

@@ -13,8 +13,8 @@ from itertools import islice
 from typing import Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
 from trialboot.core.errors import HostError
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.core.sample.cni_profiles import NODE_DEVICES, classify_pod_link
 from trialboot.host.host import Host
 from trialboot.host.netlink import send_and_receive

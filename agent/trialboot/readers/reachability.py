@@ -15,8 +15,9 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Final
 
-from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress, ProbeMethod
+from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.formats.dns import build_ptr_query, check_dns_response
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
 from trialboot.host.sockets import open_socket
 

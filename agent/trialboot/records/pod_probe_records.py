@@ -3,8 +3,9 @@
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress
+from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.daemon_paths import RUN
+from trialboot.core.probe_targets import ProbeAddress
 from trialboot.host.records import Record
 
 

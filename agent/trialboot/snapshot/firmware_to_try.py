@@ -25,9 +25,9 @@ from trialboot.core.update.firmware_changes import (
 )
 from trialboot.core.update.firmware_in_initrd import BootSetWithInitrdFirmware
 from trialboot.core.update.firmware_lookup import PACKED
+from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.next_boot_change import Change
-from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
 from trialboot.core.update_on_board import BoardUpdate
 from trialboot.host.bind_mounts import FIRMWARE, did_trialboot_run_in_initrd
 from trialboot.host.hashes import cached_sha256

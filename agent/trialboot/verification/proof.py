@@ -9,13 +9,9 @@ from trialboot.config import Config, read_config
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
     DefaultGateway,
-    ProbeAddress,
-    ProbeMethod,
-    ProbeTarget,
     ProofResult,
     TargetResult,
     fill_in_service_address,
-    parse_target,
     update_reachability_baseline,
 )
 from trialboot.core.checks.network.ping_plan import (
@@ -31,6 +27,7 @@ from trialboot.core.checks.network.ping_plan import (
 )
 from trialboot.core.checks.network.pings import Ping
 from trialboot.core.errors import HostError, StoreError
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod, ProbeTarget, parse_target
 from trialboot.core.sample.cni_profiles import NODE_DEVICES
 from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.host import systemd

@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from typing import BinaryIO, Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress
+from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.errors import HostError
+from trialboot.core.probe_targets import ProbeAddress
 from trialboot.host.host import Host
 from trialboot.host.netns import Namespace, enter_namespace, own_network_namespace_inode
 from trialboot.readers.pod_networks import parse_api_service_from_environ

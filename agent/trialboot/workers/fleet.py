@@ -37,7 +37,7 @@ from trialboot.features.fleet.large_cluster_polls import (
 )
 from trialboot.features.fleet.read_other_nodes import read_node_facts
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
-from trialboot.features.fleet.rules.board_poll import PollState, without_stale_running_boot_set
+from trialboot.features.fleet.rules.board_poll import without_stale_running_boot_set
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     collect_own_node_facts,
@@ -49,6 +49,7 @@ from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     must_reserve_turn,
 )
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.storage import is_reboot_a_repair
 from trialboot.features.fleet.rules.turn_reservation import (

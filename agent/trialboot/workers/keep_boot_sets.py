@@ -18,7 +18,7 @@ from trialboot.core.trial.execution.known_good_pinning import (
     find_firmware_substitution,
 )
 from trialboot.core.trial.state_types import BootSetWithEntry
-from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
+from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 from trialboot.host.bind_mounts import FIRMWARE, MODULES
 from trialboot.host.file_trees import copy_byte_range
 from trialboot.host.files import reraise_oserror_as

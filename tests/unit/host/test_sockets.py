@@ -5,8 +5,9 @@ import socket
 
 import pytest
 
-from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress, ProbeMethod
+from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.errors import HostError
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host import child_process
 from trialboot.host.host import Host
 from trialboot.host.sockets import open_socket

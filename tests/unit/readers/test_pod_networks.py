@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from tests.fakes import netlink_messages
-from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
     find_host_ends_of_pod_links,

@@ -71,7 +71,7 @@ from trialboot.features.fleet.kubectl import arguments as plugin
 from trialboot.features.fleet.rules import node_summary
 from trialboot.features.fleet.rules.board_format import entry_key
 from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
-from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline
 from trialboot.features.fleet.rules.turn_reservation import TurnReservation
 from trialboot.features.history.history_file import HISTORY

@@ -37,7 +37,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_machine.drill import DrillOrder
 from trialboot.core.update.host_snapshot import BootedSet, StartedLoaderPrograms
 from trialboot.core.update.used_modules import UsedModule
-from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline
 from trialboot.features.fleet.rules.turn_reservation import TurnReservation
 from trialboot.features.history.rules.boots import PastBoot

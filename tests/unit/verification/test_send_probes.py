@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.network.active_proof import DefaultGateway, ProbeAddress, ProbeMethod
+from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.errors import HostError
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
 from trialboot.host.netns import Namespace, own_network_namespace_inode
 from trialboot.records.pod_probe_records import ProbeResults

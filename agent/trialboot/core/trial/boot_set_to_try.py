@@ -32,11 +32,11 @@ from trialboot.core.update.firmware_in_initrd import (
     find_loaded_firmware,
     find_outdated_firmware_in_initrd,
 )
+from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.modules_and_devices import Module
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.update.part import PartKind, select_parts
-from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
 from trialboot.core.update_on_board import BoardUpdate
 
 

@@ -16,8 +16,8 @@ from trialboot.core.trial.events import (
     BootPartitionFull,
 )
 from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 from trialboot.core.update.next_boot_change import Change
-from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

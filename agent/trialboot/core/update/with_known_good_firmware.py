@@ -7,11 +7,8 @@ import stat
 import struct
 import zlib
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
-from typing import ClassVar, Final
+from typing import Final
 
-from trialboot.core.basic_host_facts import EntryId
-from trialboot.core.boot_set import BootSet
 from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.formats import microcode
 from trialboot.core.formats.cpio_archive import END, pack_member
@@ -21,25 +18,6 @@ _FOLDER, _FILE, _LINK = stat.S_IFDIR | 0o755, stat.S_IFREG | 0o644, stat.S_IFLNK
 _GZIP_HEADER: Final = b"\x1f\x8b\x08\0\0\0\0\0\0\x03"
 _BLOCK: Final = 0xFFFF
 _ALIGNMENT: Final = 512
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FirmwareSubstitution:
-    """How to make a candidate of the host's own entry and other firmware than that would load."""
-
-    STORED_AS: ClassVar[str] = "Substitution"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"from_initrd"})
-
-    entry: EntryId
-    source: BootSet
-    files: tuple[str, ...]
-    """The paths in the firmware tree that are as in `source`, which may lack them."""
-    linked: tuple[str, ...] = ()
-    """The paths that the initrd gets as installed: those linked with `files`, and stale ones."""
-    microcode: tuple[str, ...] = ()
-    """The vendors' files that are taken from the initrd of `source`."""
-    from_initrd: tuple[tuple[str, str], ...] = ()
-    """The `files` that `source` has loaded from its initrd, as in `LoadedFirmware`."""
 
 
 def substitute_files(

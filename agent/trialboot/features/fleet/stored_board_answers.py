@@ -15,7 +15,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board_entry import build_rehearsal_refusal_report
-from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fraction
 from trialboot.features.fleet.rules.turn_reservation import (
     TurnReservation,

@@ -8,7 +8,6 @@ import pytest
 from tests.unit.core.checks.recorded import recorded
 from tests.unit.core.checks.samples import route
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
 from trialboot.core.checks.network.addresses_to_ping import PeerNode
 from trialboot.core.checks.network.ping_plan import (
     MAX_MEMBERS,
@@ -35,6 +34,7 @@ from trialboot.core.checks.network.untried_pings import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.core.sample.cluster_view import ClusterView, NodePod, Service, ServiceEndpoint
 from trialboot.core.sample.network_facts import Address, empty_if_unknown
 

@@ -9,18 +9,15 @@ from hypothesis import strategies as st
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
     TARGETS,
-    ProbeAddress,
-    ProbeMethod,
-    ProbeTarget,
     ProofResult,
     TargetResult,
     check_active_proof,
     fill_in_service_address,
     judge_each_traffic_kind,
-    parse_target,
     update_reachability_baseline,
 )
 from trialboot.core.checks.network.pings import Ping, PingGroup
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod, ProbeTarget, parse_target
 from trialboot.core.verdict import Check, CheckAnswer
 
 TCP, PING, GATEWAY, SERVICE = (

@@ -34,7 +34,7 @@ from trialboot.core.trial.execution import known_good_pinning
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import BootSetWithEntry, Failure
-from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
+from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 
 THIRD = boot_set("third")
 FAILED = Failure(fingerprint=NEW.fingerprint, release="6", why="worse", at="t")

@@ -9,7 +9,6 @@ from typing import ClassVar, Final
 
 from trialboot.core.baseline.baseline import line_matches_any_pattern
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.network.active_proof import ProbeAddress, ProbeMethod
 from trialboot.core.checks.network.addresses_to_ping import (
     PeerNode,
     default_gateways,
@@ -30,6 +29,7 @@ from trialboot.core.checks.network.pings import (
     index_pings_by_group_and_family,
     targets_in_ping_baseline,
 )
+from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.core.sample.cluster_view import ClusterView, Service
 from trialboot.core.sample.network_facts import Network
 

@@ -31,7 +31,7 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial, desired_loader_state
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
-from trialboot.core.update.with_known_good_firmware import FirmwareSubstitution
+from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 
 
 def next_pin_worker_batch(decision: Decision) -> tuple[Action, ...]:

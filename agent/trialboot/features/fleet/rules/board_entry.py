@@ -61,6 +61,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     is_confirmed_success,
     is_firmware_due_for_own_trial,
     is_soak_waiting_for_load,
+    is_unexpired_reboot_request,
     list_blamed_applications,
 )
 from trialboot.features.fleet.rules.package_reports import build_package_reports
@@ -86,7 +87,6 @@ from trialboot.features.fleet.rules.trial_report import (
     build_trial_result_report,
     build_trial_started_report,
 )
-from trialboot.features.fleet.rules.turn_decision import is_unexpired_reboot_request
 
 MAX_SUCCESSES: Final = 4
 """The successes that an entry keeps, for nodes that are a few updates behind."""

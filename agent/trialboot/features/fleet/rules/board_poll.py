@@ -1,18 +1,13 @@
-"""Decides what a poll of the board means for this node: its entry, and whether it has permission.
-
-Between two polls, `has_own_entry_changed` returns whether this node has anything new to report.
-"""
+"""Decides what a poll of the board means for this node: its entry, and its permission."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import (
     Board,
-    BoardSettings,
     BoardUpdate,
     LastBoardAnswer,
     LastTakenTurn,
@@ -59,6 +54,12 @@ from trialboot.features.fleet.rules.package_turns import (
     find_wait_of_reboot,
     must_reserve_for_packages,
 )
+from trialboot.features.fleet.rules.poll_state import (
+    CONTROL_PLANE,
+    WORKER,
+    PollState,
+    build_entry_ignoring_other_nodes,
+)
 from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
     is_report_on_non_trial_reboot,
@@ -68,9 +69,6 @@ from trialboot.features.fleet.rules.turn_decision import (
     decide_permission,
     find_worker_waiting_for_same_update,
 )
-
-CONTROL_PLANE: Final = "control plane"
-WORKER: Final = "worker"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,31 +80,6 @@ class PollDecision(LastBoardAnswer):
     """This node's entry. It is written before anything else is done."""
     calls: bool = False
     """As in `PollState`."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PollState:
-    """The state that one poll stores for the next. The answer is in `LastBoardAnswer`."""
-
-    STORED_AS: ClassVar[str] = "Looked"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn"})
-
-    boot: BootId
-    entry: Entry | None = None
-    """This node's reports, including those not written because enough others had made them."""
-    soak: float = BoardSettings().soak
-    """As in `BoardSettings`."""
-    calls: bool = False
-    """This node needs a reboot that nothing else requests. Valid for this boot only."""
-    role: str = ""
-    """`CONTROL_PLANE` or `WORKER`; empty if it was not read in this boot."""
-    has_quorum_turn: bool = False
-    """This node holds the control plane's turn."""
-
-    @property
-    def is_control_plane(self) -> bool | None:
-        """Whether this is a control plane node; None if its role was not read."""
-        return self.role == CONTROL_PLANE if self.role else None
 
 
 def without_stale_running_boot_set(trial: Trial, boot: BootId) -> Trial:
@@ -363,7 +336,7 @@ def build_state_for_next_poll(
     soak = board.rules.soak
     last = PollState(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
     entry, claim = (
-        _build_entry_ignoring_other_nodes(last, replace(this, observed=None), now),
+        build_entry_ignoring_other_nodes(last, replace(this, observed=None), now),
         this.claim,
     )
     written = result.entry.all_reports if result.entry else ()
@@ -380,26 +353,3 @@ def _backdate_unreported_success(
     """Date a success that is not on the board from its permission: nobody waits for it."""
     is_new = isinstance(said, Passed) and said not in written
     return said.as_kind(Proven, at=claim.at) if is_new else said
-
-
-# --- between two polls --------------------------------------------------------------------------
-
-
-def has_own_entry_changed(last: PollState | None, this: OwnNodeFacts, *, now: Timestamp) -> bool:
-    """Return whether a node's entry has changed since its last poll.
-
-    A `trying` entry without a reason does not count, because the node wrote it before the reboot.
-    """
-    last = last or PollState(boot=this.trial.boot)
-    entry = _build_entry_ignoring_other_nodes(last, this, now)
-    return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
-
-
-def _build_entry_ignoring_other_nodes(
-    last: PollState, this: OwnNodeFacts, now: Timestamp
-) -> Entry | None:
-    """Return the entry that a node would write if no other node had one."""
-    entries = (last.entry,) if last.entry else ()
-    board = Board(rules=BoardSettings(soak=last.soak), entries=entries, version="")
-    node = last.entry.node if last.entry else ""
-    return build_own_entry(board, replace(this, node=node), now=now)

@@ -10,6 +10,7 @@ from trialboot.core.rollout.board_entries import (
     Failed,
     Passed,
     Proven,
+    RebootRequested,
     Rejected,
     Soaking,
     Trying,
@@ -28,6 +29,8 @@ from trialboot.features.fleet.rules.reported_suspects import (
 )
 
 DAY: Final = 86400.0
+NEXT_LASTS: Final = 48 * 3600.0
+"""Seconds after which the fleet stops waiting for a node that has requested its reboot."""
 RECENT_DAYS: Final = 2
 """The days that a node must report on a change before its silence is no longer blamed on it."""
 
@@ -254,3 +257,8 @@ def is_same_node_group(entry: Entry, candidate: BoardUpdate) -> bool:
 def count_distinct_nodes(entries: Iterable[Entry]) -> int:
     """Return the number of distinct nodes: one may have tried the same part more than once."""
     return len({entry.node for entry in entries})
+
+
+def is_unexpired_reboot_request(entry: Entry, now: Timestamp) -> bool:
+    """Return whether an entry is a `next` that has not expired."""
+    return isinstance(entry, RebootRequested) and seconds_between(entry.at, now) < NEXT_LASTS

@@ -102,8 +102,8 @@ def build_node_summary(
     good = trial.known_good if trial.pinned else None
     crashes = trial.probation.crashes if trial.probation else 0
     packages = packages or PackageFacts()
-    failures = (*trial.condemned, *packages.results.failures)
-    history = (trial.forgiven_at, crashes, *(failed.at for failed in failures))
+    times = [x.at for x in trial.condemned] + [x.at for x in packages.results.failures]
+    history = (trial.forgiven_at, crashes, *times)
     plan = packages.request.plan if packages.request and asked and asked.upgrade_wait else ()
     summary = NodeSummary(
         phase=trial.phase,

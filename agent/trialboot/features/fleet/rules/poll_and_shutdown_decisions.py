@@ -32,12 +32,12 @@ from trialboot.features.fleet.rules.board_entry import (
     is_soaking,
 )
 from trialboot.features.fleet.rules.board_poll import (
-    PollState,
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
 from trialboot.features.fleet.rules.package_turns import decide_upgrade, must_reserve_for_packages
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.turn_decision import grant_by_operator_override

@@ -46,13 +46,13 @@ from trialboot.core.trial.state_machine.second_trial import (
     open_inconclusive_failures,
 )
 from trialboot.features.fleet.rules.board_entry import LEAVE_LASTS, OwnNodeFacts
-from trialboot.features.fleet.rules.board_poll import (
+from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
+from trialboot.features.fleet.rules.evidence_on_update import DAY, is_soak_waiting_for_load
+from trialboot.features.fleet.rules.poll_state import (
     CONTROL_PLANE,
     PollState,
     has_own_entry_changed,
 )
-from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
-from trialboot.features.fleet.rules.evidence_on_update import DAY, is_soak_waiting_for_load
 from trialboot.features.fleet.rules.soak import WATCH_LASTS, is_success_still_checked
 from trialboot.features.fleet.rules.turn_reservation import (
     TurnReservation,

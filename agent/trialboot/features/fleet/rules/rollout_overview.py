@@ -47,17 +47,14 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     count_inconclusive_failures,
     is_confirmed_success,
     is_entry_about_any_part,
+    is_unexpired_reboot_request,
     reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.new_update_limit import YOUNG_SOAKS
 from trialboot.features.fleet.rules.node_summary import NodeSummary
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject
 from trialboot.features.fleet.rules.recall import is_report_on_non_trial_reboot
-from trialboot.features.fleet.rules.turn_decision import (
-    decide_permission,
-    is_named_as_canary,
-    is_unexpired_reboot_request,
-)
+from trialboot.features.fleet.rules.turn_decision import decide_permission, is_named_as_canary
 from trialboot.features.fleet.rules.unhealthy_in_soak import describe_soak_trouble
 
 

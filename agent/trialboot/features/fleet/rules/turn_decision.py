@@ -7,7 +7,6 @@ first rule that has an answer gives it.
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
-from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import ENOUGH, Board, BoardSettings, Gate, Permission
@@ -53,6 +52,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     is_only_firmware,
     is_same_node_group,
     is_soak_waiting_for_load,
+    is_unexpired_reboot_request,
     list_tested_parts,
     select_successes_of_healthy_nodes,
 )
@@ -66,9 +66,6 @@ from trialboot.features.fleet.rules.new_update_limit import limit_nodes_on_new_u
 from trialboot.features.fleet.rules.recall import find_rollbacks_of_broken_nodes
 from trialboot.features.fleet.rules.server_majority import wait_for_majority_of_servers
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
-
-NEXT_LASTS: Final = 48 * 3600.0
-"""Seconds after which the fleet stops waiting for a node that has requested its reboot."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -346,11 +343,6 @@ def _has_requested_reboot_first(asked: _Question, other: Entry) -> bool:
         return False
     is_rival = not other.volunteers and (asked.control_plane or not other.control_plane)
     return is_rival and is_unexpired_reboot_request(other, asked.now)
-
-
-def is_unexpired_reboot_request(entry: Entry, now: Timestamp) -> bool:
-    """Return whether an entry is a `next` that has not expired."""
-    return isinstance(entry, RebootRequested) and seconds_between(entry.at, now) < NEXT_LASTS
 
 
 def is_named_as_canary(rules: BoardSettings, node: str) -> bool:

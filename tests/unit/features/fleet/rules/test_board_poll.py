@@ -27,13 +27,12 @@ from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_poll import (
     PollDecision,
-    PollState,
     build_state_for_next_poll,
     decide_entry_and_permission,
-    has_own_entry_changed,
     without_stale_running_boot_set,
 )
-from trialboot.features.fleet.rules.turn_decision import NEXT_LASTS
+from trialboot.features.fleet.rules.evidence_on_update import NEXT_LASTS
+from trialboot.features.fleet.rules.poll_state import PollState, has_own_entry_changed
 
 WAITING = OwnNodeFacts(node="me", trial=trials.WAITING, claim=None, wanted=NEW, since=at(0))
 TOLD = OwnNodeFacts(node="me", trial=BLESSED, claim=CLAIM)

@@ -28,7 +28,6 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind, FleetRefus
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_poll import (
-    PollState,
     build_entry_for_plain_reboot,
     decide_entry_and_permission,
     must_list_nodes,
@@ -36,6 +35,7 @@ from trialboot.features.fleet.rules.board_poll import (
 from trialboot.features.fleet.rules.broken_nodes import build_boot_report
 from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node_table
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
     SOON,
     LocalFleetState,

@@ -20,11 +20,11 @@ from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.board_entry import build_own_entry, merge_reports_into_entry
 from trialboot.features.fleet.rules.board_poll import (
-    PollState,
     build_state_for_next_poll,
     decide_entry_and_permission,
     without_stale_running_boot_set,
 )
+from trialboot.features.fleet.rules.poll_state import PollState
 
 NOW = at(600)
 BOTH = replace(NEW, parts=(FIRMWARE, KERNEL))

@@ -17,8 +17,8 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
-from trialboot.features.fleet.rules.board_poll import PollState
 from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SHORTEST,

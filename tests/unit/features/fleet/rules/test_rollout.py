@@ -29,8 +29,8 @@ from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
-    has_own_entry_changed,
 )
+from trialboot.features.fleet.rules.poll_state import has_own_entry_changed
 
 pytestmark = pytest.mark.deep
 

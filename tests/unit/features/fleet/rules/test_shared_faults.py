@@ -26,7 +26,7 @@ from trialboot.features.fleet.rules.board_entry import (
     merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.board_poll import PollState, has_own_entry_changed
+from trialboot.features.fleet.rules.poll_state import PollState, has_own_entry_changed
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 

@@ -27,7 +27,7 @@ from trialboot.features.fleet.rules.board_entry import (
     merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.board_poll import PollState
+from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SOON,
