@@ -1,4 +1,4 @@
-"""A card is removed in a kernel's reboot, and one line from the screen brings the node back."""
+"""A card is removed in a kernel's reboot, and one line from the screen brings the kernel back."""
 
 import json
 import time
@@ -28,7 +28,7 @@ ExecStart=/usr/sbin/ip link add eth1 type vxlan id 7 dstport 4789
 ExecStart=/usr/sbin/ip address add 10.7.0.11/24 dev eth1
 ExecStart=/usr/sbin/ip link set eth1 up
 """
-"""A container has no hardware. This kind of link is not taken for one that was made by hand."""
+"""A container has no hardware, so a tunnel stands in for the card."""
 MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 BACKUP = f"""\
 [Service]
@@ -61,7 +61,7 @@ def shut_down_for_update(node: Node) -> None:
 
 
 def begin_verification(node: Node) -> None:
-    """Make a stranded node wait for its card again, as it does half of the time."""
+    """Make the node wait for its card again, as it does half of the time."""
     manager = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
     node.machine.run(("busctl", "call", *manager, "Verify"))
     last_line = ("journalctl", "--unit=trialboot-verify.service", "--lines=1")
@@ -100,9 +100,10 @@ def test_pasted_command_puts_node_in_service_on_the_new_kernel(cluster) -> None:
     assert node.booted.release == NEW
     wait("the trial has failed", node.machine.asks_for_reboot)
     node.boot()
-    wait("it is stranded", lambda: node.state().get("phase") == "stranded")
+    wait("it has rolled back", lambda: node.state().get("phase") == "recovered")
     wait("the board knows why", lambda: "eth1" in on_board())
-    assert (node.booted.release, is_cordoned()) == (OLD, True)
+    wait("it works without the card", lambda: not is_cordoned())
+    assert node.booted.release == OLD
 
     status, why = (show(node, command, "trialboot accept") for command in ("status", "why"))
     line = why[why.index("trialboot accept") :].partition("\n")[0]
@@ -112,7 +113,9 @@ def test_pasted_command_puts_node_in_service_on_the_new_kernel(cluster) -> None:
     print(f"$ {line}\n{said}")
     assert f"the next reboot tries {NEW}" in said
 
-    wait("it reboots", node.machine.asks_for_reboot)
+    wait("it is armed again", lambda: node.state().get("phase") == "armed")
+    node.machine.wait_for(MAY_REBOOT, "code=0", timeout=240)
+    node.shut_down()
     assert "eth1" not in on_board()
     node.boot()
     show(node, "why", f"{NEW} passed its trial")
