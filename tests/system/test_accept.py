@@ -55,6 +55,10 @@ def show(node: Node, command: str, text: str) -> str:
 def shut_down_for_update(node: Node) -> None:
     node.machine.wait_for(("trialboot", "status"), f"known-good  {OLD}", timeout=240)
     node.install(f"linux-image-{NEW}")
+    shut_down_once_armed(node)
+
+
+def shut_down_once_armed(node: Node) -> None:
     wait("it is armed", lambda: node.state().get("phase") == "armed")
     node.machine.wait_for(MAY_REBOOT, "code=0", timeout=240)
     node.shut_down()
@@ -113,9 +117,7 @@ def test_pasted_command_puts_node_in_service_on_the_new_kernel(cluster) -> None:
     print(f"$ {line}\n{said}")
     assert f"the next reboot tries {NEW}" in said
 
-    wait("it is armed again", lambda: node.state().get("phase") == "armed")
-    node.machine.wait_for(MAY_REBOOT, "code=0", timeout=240)
-    node.shut_down()
+    shut_down_once_armed(node)
     assert "eth1" not in on_board()
     node.boot()
     show(node, "why", f"{NEW} passed its trial")

@@ -332,11 +332,17 @@ def _condition(found: dict[str, Any], kind: str) -> tuple[str, str]:
 
 @contextmanager
 def cluster(
-    package: Path, folder: Path, *, names: Sequence[str] = (*TRYING, STEADY), tunnel: bool = True
+    package: Path,
+    folder: Path,
+    *,
+    names: Sequence[str] = (*TRYING, STEADY),
+    tunnel: bool = True,
+    prepare: Callable[[Path], object] = lambda _: None,
 ) -> Iterator[Cluster]:
     """Start a cluster, and set trialboot up on it by the commands of the manual.
 
     With ``tunnel`` the pods of different nodes talk through VXLAN, otherwise by plain routes.
+    ``prepare`` changes the root that all nodes are copies of.
     """
     with ExitStack() as stack:
         switch = stack.enter_context(Switch())
@@ -345,6 +351,7 @@ def cluster(
         stack.callback(registry.stop)
         server = stack.enter_context(control_plane(folder, switch))
         original = stack.enter_context(nodes.template(folder / "template"))
+        prepare(original)
         members = {}
         for name in names:
             others = [other for other in names if other != name]

@@ -363,17 +363,24 @@ def _list_pods_of_pod_network(view: ClusterView) -> list[NodePod]:
 
 
 def _does_node_stop_all_containers(view: ClusterView) -> bool:
-    """Return whether no container of the pod network has run, and the node is to blame for one.
-
-    A pod with volumes gets no sandbox until they are mounted, and their server may be down.
-    """
+    """Return whether no container of the pod network has run, and the node is to blame for one."""
     pods = _list_pods_of_pod_network(view)
     return not any(map(_has_run, pods)) and any(
         _is_refused(pod)
         or any(one.trouble == _NOT_CREATABLE for one in pod.containers)
-        or not (pod.has_sandbox or pod.has_volumes or why_pod_blocked_externally(pod))
+        or _lacks_sandbox(pod)
         for pod in pods
     )
+
+
+def _lacks_sandbox(pod: NodePod) -> bool:
+    """Return whether a pod has got no sandbox, although it waits for nothing outside the node.
+
+    It gets none until its volumes are mounted, and their server may be down. With CRI-O a sandbox
+    has no process, so a container's start shows it too.
+    """
+    has_one = pod.has_sandbox or any(one.has_started for one in pod.containers)
+    return not (has_one or pod.has_volumes or why_pod_blocked_externally(pod))
 
 
 def _pods_of_item(subject: str, baseline: Baseline, view: ClusterView) -> list[NodePod]:

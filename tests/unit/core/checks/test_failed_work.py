@@ -133,6 +133,11 @@ STOPS = {
     "only one for IPv6": (WELL.plus(routes=(DEFAULT6,)), ONLY_IPV6, "routes"),
     "none for IPv6 either": (ONLY_IPV6, WELL.less("routes", "default *"), "routes"),
     "a blackhole": (WELL, WELL.changed("routes", "default *", kind="blackhole"), "routes"),
+    "one into the CNI": (
+        CILIUM,
+        CILIUM.changed("routes", "default *", link="cilium_host", table=2005),
+        "routes",
+    ),
     "no carrier": (WELL, WELL.changed("links", "eth0", carrier=False), "links"),
     "forwarding": (WELL, WELL.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
     "of Calico": (CALICO, CALICO.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
@@ -163,6 +168,7 @@ ONLY_DIFFERS = {
     "the only pod's image": (WELL, with_pods(replace(NO_PROGRAM, has_sandbox=True))),
     "one refused pod": (WELL, with_pods(refused(WEB), DB)),
     "crashes": (WELL, with_pods(crashing(WEB), crashing(DB))),
+    "no process of CRI-O": (WELL, with_pods(down(WEB, "CrashLoopBackOff", last_end="OOMKilled"))),
     "slow pulls": (WELL, with_pods(pulling(WEB), pulling(DB))),
     "absent file server": (WELL, with_pods(without_sandbox(DB, has_volumes=True))),
     "agent's registry": (
@@ -369,12 +375,12 @@ def test_only_failed_work_that_came_with_the_boot_breaks_the_node(checks, more, 
     assert judge(checks, **more) == result
 
 
-@pytest.mark.parametrize("passed", [(), ("agents",)])
 @pytest.mark.parametrize(
     "other", [DISK, LOCKUP, replace(READ_ONLY, broken=("a", "b"), clear=("b",))]
 )
-def test_early_verdict_for_another_fault_gives_the_cni_its_time(other, passed):
-    assert judge((AGENT, other), until=180, passed=passed) is None
+def test_early_verdict_for_another_fault_gives_the_cni_its_time(other):
+    for passed in ((), ("agents",)):
+        assert judge((AGENT, other), until=180, passed=passed) is None
 
 
 ROUTES = Check(name="routes", answer=CheckAnswer.FAIL, broken=("route: a",))
@@ -432,6 +438,19 @@ def test_late_api_server_extends_the_deadline_up_to_the_workers_limit(deadline, 
         extend_deadline_for_late_api_server(replace(LIMITS, deadline=deadline), late).deadline
         == extended
     )
+
+
+def test_every_loss_counts_after_a_package_run():
+    before, after = ONLY_DIFFERS["driver"]
+    for follows in (False, True):
+        checks, _ = compare_with_baseline(
+            learned_from(before),
+            sample(after),
+            NO_AMENDMENTS,
+            on_trial=False,
+            follows_package_run=follows,
+        )
+        assert bool(names_of_broken_items(checks)) is follows
 
 
 @pytest.mark.parametrize("passed", [(), ("devices",), ("workloads",), ("policy",)])

@@ -43,7 +43,7 @@ from trialboot.core.checks.network.baseline_comparison import (
 )
 from trialboot.core.checks.network.ebpf_programs import judge_pod_routing
 from trialboot.core.sample.cni_profiles import is_inter_node_link
-from trialboot.core.sample.network_facts import INET, INET6, Route, empty_if_unknown
+from trialboot.core.sample.network_facts import INET, INET6, MAIN, Route, empty_if_unknown
 from trialboot.core.verdict import BrokenItemFinding, Check, make_check
 
 _NEW_SUBNET: Final = "this node's pods have another subnet now"
@@ -119,12 +119,14 @@ def lacks_route_out(case: ComparisonContext) -> bool:
 
     If the node had one for IPv4, only IPv4 counts: a router may give or take one for IPv6.
     """
-    had = {route.family for route in case.baseline.routes if route.destination == "default"}
-    dead = {link.name for link in case.baseline.links} - case.present_links
+    baseline = case.baseline
+    had = {r.family for r in baseline.routes if (r.destination, r.table) == ("default", MAIN)}
+    dead = {link.name for link in baseline.links} - case.present_links
     has = {
         route.family
         for route in empty_if_unknown(case.network.routes)
-        if route.destination == "default" and route.kind == "unicast" and route.link not in dead
+        if route.destination == "default" and route.kind == "unicast"
+        if not (route.link in dead or _link_has_local_pod_subnet(case, route.link))
     }
     return INET not in has if INET in had else bool(had) and not has
 
