@@ -30,8 +30,6 @@ from trialboot.cluster.kubelet_credential import (
     read_credential,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
-from trialboot.core.json_tables import dict_or_empty as dict_or_empty  # noqa: PLC0414  for clients
-from trialboot.core.json_tables import dicts_or_empty as dicts_or_empty  # noqa: PLC0414  as above
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.host import Host
 
