@@ -52,6 +52,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     is_soak_waiting_for_load,
 )
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    PollResult,
     collect_own_node_facts,
     decide_poll,
     decide_shutdown,
@@ -359,7 +360,7 @@ class Member(Node):
         )
         if reserve and needs_turn and (is_yes or was_yes):
             found = decide(renews=True)
-        self._reservation, self._last = found.reservation, found.looked
+        self._store_poll(found)
         self._polled = (self.trial, seen, self._api.board.rules)
         if self._api.write(self.name, found.entry):
             self._stirred = self._agenda.seconds
@@ -368,6 +369,9 @@ class Member(Node):
         self._has_news = False
         self._note_open_reports()
         return replace(found.asked, must_reserve=needs_turn, was_missed=was_missed)
+
+    def _store_poll(self, found: PollResult) -> None:
+        self._reservation, self._last = found.reservation, found.looked
 
     def _note_open_reports(self) -> None:
         api, claim = self._api, self._membership.claim

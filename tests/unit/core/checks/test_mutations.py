@@ -21,6 +21,7 @@ from tests.unit.core.checks import (
     test_changed_cni,
     test_crash_loops,
     test_failed_earlier_in_boot,
+    test_failed_work,
     test_false_alarms,
     test_gateway_and_api_server,
     test_host_checks,
@@ -130,6 +131,7 @@ TABLES = (
     test_running_agents, test_verdict, test_answers, test_failed_earlier_in_boot, test_amendments,
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
+    test_failed_work,
 )  # fmt: skip
 
 
