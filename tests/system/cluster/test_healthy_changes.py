@@ -144,7 +144,7 @@ def test_bad_image_and_removed_agents_leave_the_nodes_in_service(cluster: Cluste
     assert "example.com/card" in boots["n3"].reasons
 
 
-def test_absent_registry_leave_the_nodes_in_service(cluster: Cluster) -> None:
+def test_absent_registry_leaves_the_nodes_in_service(cluster: Cluster) -> None:
     deploy_with_moving_tag(cluster, "n1")
     wait_until_learned(cluster, {"n1": "kube-system/exporter"})
     cluster.registry.stop()

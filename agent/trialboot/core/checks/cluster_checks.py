@@ -379,7 +379,9 @@ def _lacks_sandbox(pod: NodePod) -> bool:
     It gets none until its volumes are mounted, and their server may be down. With CRI-O a sandbox
     has no process, so a container's start shows it too.
     """
-    has_one = pod.has_sandbox or any(one.has_started for one in pod.containers)
+    has_one = pod.has_sandbox or any(
+        one.has_started and one.trouble not in NOT_CREATED for one in pod.containers
+    )
     return not (has_one or pod.has_volumes or why_pod_blocked_externally(pod))
 
 

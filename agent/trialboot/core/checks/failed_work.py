@@ -78,7 +78,7 @@ def judge_if_work_fails(
         if not names_of_broken_items(select(verdict.checks)):
             return False
         found = judge_samples([replace(x, checks=select(x.checks)) for x in samples], patience)
-        return found and found.outcome is Outcome.WORSE
+        return None if found is None else found.outcome is Outcome.WORSE
 
     since_boot, at_all = fails(passed), fails(())
     if since_boot is None or at_all is None:
