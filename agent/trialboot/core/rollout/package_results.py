@@ -204,7 +204,7 @@ def _with_failure_updated(
 ) -> PackageResults:
     """Begin, continue or end the failure whose losses the node has now."""
     verdict, losses = event.verdict, list_losses(event.verdict)
-    ended = tuple(each for each in results.failures if not each.losses)
+    ended = tuple(_narrow_later(x, journal, event.at) for x in results.failures if not x.losses)
     failure = next((each for each in results.failures if each.losses), None)
     # Beside an older loss of its own, only failed work shows that the new one is the node's too.
     is_own = does_work_fail(verdict) or (
@@ -240,9 +240,24 @@ def _blame_after_recovery(
     failure: PackageFailure, journal: Journal, now: Timestamp
 ) -> PackageFailure | None:
     """Narrow a failure to the suspects that the repair has replaced; None if it is withdrawn."""
-    since = list_versions(list_changed_packages(journal, failure.at, now).rows)
-    replaced = {get_source(version) for version in since if version not in failure.suspects}
-    if gone := tuple(each for each in failure.suspects if get_source(each) in replaced):
+    if gone := _list_replaced_suspects(failure, journal, now):
         return replace(failure, suspects=gone, losses=(), is_certain=True)
     is_withdrawn = failure.is_accepted or not failure.is_certain
     return None if is_withdrawn else replace(failure, losses=(), in_doubt=True)
+
+
+def _narrow_later(failure: PackageFailure, journal: Journal, now: Timestamp) -> PackageFailure:
+    """Clear the other suspects of an inconclusive failure once the likeliest one is replaced.
+
+    They may never get a newer version, and would keep its fix from all other nodes.
+    """
+    gone = _list_replaced_suspects(failure, journal, now) if failure.in_doubt else ()
+    return replace(failure, suspects=gone) if gone and gone[0] == failure.suspects[0] else failure
+
+
+def _list_replaced_suspects(
+    failure: PackageFailure, journal: Journal, now: Timestamp
+) -> tuple[str, ...]:
+    since = list_versions(list_changed_packages(journal, failure.at, now).rows)
+    replaced = {get_source(version) for version in since if version not in failure.suspects}
+    return tuple(each for each in failure.suspects if get_source(each) in replaced)

@@ -284,3 +284,15 @@ def test_only_versions_of_this_boot_are_unbooted():
 def test_no_version_is_masked(source):
     name = name_version(source, "1:4.13~git20200101.abc1234-2")
     assert mask_secrets(name) == name
+
+
+@pytest.mark.parametrize(
+    ("newer", "suspects"), [({"systemd": (2, 3)}, ("systemd@2",)), ({"tzdata": (2, 3)}, BOTH)]
+)
+def test_only_a_newer_likeliest_suspect_clears_the_others_of_a_doubt(newer, suspects):
+    node = upgraded()
+    node.judge(NO_ROUTES)
+    node.judge(SOUND)
+    node.install(**newer)
+    node.judge(SOUND)
+    assert node.failures == [(suspects, "doubt")]
