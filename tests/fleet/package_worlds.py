@@ -5,6 +5,7 @@ nodes at once or at their next boot. The operator repairs only those, and a fix 
 """
 
 import random
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from enum import Enum
 from functools import partial
@@ -18,17 +19,19 @@ from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host, Update
 from tests.fleet.rebooters import NIGHT, Rebooter
-from tests.fleet.true_node import Setup
-from tests.fleet.true_site import HARMLESS_ACCIDENTS, SCRIPT, TrueSite, WorldResult
+from tests.fleet.site import REPEAT
+from tests.fleet.true_node import Setup, TrueScene
+from tests.fleet.true_site import HARMLESS_ACCIDENTS, PEERS, SCRIPT, TrueSite, WorldResult
+from tests.fleet.upgrading import UpgradingMember
 
-LAWS: Final = ("bound", "service", "cordon", "progress")
+LAWS: Final = ("budget", "servers", "service", "cordon", "progress")
 _ANY_TIME: Final = (Fault.NO_FORWARDING, Fault.NO_UPLINK, Fault.KUBELET, Fault.GPU)
 AT_BOOT: Final = (Fault.NO_POD_NETWORK, Fault.RUNTIME, Fault.MOUNT, *_ANY_TIME)
 AT_ONCE: Final = (Fault.NO_ROUTES, *_ANY_TIME)
 """The routes are lost when the network service restarts, and are back after the next boot."""
 Versions: TypeAlias = dict[str, int]
 """A version for each source package."""
-CULPRIT, LIBC, KERNEL = "systemd", "glibc", "linux"
+CULPRIT, LIBC, KERNEL = "systemd", "glibc", "linux-image-amd64"
 OLD, NEW, FIXED = 1, 2, 3
 APT_TIMER: Final = NIGHT + 4 * HOUR
 """The first 06:00. apt-daily-upgrade.timer adds up to an hour, and makes up for a missed day."""
@@ -36,8 +39,10 @@ _REBOOTERS: Final = (
     *3 * (Rebooter.KURED,),
     *(Rebooter.KURED_WINDOW, Rebooter.TIMER, Rebooter.PLAY, Rebooter.NIGHTLY, SCRIPT),
 )
+_WAITS: Final = 12 * HOUR
+"""For how long apt's service waits for its turn."""
 _NOTICED_WITHIN: Final = 30 * MINUTE
-"""Seconds from a boot, or from the API server's return, until a broken node must be cordoned."""
+"""Seconds from a fault, or from the API server's return, until a broken node must be cordoned."""
 
 
 class Repair(str, Enum):
@@ -59,6 +64,8 @@ class PackageLayout:
     acts_at_once: bool = False
     servers: int = 0
     setup: Setup = Setup()  # noqa: RUF009  it is frozen
+    takes_turns: bool = True
+    """apt's daily upgrade asks «may-upgrade»."""
     has_libc: bool = True
     """The first night's packages ask for a reboot."""
     has_kernel: bool = False
@@ -68,6 +75,8 @@ class PackageLayout:
     repair: Repair = Repair.NONE
     person_comes: float = 4 * HOUR
     fixed_after: float = 3 * DAY
+    has_second_night: bool = False
+    """An innocent package of the first night gets another version on the next day."""
     fix_needs_reboot: bool = False
     """So does a downgrade."""
     accident: str = ""
@@ -113,6 +122,7 @@ def _add_fault(dice: random.Random, layout: PackageLayout) -> PackageLayout:
         repair=dice.choice(repairs),
         person_comes=dice.choice((30 * MINUTE, 4 * HOUR, 30 * HOUR)),
         fixed_after=dice.choice((DAY, 3 * DAY, 9 * DAY)),
+        has_second_night=dice.random() < 1 / 2,
         fix_needs_reboot=dice.random() < 1 / 2,
     )
 
@@ -131,7 +141,11 @@ def _add_accident(dice: random.Random, layout: PackageLayout) -> PackageLayout:
 class PackageWorld(TrueSite):
     """The course of one layout."""
 
+    node_class = UpgradingMember
+
     def __init__(self, layout: PackageLayout, folder: Path) -> None:
+        self._verified: dict[Host, TrueScene] = {}
+        """What each host's last verification has begun with."""
         super().__init__(
             layout.seed, folder, layout.setup, nodes=layout.nodes, servers=layout.servers
         )
@@ -147,9 +161,52 @@ class PackageWorld(TrueSite):
         self._exposed = {one for one in self.hosts if self.random.random() >= layout.spares}
         self._accident_after = self.random.randint(1, min(3, layout.nodes))
         self.on_boot = self._begin_boot
-        self.on_change.append(self._watch_good_package)
+        self._broken_at: dict[Host, float] = {}
+        self._was_in_doubt = False
+        self._surroundings: object = None
+        self.on_change += (self._watch_good_package, self._watch_surroundings)
         self.start_rebooter(layout.rebooter, has_prometheus=layout.has_prometheus)
         self.agenda.every(DAY, APT_TIMER, lambda: [*map(self._start_timer, self.hosts)])
+
+    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> UpgradingMember:
+        node = super().make_node(host, like, go_back)
+        node.verify_after = partial(self._verify_after, host)
+        return node
+
+    # --- verifications --------------------------------------------------------------------------
+
+    def scene(self, host: Host) -> TrueScene:
+        return replace(super().scene(host), follows_package_run=host.node.follows_package_run)
+
+    def _verify(self, host: Host) -> None:
+        if not host.is_verifying:
+            self._verified[host] = self.scene(host)
+        super()._verify(host)
+
+    def _verify_after(self, host: Host, seconds: float) -> None:
+        def begin() -> None:
+            if host.is_verifying:
+                self._verify_after(host, MINUTE)
+            self._verify(host)
+
+        self.in_this_boot(host, seconds, begin)
+
+    def _watch_surroundings(self, _: Host | None) -> None:
+        """Play each node's next routine verification, if its peers may have changed its pings."""
+        now = [(one.is_up, *one.faults) for one in self.hosts[: PEERS + 1]]
+        if now != self._surroundings:
+            self._surroundings = now
+            for host in (one for one in self.hosts if one.is_up):
+                pause = self.random.uniform(0, REPEAT)
+                self.in_this_boot(host, pause, partial(self._verify_if_peers_differ, host))
+
+    def _verify_if_peers_differ(self, host: Host) -> None:
+        def reach(scene: TrueScene) -> tuple[bool, bool]:
+            reached = [peer for peer in scene.peers if peer.is_reachable]
+            return bool(reached), scene.has_dns_pod or any(peer.has_dns_pod for peer in reached)
+
+        if host in self._verified and reach(self._verified[host]) != reach(self.scene(host)):
+            self._verify(host)
 
     # --- the archive and apt --------------------------------------------------------------------
 
@@ -159,6 +216,8 @@ class PackageWorld(TrueSite):
         self.archive |= dict.fromkeys(
             (CULPRIT, "tzdata", LIBC if layout.has_libc else "curl"), NEW
         )
+        if layout.has_second_night:
+            self.agenda.after(DAY, partial(self.archive.update, tzdata=FIXED))
         if layout.has_kernel:
             self.archive[KERNEL] = NEW
             self.updates.append(Update(1))
@@ -188,16 +247,31 @@ class PackageWorld(TrueSite):
     def _run_daily_upgrade(self, host: Host) -> None:
         if not host.is_up or host.node.is_going_back:
             self._missed_timer.add(host)
+        elif not self.layout.takes_turns:
+            self._upgrade(host)
+        else:
+            self._wait_for_turn(host, self.agenda.seconds + _WAITS, None)
+
+    def _wait_for_turn(self, host: Host, until: float, refused: object) -> None:
+        """Ask until the answer is yes. A question is skipped if it would get the last answer."""
+        node, now, versions = host.node, self.agenda.seconds, self._list_upgradable(host)
+        if not versions or now > until:
             return
-        versions = self._list_upgradable(host)
-        if versions and Fault.NO_UPLINK not in host.faults and self.may_upgrade(host, versions):
-            self._upgrade(host, versions)
+        nodes = sum(self.api.ready.values()), self.api.is_away(), Fault.NO_UPLINK in host.faults
+        known = self.api.board.entries, nodes, node.trial, versions, now // (2 * HOUR)
+        if known != refused and node.ask_for_upgrade(versions):
+            download = self.random.uniform(30, 3 * MINUTE)
+            self.in_this_boot(host, download, partial(self._upgrade, host))
+        else:
+            again = partial(self._wait_for_turn, host, until, known)
+            self.in_this_boot(host, node.upgrade_pause, again)
 
-    def may_upgrade(self, _host: Host, _versions: Versions) -> bool:
-        """Return whether a host's automatic upgrade installs these. apt asks nobody."""
-        return True
-
-    def _upgrade(self, host: Host, versions: Versions) -> None:
+    def _upgrade(self, host: Host) -> None:
+        if host.is_verifying:  # the daemon would repeat that verification
+            self.in_this_boot(host, MINUTE, partial(self._upgrade, host))
+            return
+        if Fault.NO_UPLINK in host.faults or not (versions := self._list_upgradable(host)):
+            return
         self._install(host, versions)
         self._upgrades, self._last_upgrade_at = self._upgrades + 1, self.agenda.seconds
         if (name := self.layout.accident) and self._upgrades == self._accident_after:
@@ -208,6 +282,7 @@ class PackageWorld(TrueSite):
         """Play a package run, automatic or typed."""
         layout, node = self.layout, host.node
         self.note(host.name, f"installs {versions}")
+        node.runs_packages(self.installed[host], versions)
         self.installed[host] |= versions
         if KERNEL in versions:
             self._unpack(host, self.updates[-1])
@@ -222,7 +297,7 @@ class PackageWorld(TrueSite):
                 self.in_this_boot(host, pause, partial(self._reboot_by_hand, host))
             else:
                 self._cure(host)
-        self.in_this_boot(host, 30, partial(self._verify, host))
+        self._verify_after(host, 30)
         self.changed(host)
 
     # --- the fault ------------------------------------------------------------------------------
@@ -232,7 +307,6 @@ class PackageWorld(TrueSite):
         is_bad = fault and host in self._exposed and self.installed[host][CULPRIT] == NEW
         if is_bad and fault is not Fault.NO_ROUTES:
             self._break(host)
-            self.on_api_back(host)
         elif fault in host.faults:
             self._cure(host)
         if host in self._missed_timer:
@@ -246,6 +320,8 @@ class PackageWorld(TrueSite):
         self.note(host.name, "meets the fault")
         host.faults[layout.fault] = inf
         self.broken_in_all.add(host)
+        self._broken_at[host] = self.agenda.seconds
+        self.on_api_back(host)
         broken = sum(layout.fault in one.faults for one in self.broken_in_all)
         self.most_broken = max(self.most_broken, broken)
         self._publish_nodes(host)
@@ -254,6 +330,7 @@ class PackageWorld(TrueSite):
 
     def _cure(self, host: Host) -> None:
         del host.faults[self.layout.fault]
+        self._was_in_doubt |= self.installed[host][CULPRIT] == NEW
         self._publish_nodes(host)
 
     # --- the operator ---------------------------------------------------------------------------
@@ -262,7 +339,7 @@ class PackageWorld(TrueSite):
         repair = self.layout.repair
         if self.layout.fault not in host.faults or self.installed[host][CULPRIT] != NEW:
             return
-        if not host.is_up or host.node.is_going_back:
+        if not host.is_up or host.is_verifying or host.node.is_going_back:
             self.agenda.after(7 * MINUTE, partial(self._repair, host))
             return
         self.note(host.name, f"the operator {repair.value}")
@@ -276,7 +353,7 @@ class PackageWorld(TrueSite):
 
     def _carry_fix_to(self, host: Host) -> None:
         """Install the fix at the console of a node that cannot download it."""
-        if not host.is_up or host.node.is_going_back:
+        if not host.is_up or host.is_verifying or host.node.is_going_back:
             self.agenda.after(7 * MINUTE, partial(self._carry_fix_to, host))
         elif Fault.NO_UPLINK in host.faults and self.installed[host][CULPRIT] == NEW:
             self.excuses.add("a person carried the fix to a node without a network")
@@ -298,15 +375,17 @@ class PackageWorld(TrueSite):
         self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_service, host))
 
     def _check_service(self, host: Host) -> None:
-        """Check every few hours that a node whose boot has stopped its work is out of service.
+        """Check every few hours that a node whose work has stopped is out of service.
 
         A node works without its GPU, and one without an uplink is not Ready.
         """
         layout = self.layout
-        is_exempt = layout.acts_at_once or layout.fault in {Fault.GPU, Fault.NO_UPLINK}
+        is_exempt = layout.fault in {Fault.GPU, Fault.NO_UPLINK} or not layout.takes_turns
         if is_exempt or layout.fault not in host.faults:
             return
-        is_due = self.agenda.seconds >= max(self.api_back_at, host.node.started) + _NOTICED_WITHIN
+        is_due = (
+            self.agenda.seconds >= max(self.api_back_at, self._broken_at[host]) + _NOTICED_WITHIN
+        )
         if self.api.is_away():
             self.excuses.add("the fault took the API server down")
         elif host.is_in_service and host.node.lacks_room:
@@ -331,22 +410,19 @@ class PackageWorld(TrueSite):
 
     def _count_broken_nodes(self) -> None:
         layout, in_all = self.layout, len(self.broken_in_all)
-        if not in_all:
-            return
-        self.excuses.add("the fault broke at least one node")
+        servers = sum(host.is_server for host in self.broken_in_all)
+        if in_all:
+            self.excuses.add("the fault broke at least one node")
         if layout.rebooter is Rebooter.NIGHTLY and not layout.acts_at_once:
             if in_all > layout.budget:
                 self.excuses.add("reboots that ask nobody broke more nodes than the budget")
             return
-        when = "at once" if layout.acts_at_once else "at a boot"
         if in_all > layout.budget:
-            self.excuses.add(f"a fault {when} broke more nodes in all than the budget")
-        if sum(host.is_server for host in self.broken_in_all) > 1:
-            self.excuses.add(f"a fault {when} broke two servers")
-        # A node works without its GPU, so that loss holds no other node.
-        is_bounded = not layout.acts_at_once and layout.fault is not Fault.GPU
-        if is_bounded and self.most_broken > layout.budget:
-            self.break_law("bound", f"{self.most_broken} broken, of {layout.budget} allowed")
+            self.break_law("budget", f"{in_all} broken in all, of {layout.budget} allowed")
+        if servers > 1 and self._was_in_doubt:
+            self.excuses.add("a second server broke, after the first had recovered unchanged")
+        elif servers > 1:
+            self.break_law("servers", f"{servers} servers broken")
 
     def play(self) -> WorldResult:
         layout = self.layout
@@ -354,7 +430,8 @@ class PackageWorld(TrueSite):
         if layout.fault:
             self.agenda.run_for(layout.fixed_after)
             self.publish_fix()
-        first_timer = self.agenda.seconds + (APT_TIMER - self.agenda.seconds) % DAY
+        now = self.agenda.seconds
+        began = now if layout.fault else now + (APT_TIMER - now) % DAY
         weeks = 6 + layout.nodes if layout.rebooter in rebooters.WITH_WINDOW else 4
         for _ in range(7 * weeks):
             self.agenda.run_for(DAY)
@@ -363,9 +440,9 @@ class PackageWorld(TrueSite):
         else:
             self.break_law("progress", f"the updates do not reach {', '.join(lacking[:3])}")
         self._count_broken_nodes()
-        hours = inf if lacking else (self._last_upgrade_at - first_timer) / HOUR
+        hours = inf if lacking else (self._last_upgrade_at - began) / HOUR
         if layout.fault:
-            return self.conclude({"hours until all have the fix": hours})
+            return self.conclude({"hours from the fix until all have it": hours})
         what = f"{layout.nodes} nodes have it, {'with' if layout.accident else 'without'} accident"
         return self.conclude({f"hours until {what}": hours} if layout.nodes >= 20 else {})
 

@@ -36,15 +36,37 @@ def test_drawn_world_keeps_all_laws(seed, is_good):
     assert play_package_world(seed, is_good=is_good).laws == []
 
 
-@pytest.mark.parametrize("fault", [one for one in AT_BOOT if one is not Fault.GPU])
-def test_kured_stops_at_the_budget_and_goes_on_after_the_fix(tmp_path, fault):
+@pytest.mark.parametrize("fault", AT_BOOT)
+def test_kured_stops_within_the_budget_and_goes_on_after_the_fix(tmp_path, fault):
     world = PackageWorld(replace(LAYOUT, fault=fault), tmp_path)
-    assert (world.play().laws, world.most_broken) == ([], 2)
+    assert (world.play().laws, bool(world.broken_in_all)) == ([], True)
 
 
-def test_script_that_asks_stops_at_the_budget(tmp_path):
-    world = PackageWorld(replace(LAYOUT, rebooter=SCRIPT), tmp_path)
-    assert (world.play().laws, world.most_broken) == ([], 2)
+@pytest.mark.parametrize("rebooter", [Rebooter.KURED, SCRIPT])
+@pytest.mark.parametrize("repair", [Repair.DOWNGRADE, Repair.HOLD])
+def test_repair_of_one_node_does_not_free_the_next(tmp_path, rebooter, repair):
+    layout = replace(LAYOUT, rebooter=rebooter, repair=repair, person_comes=HOUR)
+    world = PackageWorld(layout, tmp_path)
+    assert (world.play().laws, len(world.broken_in_all)) == ([], 1)
+
+
+@pytest.mark.parametrize("fault", AT_ONCE)
+def test_turns_stop_a_fault_that_acts_at_once(tmp_path, fault):
+    layout = replace(LAYOUT, servers=3, fault=fault, acts_at_once=True, repair=Repair.DOWNGRADE)
+    world = PackageWorld(replace(layout, has_libc=False), tmp_path)
+    assert (world.play().laws, bool(world.broken_in_all)) == ([], True)
+
+
+def test_fix_arrives_after_two_nodes_have_recovered_with_the_bad_version(tmp_path):
+    layout = replace(LAYOUT, fault=Fault.NO_ROUTES, acts_at_once=True, repair=Repair.RESTART)
+    world = PackageWorld(replace(layout, has_libc=False, has_second_night=True), tmp_path)
+    assert (world.play().laws, len(world.broken_in_all)) == ([], 2)
+
+
+def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path):
+    result = PackageWorld(replace(LAYOUT, nodes=20, fault=None, has_libc=False), tmp_path).play()
+    (hours,) = result.figures.values()
+    assert (result.laws, hours < 6) == ([], True)
 
 
 def test_half_of_the_nodes_stay_in_service_if_all_reboot_without_asking(tmp_path):
@@ -52,23 +74,23 @@ def test_half_of_the_nodes_stay_in_service_if_all_reboot_without_asking(tmp_path
     assert (world.most_broken, sum(host.is_in_service for host in world.hosts)) == (6, 3)
 
 
-@pytest.mark.parametrize("fault", AT_ONCE)
-def test_upgrades_that_ask_nobody_break_all_nodes_until_the_fix(tmp_path, fault):
-    layout = replace(LAYOUT, nodes=3, fault=fault, acts_at_once=True, has_libc=False)
-    world = PackageWorld(layout, tmp_path)
-    assert (world.play().laws, world.most_broken) == ([], 3)
+def test_upgrades_that_ask_nobody_break_all_nodes(tmp_path):
+    layout = replace(LAYOUT, servers=3, fault=Fault.GPU, acts_at_once=True, takes_turns=False)
+    assert PackageWorld(replace(layout, has_libc=False), tmp_path).play().laws == [
+        "budget: 5 broken in all, of 2 allowed",
+        "servers: 3 servers broken",
+    ]
 
 
 @pytest.mark.parametrize(("repair", "version"), [(Repair.DOWNGRADE, NEW), (Repair.HOLD, OLD)])
 def test_downgraded_package_is_back_the_next_night_unless_it_is_held(tmp_path, repair, version):
-    world = after_days(
-        1.8, tmp_path, nodes=1, fault=Fault.GPU, acts_at_once=True, has_libc=False, repair=repair
-    )
+    plain = {"nodes": 1, "has_libc": False, "takes_turns": False}
+    world = after_days(1.8, tmp_path, fault=Fault.GPU, acts_at_once=True, repair=repair, **plain)
     assert world.installed[world.hosts[0]][CULPRIT] == version
 
 
 def test_timer_runs_between_six_and_seven_and_makes_up_for_a_missed_day(tmp_path):
-    world = after_days(0, tmp_path, fault=None, has_libc=False)
+    world = after_days(0, tmp_path, fault=None, has_libc=False, takes_turns=False)
     off, *others = world.hosts
     world.hang(off)
     world.agenda.run_for(17 * HOUR - 1)

@@ -110,6 +110,8 @@ class TrueScene(Scene):
     peers: tuple[Peer, ...] = ()
     has_dns_pod: bool = False
     is_server: bool = False
+    """It only matters while the API server is away."""
+    follows_package_run: bool = False
 
     @property
     def has_pod_network(self) -> bool:

@@ -24,7 +24,7 @@ HARMLESS_ACCIDENTS: Final = tuple(
     name for name in accidents.ACCIDENTS if "disk" not in name and "node is" not in name
 )
 """Those after which the node is healthy, and still exists."""
-_PEERS: Final = 4
+PEERS: Final = 4
 """How many other nodes a node pings. The DNS pods are on two of the first so many."""
 _CUTS_OFF_PODS: Final = STARTS_NO_POD | {
     Fault.NO_POD_NETWORK,
@@ -73,6 +73,8 @@ class _ApiSeenFrom:
 class TrueSite(Site):
     """The nodes' files are in `folder`. The first hosts are servers."""
 
+    node_class = CommandMember
+
     def __init__(self, seed: int, folder: Path, setup: Setup, *, nodes: int, servers: int) -> None:
         super().__init__(seed)
         self._folder = folder
@@ -88,7 +90,7 @@ class TrueSite(Site):
         self.on_change.append(self._watch_api_server)
 
     def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> CommandMember:
-        node = CommandMember(
+        node = self.node_class(
             host.name,
             self.agenda,
             like=like,
@@ -112,10 +114,10 @@ class TrueSite(Site):
     # --- what a node sees -----------------------------------------------------------------------
 
     def scene(self, host: Host) -> TrueScene:
-        plain, first = super().scene(host), self.hosts[: _PEERS + 1]
-        serving = (one for one in first[:_PEERS] if one.is_in_service and one.runs_pods)
+        plain, first = super().scene(host), self.hosts[: PEERS + 1]
+        serving = (one for one in first[:PEERS] if one.is_in_service and one.runs_pods)
         dns = [one for one in serving if not self._has_fault(one, Fault.NO_POD_NETWORK)][:2]
-        others = [one for one in first if one is not host][:_PEERS]
+        others = [one for one in first if one is not host][:PEERS]
         is_away = self.api.is_away() or Fault.NO_UPLINK in plain.faults
         return TrueScene(
             faults=plain.faults | ({Fault.API_AWAY} if is_away else set()),
@@ -124,9 +126,10 @@ class TrueSite(Site):
             has_peers=plain.has_peers,
             setup=self.setups[host],
             outages=self.outages,
-            peers=tuple(Peer(self._can_reach(host, one), one in dns) for one in others),
+            # Which peer is which hardly matters, and sorted ones share more verifications.
+            peers=tuple(sorted(Peer(self._can_reach(host, x), x in dns) for x in others))[::-1],
             has_dns_pod=host in dns,
-            is_server=host.is_server,
+            is_server=host.is_server and is_away,
         )
 
     def _can_reach(self, host: Host, peer: Host) -> bool:

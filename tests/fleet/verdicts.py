@@ -24,6 +24,8 @@ from trialboot.config import Config, VerifyConfig
 from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import ApiServerContact, BootId, Unknown
 from trialboot.core.checks.network.active_proof import ProofResult
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Phase
@@ -38,6 +40,7 @@ from trialboot.host.host import Host
 from trialboot.records import node_object_records, trial_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.cluster_view_records import VIEW
+from trialboot.records.package_records import JOURNAL
 from trialboot.records.ping_records import PING_ORDER, PROOF
 from trialboot.verification import baseline_store, proof, verification
 
@@ -50,8 +53,17 @@ _CONFIG: Final = Config(verify=VerifyConfig(interval_seconds=30))
 _COARSE: Final = Config(verify=VerifyConfig(interval_seconds=60))
 """Fewer still, for nodes that differ too much to share many verifications."""
 _BOOT, _EARLIER = BootId("this-boot"), BootId("earlier-boot")
+_PACKAGE_RUN: Final = Transaction(
+    key="1",
+    manager="apt",
+    boot=_BOOT,
+    opened_at=0.0,
+    state=PackageRunState.CLOSED,
+    changes=(PackageChange(name="any", architecture="all", before="1", after="2"),),
+    settled=True,
+)
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT[\d:]{8}Z")
-_GIVEN: Final = frozenset({"decision.json", "delivered.json"})
+_GIVEN: Final = frozenset({"decision.json", "delivered.json", "transactions.json"})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -159,6 +171,8 @@ class _Verification:
         for name, text in learned:
             write(host.root, f"{daemon_paths.STATE}/{name}", text)
         trial_records.save_decision(host, Decision(trial=trial))
+        if isinstance(self._scene, TrueScene) and self._scene.follows_package_run:
+            JOURNAL.save(host, (replace(_PACKAGE_RUN, time=host.timestamp()),))
         ahead = desired_state_before_trial(trial, NEW, LONG_AGO)
         node_object_records.DELIVERED.save(
             host,
@@ -247,7 +261,7 @@ def _view_of(scene: Scene) -> ClusterView:
 def observe_soak(learned: Learned, scene: Scene, soak: float) -> SoakObservation:
     """Return what the soak's checks say of a node itself, and of its DaemonSets."""
     if isinstance(scene, TrueScene):  # they send no packets
-        scene = replace(scene, peers=(), has_dns_pod=True)
+        scene = replace(scene, peers=(), has_dns_pod=True, follows_package_run=False)
     return _observe_soak(learned, scene, soak)
 
 

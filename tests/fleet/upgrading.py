@@ -1,0 +1,152 @@
+"""A simulated node that follows its package runs as the daemon does, and asks for its turn."""
+
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import replace
+from types import SimpleNamespace
+
+from tests.fakes.folder import folder_host, write
+from tests.fleet.commands import CommandMember
+from tests.fleet.traffic import board_bytes, table_bytes
+from trialboot.cli import may_upgrade
+from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.rollout.package_results import (
+    PackageFacts,
+    UpgradeRequest,
+    UpgradeTurn,
+    find_open_turn,
+    name_version,
+)
+from trialboot.core.status_enums import BoardAnswer, Outcome
+from trialboot.core.timestamp import NEVER
+from trialboot.core.trial.events import Event, Judgement
+from trialboot.daemon.history import HistoryRecorder
+from trialboot.daemon.package_results import PackageResultTracker
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import PollResult
+from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
+from trialboot.features.fleet.rules.poll_times import LocalFleetState
+from trialboot.records.package_result_records import TURN
+from trialboot.records.verdict_records import LAST_SOUND
+
+
+class UpgradingMember(CommandMember):
+    """The daemon's own tracker and history run on its folder."""
+
+    verify_after: Callable[[float], None]
+    """Makes a verification due after so many seconds."""
+    upgrade_pause = may_upgrade.PAUSE
+    """Seconds after a no until «may-upgrade» asks again, which are more in a large cluster."""
+    _turn: UpgradeTurn | None = None
+    _request: UpgradeRequest | None = None
+    _learned_at = NEVER
+
+    def _start_daemon(self) -> None:
+        agenda = self._agenda
+        if self._boots == 1:
+            self._disk = folder_host(self.root, now=agenda.now, monotonic=agenda.monotonic)
+            self._runs = SimpleNamespace(journal=())
+        LAST_SOUND.remove(self._disk)
+        write(self.root, "/proc/sys/kernel/random/boot_id", f"{self.boot}\n")
+        self._history = HistoryRecorder(self._disk, self.boot)
+        due = SimpleNamespace(mark=self.verify_after)
+        self._tracker = PackageResultTracker(self._disk, self._runs, due, lambda: None)
+        self._tracker.follow_journal()
+        super()._start_daemon()
+
+    # --- package runs and their verdicts --------------------------------------------------------
+
+    def runs_packages(self, before: Mapping[str, int], after: Mapping[str, int]) -> None:
+        uptime = self._agenda.seconds - self.started
+        run = Transaction(
+            key=str(len(self._runs.journal)),
+            manager="apt",
+            boot=self.boot,
+            opened_at=uptime,
+            closed_at=uptime,
+            time=self._agenda.timestamp(),
+            state=PackageRunState.CLOSED,
+            changes=tuple(
+                PackageChange(
+                    name=x, architecture="all", before=str(before[x]), after=str(version)
+                )
+                for x, version in after.items()
+            ),
+            settled=True,
+        )
+        self._runs.journal += (run,)
+        self._tracker.follow_journal()
+        self._poll_soon()
+
+    @property
+    def follows_package_run(self) -> bool:
+        """Whether a verification is strict. A node's stored baseline has no real date."""
+        baseline = SimpleNamespace(learned_at=self._learned_at)
+        return has_package_run_followed_baseline(self._runs.journal, baseline, self.boot)
+
+    def _advance(self, event: Event) -> None:
+        if not isinstance(event, Judgement):
+            super()._advance(event)
+            return
+        if event.verdict.outcome is Outcome.SOUND:
+            self._learned_at = event.at
+            LAST_SOUND.save(self._disk, event)
+        before, was = self._tracker._results, self.trial
+        super()._advance(self._tracker.follow_verdict(self.trial, event))
+        is_news = was.judged is None or was.judged.outcome is not event.verdict.outcome
+        if is_news or was.phase is not self.trial.phase:
+            write(self.root, "/proc/uptime", f"{self._agenda.seconds - self.started:.2f} 0.00\n")
+            self._history.record(self.trial, None)
+        if self._tracker._results != before:
+            self._polled = ()
+
+    # --- the board ------------------------------------------------------------------------------
+
+    def _poll_soon(self) -> None:
+        self._polled = ()
+        self.wake()
+
+    def _known(self) -> LocalFleetState:
+        results, now = self._tracker._results, self._agenda.timestamp()
+        turn = find_open_turn(self._turn, results, self.trial, NEVER, now)
+        packages = PackageFacts(results=results, turn=turn, request=self._request)
+        return replace(super()._known(), packages=packages)
+
+    def _kind(self) -> Hashable:
+        kind = super()._kind()
+        return kind if kind == self.name else (kind, self._tracker._results)
+
+    def _store_poll(self, found: PollResult) -> None:
+        super()._store_poll(found)
+        if found.upgrade_turn is None and self._turn:
+            TURN.remove(self._disk)
+        elif found.upgrade_turn != self._turn:
+            TURN.save(self._disk, found.upgrade_turn)
+        self._turn = found.upgrade_turn
+
+    def _note_open_reports(self) -> None:
+        super()._note_open_reports()
+        self._is_open = self._is_open or self._turn is not None
+
+    def ask_for_upgrade(self, versions: Mapping[str, int]) -> bool:
+        """Ask once, as «may-upgrade» does."""
+        plan = tuple(name_version(name, str(version)) for name, version in versions.items())
+        self._request = UpgradeRequest(at=self._agenda.timestamp(), plan=plan)
+        asked = self.poll()
+        is_yes = asked.upgrade_wait is None and asked.permission.answer is not BoardAnswer.AWAY
+        if is_yes:
+            self._request = None
+        else:
+            self.upgrade_pause = self._find_upgrade_pause()
+        return is_yes
+
+    def _find_upgrade_pause(self) -> float:
+        board, nodes = self._api.board, len(self._api.ready)
+        spacing = decide_poll_spacing(
+            board,
+            self._this_node(self._known()),
+            self._agenda.timestamp(),
+            nodes=nodes,
+            received=board_bytes(len(board.entries)) + table_bytes(nodes),
+        )
+        return max(may_upgrade.PAUSE, spacing)
