@@ -169,7 +169,7 @@ class ChangingWorld(TrueSite):
         return self.conclude({
             "boots": self._boots,
             "boots with a worse verdict": len(self._worse),
-            "boots with a false cordon": len(self._cordoned),
+            "boots with a cordon": len(self._cordoned),
         })  # fmt: skip
 
     def _check_progress(self, host: Host) -> None:
@@ -241,13 +241,13 @@ class ChangingWorld(TrueSite):
         if trial.judged.outcome is Outcome.WORSE:
             self._worse.add(boot)
         if trial.broken:
-            self.break_law("broken", how)
+            self.count_cordon("broken", how, scene)
         if trial.cordon:  # also if too few nodes are in service for that
             self._cordoned.add(boot)
-            self.break_law("cordon", how)
+            self.count_cordon("cordon", how, scene)
         if host.is_drained and has_api and host.node.holds_kured():
             self._cordoned.add(boot)
-            self.break_law("kured", how)
+            self.count_cordon("kured", how, scene)
 
 
 def play_changing_layout(layout: ChangingLayout) -> tuple[WorldResult, str]:

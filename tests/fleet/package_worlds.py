@@ -164,7 +164,7 @@ class PackageWorld(TrueSite):
         self._broken_at: dict[Host, float] = {}
         self._was_in_doubt = False
         self._surroundings: object = None
-        self.on_change += (self._watch_good_package, self._watch_surroundings)
+        self.on_change.append(self._watch_surroundings)
         self.start_rebooter(layout.rebooter, has_prometheus=layout.has_prometheus)
         self.agenda.every(DAY, APT_TIMER, lambda: [*map(self._start_timer, self.hosts)])
 
@@ -366,10 +366,12 @@ class PackageWorld(TrueSite):
 
     # --- the laws -------------------------------------------------------------------------------
 
-    def _watch_good_package(self, host: Host | None) -> None:
-        trial = host.node.trial if host and host.is_at_rest else None
-        if trial and trial.broken and trial.cordon and not self.layout.fault:
-            self.break_law("cordon", f"{host.name} is healthy: {trial.broken}")
+    def _judge(self, host: Host, found: verdicts.Verified, scene: TrueScene) -> None:
+        was_broken = host.node.trial.broken
+        super()._judge(host, found, scene)
+        trial = host.node.trial
+        if trial.broken and not was_broken and self.layout.fault not in scene.faults:
+            self.count_cordon("cordon", f"{host.name} has no fault: {trial.broken}", scene)
 
     def on_api_back(self, host: Host) -> None:
         self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_service, host))

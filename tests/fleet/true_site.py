@@ -107,6 +107,13 @@ class TrueSite(Site):
             self.note("cluster", f"breaks the law of {law}")
             self._broken_laws[law] = how
 
+    def count_cordon(self, law: str, how: str, scene: Scene) -> None:
+        """Count a verdict against a node without a fault of its own."""
+        if Fault.PEERS_SILENT in scene.faults:
+            self.excuses.add("a node that reached no other node was out of service meanwhile")
+        else:
+            self.break_law(law, how)
+
     def conclude(self, figures: dict[str, float]) -> WorldResult:
         laws = [f"{law}: {how}" for law, how in self._broken_laws.items()]
         return WorldResult(laws, sorted(self.excuses), figures)
