@@ -178,8 +178,8 @@ def _compare_mounts(items: Sequence[HostMount], state: HostState) -> list[_Diffe
         is_needed = expected.place in declared and not expected.is_remote
         if mount is None:
             weight, why = _classify_missing_mount(expected, expected.place in wanted, pools)
-            words, stops_work = f"{name} is not mounted{why}", is_needed and _fails_trial(weight)
-            differences.append(_Difference(expected, weight, words, stops_work=stops_work))
+            words = f"{name} is not mounted{why}"
+            differences.append(_Difference(expected, weight, words, stops_work=is_needed))
         elif expected.is_writable and mount.is_read_only:
             is_wanted = "ro" in declared.get(expected.place, ())
             weight = _Severity.EXCUSED if is_wanted else _Severity.LOST

@@ -25,7 +25,7 @@ from tests.unit.core.checks.nodes import (
     sysctls,
     with_lxc,
 )
-from tests.unit.core.checks.samples import BIRD, link, route
+from tests.unit.core.checks.samples import BIRD, link, on, route
 from tests.unit.core.checks.stories import learned_from
 from trialboot.core.baseline.baseline import (
     NO_AMENDMENTS,
@@ -51,7 +51,7 @@ from trialboot.core.checks.verdict_from_samples import (
     VerdictTimeLimits,
     extend_deadline_for_late_api_server,
 )
-from trialboot.core.sample.network_facts import INET6, NodeSample
+from trialboot.core.sample.network_facts import INET6, NodeSample, Sysctl
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import (
     Check,
@@ -116,6 +116,25 @@ def stopped_checks(checks):
     return {check.name for check in checks if list_failed_work(check)}
 
 
+def beside(one, container):
+    return replace(one, containers=(*one.containers, container))
+
+
+WAITS = pulling(WEB).containers[0]
+ALONE = WELL.without_link("flannel.1")
+ON_VLAN = WELL.changed("routes", "default *", link="eth0.7").plus(
+    links=(link("eth0.7", "vlan"),),
+    sysctls=(Sysctl(name="net.ipv4.conf.eth0/7.forwarding", value="1"),),
+)
+IPV6_ON_LAN = FORWARDS.plus(
+    routes=(
+        route("fd00::/64", family=INET6),
+        route("fd00:9::/64", gateway="fe80::1", family=INET6, protocol=9),
+    )
+)
+IN_TABLE = (replace(DEFAULT, table=7),)
+NO_DEFAULT = WELL.less("routes", "default *")
+TO_PODS = CILIUM.plus(attachments=tuple(on(name, "egress", "cil_to_containe") for name in LXC))
 BOOT, DATA = mounted("/boot"), mounted("/data")
 STOPS = {
     "not Ready": (WELL, replace(WELL, cluster=replace(WELL.cluster, unready="no CNI")), "node"),
@@ -124,6 +143,11 @@ STOPS = {
     "creates nothing": (
         WELL,
         with_pods(replace(down(WEB, "CreateContainerError"), has_sandbox=True)),
+        "workloads",
+    ),
+    "beside a waiting one": (
+        WELL,
+        with_pods(beside(replace(down(WEB, "CreateContainerError"), has_sandbox=True), WAITS)),
         "workloads",
     ),
     "no sandbox": (WELL, with_pods(without_sandbox(WEB)), "workloads"),
@@ -140,6 +164,8 @@ STOPS = {
     ),
     "no carrier": (WELL, WELL.changed("links", "eth0", carrier=False), "links"),
     "forwarding": (WELL, WELL.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
+    "of the only node": (ALONE, ALONE.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
+    "of a VLAN": (ON_VLAN, ON_VLAN.with_sysctl("*.eth0/7.forwarding", "0"), "sysctls"),
     "of Calico": (CALICO, CALICO.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
     "of Cilium": (CILIUM, CILIUM.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
     "of the uplink": (FORWARDS, FORWARDS.with_sysctl("*.eth0.forwarding", "0"), "sysctls"),
@@ -154,6 +180,26 @@ ONLY_DIFFERS = {
     "new gateway": (WELL, WELL.changed("routes", "default *", gateway="10.0.0.254")),
     "absent router": (WELL, WELL.changed("gateways", answers=False)),
     "absent IPv6 router": (WELL.plus(routes=(DEFAULT6,)), WELL),
+    "new IPv6 gateway": (ONLY_IPV6, ONLY_IPV6.changed("routes", "default *", gateway="fe80::2")),
+    "default of a table": (NO_DEFAULT.plus(routes=IN_TABLE), NO_DEFAULT),
+    "IPv6 of the LAN": (IPV6_ON_LAN, IPV6_ON_LAN.with_sysctl("net.ipv6.*.forwarding", "0")),
+    "one program of pods": (TO_PODS, CILIUM),
+    "ended by a shutdown": (
+        WELL,
+        with_pods(without_sandbox(WEB, is_shut_down=True), without_sandbox(DB, has_volumes=True)),
+    ),
+    "absent registry": (
+        WELL,
+        with_pods(
+            replace(
+                pulling(WEB),
+                has_sandbox=False,
+                containers=(replace(WAITS, trouble="ErrImagePull"),),
+            ),
+            without_sandbox(DB, has_volumes=True),
+        ),
+    ),
+    "read-only server": (WELL, with_mounts(ROOT, DATA, BOOT, replace(NFS, is_read_only=True))),
     "another uplink": (
         WELL,
         WELL.without_link("eth0").plus(
@@ -168,7 +214,10 @@ ONLY_DIFFERS = {
     "the only pod's image": (WELL, with_pods(replace(NO_PROGRAM, has_sandbox=True))),
     "one refused pod": (WELL, with_pods(refused(WEB), DB)),
     "crashes": (WELL, with_pods(crashing(WEB), crashing(DB))),
-    "no process of CRI-O": (WELL, with_pods(down(WEB, "CrashLoopBackOff", last_end="OOMKilled"))),
+    "no process of CRI-O": (
+        WELL,
+        with_pods(beside(down(WEB, "CrashLoopBackOff", last_end="OOMKilled"), WAITS)),
+    ),
     "slow pulls": (WELL, with_pods(pulling(WEB), pulling(DB))),
     "absent file server": (WELL, with_pods(without_sandbox(DB, has_volumes=True))),
     "agent's registry": (
@@ -220,6 +269,25 @@ def test_silent_gateway_is_the_nodes_own_fault_if_nothing_shows_that_the_uplink_
     after = replace(ONLY_DIFFERS["absent router"][1], cluster=Unknown("no answer"))
     own = list_faults_local_to_node(compare(WELL, after), None, learned_from(WELL), sample(after))
     assert own == {"gateway: IPv4 on eth0"}
+
+
+def test_only_the_lines_that_stop_the_work_are_named():
+    pinned = BaselineAmendments(pin=("role: *", "mount: *"))
+    for before, after, named in (
+        (WELL, replace(WELL, routes=()), "route: default"),
+        (
+            CILIUM.plus(attachments=(on("eth0", "egress", "shaper"),)),
+            replace(CILIUM, attachments=()),
+            "|cil_",
+        ),
+    ):
+        work = set().union(*map(list_failed_work, compare(before, after, pinned)))
+        assert {named in subject for subject in work} == {True}
+    wanted = with_mounts(
+        ROOT, NFS, BOOT, replace(DATA, is_read_only=True), boot_mounts=fstab("/data", "ro")
+    )
+    checks = compare(WELL, wanted, pinned)
+    assert (names_of_broken_items(checks), stopped_checks(checks)) == ({"mount: /data"}, set())
 
 
 def test_runtime_that_starts_nothing_also_fails_a_running_node():
@@ -330,7 +398,8 @@ def test_only_the_host_itself_stops_the_work_without_the_api_server(case, counts
             server, baseline, replace(seen, cluster=cluster)
         )
         assert bool(work - excused) is counts
-    assert not list_subjects_awaiting_api_server(UP, baseline, seen)
+    for server in (UP, None):
+        assert list_subjects_awaiting_api_server(server, baseline, seen) == set()
 
 
 def test_agents_await_the_api_server_without_a_baseline_too():
@@ -427,6 +496,7 @@ def test_own_loss_need_not_stop_the_work(name, outcome, elsewhere, is_own):
         outcome=outcome, reasons=(), checks=checks, elsewhere=elsewhere, is_bearable=not elsewhere
     )
     assert (has_own_loss(verdict), does_work_fail(verdict)) == (is_own, False)
+    assert not does_work_fail(Verdict(outcome=Outcome.UNSURE, reasons=()))
 
 
 @pytest.mark.parametrize(

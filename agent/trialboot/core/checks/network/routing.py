@@ -109,7 +109,7 @@ def check_routes(case: ComparisonContext) -> Check:
         [*notes, *at_rest, *excused],
         undecided,
     )
-    defaults = {route.subject for route in lost if route.destination == "default"}
+    defaults = {route.subject for route in lost if _is_main_default(route)}
     stops_work = defaults.intersection(check.broken) if lacks_route_out(case) else ()
     return replace(check, stops_work=tuple(sorted(stops_work)))
 
@@ -120,7 +120,7 @@ def lacks_route_out(case: ComparisonContext) -> bool:
     If the node had one for IPv4, only IPv4 counts: a router may give or take one for IPv6.
     """
     baseline = case.baseline
-    had = {r.family for r in baseline.routes if (r.destination, r.table) == ("default", MAIN)}
+    had = {route.family for route in baseline.routes if _is_main_default(route)}
     dead = {link.name for link in baseline.links} - case.present_links
     has = {
         route.family
@@ -128,16 +128,18 @@ def lacks_route_out(case: ComparisonContext) -> bool:
         if route.destination == "default" and route.kind == "unicast"
         if not (route.link in dead or _link_has_local_pod_subnet(case, route.link))
     }
-    return INET not in has if INET in had else bool(had) and not has
+    return (INET if INET in had else INET6) not in has
+
+
+def _is_main_default(route: NodeRoute) -> bool:
+    return (route.destination, route.table) == ("default", MAIN)
 
 
 def list_families_of_pods(case: ComparisonContext) -> set[int]:
     """Return the address families in which the node routed its own pods, or other nodes' pods."""
     baseline = case.baseline
     own = (
-        route.family
-        for route in baseline.routes
-        if route.destination == OWN_PODS or _link_has_local_pod_subnet(case, route.link)
+        route.family for route in baseline.routes if _link_has_local_pod_subnet(case, route.link)
     )
     remote = (one.family for one in baseline.remote_routes if one.protocol != _ADVERTISED)
     return {*own, *remote, *(one.family for one in baseline.pod_routes)}
