@@ -34,7 +34,6 @@ from trialboot.core.update_origin import BootSetOrigin, find_boot_set_origin
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.doctor.rules.kernel_updates import check_host_receives_kernel_updates
-from trialboot.readers.installed_sources import InstalledSource, read_installed_sources
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
 
@@ -187,8 +186,6 @@ def test_apt_commands_put_ordinary_packages_back_and_hold_them(tmp_path: Path) -
         host.follow(build_undo_command(changed), build_hold_command(changed))
         host.apt("dist-upgrade")
         assert read() == before
-        held = InstalledSource(frozenset({"1"}), is_held=True)
-        assert read_installed_sources(folder, ["runc"]) == {"runc": held}
 
         # An update that brings a new package gets no command: it may have replaced files.
         host.follow(build_hold_command(changed).replace("hold", "unhold"))

@@ -21,7 +21,7 @@ class Unknown:
 class Package:
     """One installed package of the package database."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"source", "source_version", "is_held"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"source", "source_version"})
 
     name: str
     architecture: str
@@ -30,8 +30,6 @@ class Package:
     """The source package that it is built from; empty if that has its name, or is not known."""
     source_version: str = field(default="", compare=False)
     """The version of the source package; empty if it is the same, or is not known."""
-    is_held: bool = field(default=False, compare=False)
-    """dpkg has it on hold."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

@@ -93,7 +93,6 @@ def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfInstal
                     version=_dpkg_status_field_value(lines, b"\nVersion: "),
                     source=source,
                     source_version=version.strip("()"),
-                    is_held=status.startswith("hold "),
                 )
             )
         if state not in _FINISHED:
