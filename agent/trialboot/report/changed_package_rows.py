@@ -55,7 +55,8 @@ def _list_sources(
     yield f"{how}{remark}:"
     shown = shown[: None if verbose else _MAX_SOURCES]
     for x in shown:
-        yield f"{describe_versions(x['name'], x['before'], x['after'])}{', likely' * x['likely']}"
+        versions = describe_versions(x["name"], x["before"], x["after"], x["packages"])
+        yield f"{versions}, likely" if x["likely"] else versions
     if left := others["source_count"] - len(shown):
         yield f"… and {left} more{'' if verbose else ' (--verbose)'}"
     if others["unknown"]:

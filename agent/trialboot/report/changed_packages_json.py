@@ -40,7 +40,13 @@ def changed_packages_to_json(
         ],
         "source_count": len(changed.sources),
         "sources": [
-            {"name": x.name, "before": x.before, "after": x.after, "likely": x in changed.likely}
+            {
+                "name": x.name,
+                "before": x.before,
+                "after": x.after,
+                "likely": x in changed.likely,
+                "packages": [row.name for row in x.packages],
+            }
             for x in changed.sources[:MAX_PACKAGES]
         ],
         "unknown": changed.why_incomplete,

@@ -161,7 +161,9 @@ _DERIVED_KEYS: Final[Mapping[str, Mapping[str, Callable[[Any, Any], object]]]] =
     "observed.last.differences": {"only_kernel": _names_only_kernel},
     "other_packages": {
         "source_count": lambda others, _: others["count"] or 0,
-        "sources": lambda others, _: [{**row, "likely": False} for row in others["changes"]],
+        "sources": lambda others, _: [
+            {**row, "likely": False, "packages": []} for row in others["changes"]
+        ],
     },
     "story": {"tag": lambda moment, _: str(infer_tag_of_older_timeline_entry(moment["text"]))},
     "verdict": {"undecided": _find_undecided_checks},

@@ -215,6 +215,7 @@ class SourceChangeJson(TypedDict):
     before: str
     after: str
     likely: bool
+    packages: list[str]
 
 
 class LostSettingJson(TypedDict):

@@ -131,13 +131,18 @@ def group_by_source(changes: Iterable[PackageChange]) -> tuple[SourceChange, ...
 
 def describe_package_changes(changes: Sequence[PackageChange], most: int = 4) -> str:
     """Return the first source packages with their versions, and how many more there are."""
-    names = [describe_versions(x.name, x.before, x.after) for x in group_by_source(changes)]
+    names = [
+        describe_versions(x.name, x.before, x.after, [row.name for row in x.packages])
+        for x in group_by_source(changes)
+    ]
     more = f", and {len(names) - most} more" if len(names) > most else ""
     return ", ".join(names[:most]) + more
 
 
-def describe_versions(name: str, before: str, after: str) -> str:
-    """Return a package with its old and its new version."""
+def describe_versions(name: str, before: str, after: str, packages: Sequence[str] = ()) -> str:
+    """Return a source with its old and its new version; `packages` are those that changed."""
+    if packages and not (before and after) and name not in packages:
+        name = ", ".join(packages)  # the rest of the source may be as it was
     if not after:
         return f"{name} (removed)"
     if before == after:  # a part of the source was rebuilt, or has replaced another one

@@ -86,6 +86,7 @@ def test_each_source_is_described_once_with_its_versions() -> None:
         "a 1 → 2, b 2 (new), c (removed), e 1 (other packages of it), and 1 more"
     )
     assert describe_package_changes(rows[:1]) == "a 1 → 2"
+    assert describe_package_changes(renamed[:1]) == "e1 (removed)", "the rest of e may stay"
 
 
 def test_truncated_change_list_keeps_boot_packages() -> None:
