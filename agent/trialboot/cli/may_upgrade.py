@@ -58,8 +58,9 @@ def may_upgrade_command(
 
 
 def _wait_for_turn(host: Host, seconds: float, *, automatic: bool) -> _Answer:
-    """Ask until the answer is yes or the time is over, also while the daemon is away."""
-    end, planned_at, last_why = host.monotonic() + seconds, -inf, ""
+    """Ask until the answer is yes or the time is over. Raises `HostError` without any answer."""
+    began, planned_at, last_why = host.monotonic(), -inf, ""
+    answer: _Answer | None = None
     plan: tuple[str, ...] | Unknown = ()
     while _takes_turns(host):
         if host.monotonic() - planned_at >= PLAN_LASTS:
@@ -68,16 +69,16 @@ def _wait_for_turn(host: Host, seconds: float, *, automatic: bool) -> _Answer:
             return _Answer("there is nothing to install", is_yes=True)
         try:
             answer = _ask_board(host, plan)
-        except HostError as error:
-            if host.monotonic() >= end:
+        except HostError:
+            if answer is None:
                 raise
-            answer = _Answer(str(error))
-        if answer.is_yes or host.monotonic() >= end:
+        left = began + seconds - host.monotonic()
+        if answer.is_yes or left <= 0:
             return answer
         if answer.why != last_why:
             print_message_to_stderr(f"waiting: {answer.why}")
         last_why = answer.why
-        host.sleep(max(0.0, min(answer.pause, end - host.monotonic())))
+        host.sleep(min(answer.pause, left))
     return _Answer("this node only observes, or has no rollout board", is_yes=True)
 
 
@@ -91,6 +92,17 @@ def _request_poll_if_member(host: Host) -> None:
     with suppress(HostError):
         if _takes_turns(host):
             call_daemon(host, "LookAtBoard")
+
+
+def _request_poll_patiently(host: Host) -> None:
+    """Start a poll. The daemon may be starting, or being upgraded. Raises `HostError`."""
+    end = host.monotonic() + POLL_PATIENCE
+    while host.monotonic() < end:
+        with suppress(HostError):
+            call_daemon(host, "LookAtBoard")
+            return
+        host.sleep(SHORTEST_PAUSE)
+    call_daemon(host, "LookAtBoard")
 
 
 def _read_plan(host: Host, *, automatic: bool) -> tuple[str, ...] | Unknown:
@@ -109,7 +121,7 @@ def _ask_board(host: Host, plan: tuple[str, ...] | Unknown) -> _Answer:
     """Store the question, and return the answer of the poll that the daemon starts for it."""
     request, before = UpgradeRequest(at=host.timestamp(), plan=plan), LAST_ANSWER.load(host)
     REQUEST.save(host, request)
-    call_daemon(host, "LookAtBoard")
+    _request_poll_patiently(host)
     end = host.monotonic() + POLL_PATIENCE
     while host.monotonic() < end:
         host.sleep(1.0)

@@ -3,7 +3,8 @@
 Each file begins with `MARK`. A file without it is not ours, and is neither replaced nor deleted.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
@@ -98,24 +99,28 @@ def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
     content = f"{header}{DROP_INS[setting].lines}"
     found = _read_own_files(host, setting)
     outdated = [x for x in list_drop_in_paths(host, setting) if found.get(x) != content]
-    try:
-        for path in outdated:
+    for path in outdated:
+        with _as_host_error(path):
             host.path(path).parent.mkdir(parents=True, exist_ok=True)
             write_durably(host.path(path), content.encode(), mode=0o644)
-    except OSError as error:
-        raise HostError(f"{path}: {error.strerror}; are you root?") from error
     return bool(outdated)
 
 
 def remove_drop_in(host: Host, setting: DoctorSetting) -> bool:
     """Delete the files of a setting; return whether there was one. Raises `HostError`."""
     found = _read_own_files(host, setting)
-    try:
-        for path in found:
+    for path in found:
+        with _as_host_error(path):
             remove_durably(host.path(path))
+    return bool(found)
+
+
+@contextmanager
+def _as_host_error(path: str) -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
         raise HostError(f"{path}: {error.strerror}; are you root?") from error
-    return bool(found)
 
 
 def drop_in_exists(host: Host, setting: DoctorSetting) -> bool:

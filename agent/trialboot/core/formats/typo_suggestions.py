@@ -4,6 +4,7 @@ import json
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator
+from difflib import get_close_matches
 from typing import Any, Final
 
 _QUOTES: Final = str.maketrans(dict.fromkeys("“”„‟«»″", '"') | dict.fromkeys("‘’‚‛′", "'"))
@@ -66,8 +67,6 @@ def _suggest_corrected_values(text: str) -> Iterator[str]:
 
 def find_closest_word(word: str, known: Iterable[str]) -> str | None:
     """Return the known word that is most like this one; case and kind of dash do not matter."""
-    from difflib import get_close_matches  # noqa: PLC0415  the daemon would keep it in memory
-
     plain = {_normalize_word(each): each for each in known}
     found = get_close_matches(_normalize_word(word), plain, n=1)
     return plain[found[0]] if found else None

@@ -59,6 +59,13 @@ def list_changed_packages(
     for run in runs:
         if not isinstance(run.changes, Unknown):
             rows = merge_package_changes(rows, run.changes)
+    return rank_changed_packages(rows, verdict, _why_incomplete(journal, runs, since))
+
+
+def rank_changed_packages(
+    rows: Sequence[PackageChange], verdict: Verdict | None, why_incomplete: str = ""
+) -> ChangedPackages:
+    """Return these changes without those that a rollback undoes, the likeliest causes first."""
     failed = [x for x in (verdict.checks if verdict else ()) if x.answer is CheckAnswer.FAIL]
     ranked = sorted(
         ((_rate_fit(x, failed), x) for x in group_by_source(_drop_boot_packages(rows))),
@@ -67,7 +74,7 @@ def list_changed_packages(
     return ChangedPackages(
         likely=tuple(source for fit, source in ranked if fit),
         others=tuple(source for fit, source in ranked if not fit),
-        why_incomplete=_why_incomplete(journal, runs, since),
+        why_incomplete=why_incomplete,
     )
 
 

@@ -340,6 +340,8 @@ class PackagesFailed(PackageReport):
 
     doubts: int = 0
     """1 if it has recovered with the same versions."""
+    unwell: bool = False
+    """It still has the loss, so no repair has narrowed the suspects."""
 
 
 def _find_kind(stored: StoredEntry) -> type[Entry]:

@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
-from trialboot.core.packages.suspect_packages import list_changed_packages
+from trialboot.core.packages.suspect_packages import list_changed_packages, rank_changed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
@@ -40,6 +40,8 @@ class PackageFailure:
     why: str
     suspects: tuple[str, ...]
     """The likeliest first."""
+    likely: tuple[str, ...] = ()
+    """Those that fit the fault."""
     losses: tuple[str, ...] = ()
     """The subjects that it has broken; empty once the node has them back."""
     is_certain: bool = True
@@ -204,17 +206,19 @@ def _with_failure_updated(
 ) -> PackageResults:
     """Begin, continue or end the failure whose losses the node has now."""
     verdict, losses = event.verdict, list_losses(event.verdict)
-    ended = tuple(_narrow_later(x, journal, event.at) for x in results.failures if not x.losses)
+    ended = tuple(each for each in results.failures if not each.losses)
     failure = next((each for each in results.failures if each.losses), None)
     # Beside an older loss of its own, only failed work shows that the new one is the node's too.
     is_own = does_work_fail(verdict) or (
         has_own_loss(verdict) and losses.isdisjoint(results.old_losses)
     )
     if failure is None and new and event.packages and trial.pinned and (is_own or has_turn):
+        likely = rank_changed_packages(event.packages, verdict).likely
         failure = PackageFailure(
             at=event.at,
             why=summarize_verdict_reasons(verdict),
             suspects=list_versions(event.packages),
+            likely=tuple(name_version(source.name, source.after) for source in likely),
             losses=tuple(sorted(new)),
             is_certain=is_own,
         )
@@ -239,25 +243,16 @@ def _has_recovered(failure: PackageFailure, verdict: Verdict) -> bool:
 def _blame_after_recovery(
     failure: PackageFailure, journal: Journal, now: Timestamp
 ) -> PackageFailure | None:
-    """Narrow a failure to the suspects that the repair has replaced; None if it is withdrawn."""
-    if gone := _list_replaced_suspects(failure, journal, now):
-        return replace(failure, suspects=gone, losses=(), is_certain=True)
-    is_withdrawn = failure.is_accepted or not failure.is_certain
-    return None if is_withdrawn else replace(failure, losses=(), in_doubt=True)
+    """Narrow a failure to what the repair has replaced, and to what fits; None if it is withdrawn.
 
-
-def _narrow_later(failure: PackageFailure, journal: Journal, now: Timestamp) -> PackageFailure:
-    """Clear the other suspects of an inconclusive failure once the likeliest one is replaced.
-
-    They may never get a newer version, and would keep its fix from all other nodes.
+    A repair often puts back all packages of a run. Innocent ones may never get a newer version,
+    and would keep the fix from all other nodes.
     """
-    gone = _list_replaced_suspects(failure, journal, now) if failure.in_doubt else ()
-    return replace(failure, suspects=gone) if gone and gone[0] == failure.suspects[0] else failure
-
-
-def _list_replaced_suspects(
-    failure: PackageFailure, journal: Journal, now: Timestamp
-) -> tuple[str, ...]:
     since = list_versions(list_changed_packages(journal, failure.at, now).rows)
     replaced = {get_source(version) for version in since if version not in failure.suspects}
-    return tuple(each for each in failure.suspects if get_source(each) in replaced)
+    gone = tuple(each for each in failure.suspects if get_source(each) in replaced)
+    if not gone and (failure.is_accepted or not failure.is_certain):
+        return None
+    left = gone or failure.suspects
+    suspects = tuple(each for each in left if each in failure.likely) or left
+    return replace(failure, suspects=suspects, losses=(), is_certain=True, in_doubt=not gone)

@@ -165,7 +165,7 @@ def test_recovery_with_the_same_versions_is_inconclusive(verdict):
     node = upgraded()
     node.judge(lost("routes", "workloads"))
     node.judge(verdict)
-    assert node.failures == [(BOTH, "doubt")]
+    assert node.failures == [(("systemd@2",), "doubt")]
 
 
 def test_verdict_without_the_api_server_is_no_recovery():
@@ -286,13 +286,17 @@ def test_no_version_is_masked(source):
     assert mask_secrets(name) == name
 
 
-@pytest.mark.parametrize(
-    ("newer", "suspects"), [({"systemd": (2, 3)}, ("systemd@2",)), ({"tzdata": (2, 3)}, BOTH)]
-)
-def test_only_a_newer_likeliest_suspect_clears_the_others_of_a_doubt(newer, suspects):
+def test_repair_that_undoes_the_whole_run_blames_what_fits_the_fault():
     node = upgraded()
     node.judge(NO_ROUTES)
+    node.install(systemd=(2, 1), tzdata=(2, 1))
     node.judge(SOUND)
-    node.install(**newer)
+    assert node.failures == [(("systemd@2",), "final")]
+
+
+def test_repair_outweighs_what_seemed_to_fit():
+    node = upgraded()
+    node.judge(NO_ROUTES)
+    node.install(tzdata=(2, 1))
     node.judge(SOUND)
-    assert node.failures == [(suspects, "doubt")]
+    assert node.failures == [(("tzdata@2",), "final")]

@@ -37,7 +37,7 @@ FAILED = PackagesFailed(
 class Node(Screen):
     """An armed node whose daemon polls when it is asked to, and whose apt has a plan."""
 
-    plan, has_daemon, polls = "systemd 2\n", True, 0
+    plan, polls = "systemd 2\n", 0
 
     def __init__(self, root, keys, server):
         self.server, self.clock = server, Clock()
@@ -56,11 +56,14 @@ class Node(Screen):
         self.runs, self.verify = SimpleNamespace(journal=()), DueTime(self.host)
         self.tracker = PackageResultTracker(self.host, self.runs, self.verify, lambda: None)
 
+    def daemon_runs(self):
+        return True
+
     def _run(self, _argv, **_):
         return self.plan
 
     def _call(self, *_words, **_):
-        if not self.has_daemon:
+        if not self.daemon_runs():
             raise HostError("the daemon does not answer")
         self.polls += 1
         try:
@@ -167,7 +170,7 @@ def test_wait_is_told_once_remembered_for_the_alert_and_ended_by_a_hold(node):
 def test_absent_api_server_is_a_no_and_an_absent_daemon_an_error(node):
     node.server.refuse_connections()
     assert (node.ask(), "the rollout board is not reached" in node.out) == (3, True)
-    node.has_daemon = False
+    node.daemon_runs = lambda: False
     assert node.ask("--wait", "5m") == HostError.exit_code
 
 
@@ -175,3 +178,14 @@ def test_unreadable_results_are_set_aside(node):
     node.host.path(RESULTS).write_text("{")
     PackageResultTracker(node.host, node.runs, node.verify, lambda: None)
     assert RESULTS.load(node.host) is None
+
+
+def test_daemon_that_goes_away_during_the_wait_does_not_let_a_failed_version_through(node):
+    node.server.cluster.board.setdefault("data", {})["node.b"] = serialize_entry(FAILED)
+    node.daemon_runs = lambda: node.clock.seconds < 300
+    assert node.ask("--wait", "10m") == 3
+
+
+def test_daemon_that_is_still_starting_is_waited_for(node):
+    node.daemon_runs = lambda: node.clock.seconds > 30
+    assert (node.ask(), node.reports) == (0, [Upgrading])

@@ -1,7 +1,8 @@
 """Decides whether a node may install package versions, or boot with them for the first time.
 
 Either may break the node, so both get the same answer: no version that has failed, one node at a
-time after an inconclusive failure, and otherwise as many nodes as the budget has room for.
+time after an inconclusive failure or with a possible fix, and otherwise as many nodes as the
+budget has room for.
 """
 
 from collections.abc import Sequence
@@ -35,6 +36,7 @@ from trialboot.features.fleet.rules.package_reports import (
     find_failures_by_version,
     is_version_stopped,
     list_package_failures,
+    may_bring_fix,
 )
 from trialboot.features.fleet.rules.storage import is_reboot_a_repair
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
@@ -120,11 +122,13 @@ def _find_wait_for_suspects(
 ) -> PackageWait | None:
     found = find_failures_by_version(board, versions)
     for version, failures in found.items():
-        if is_version_stopped(failures):
-            first = min(failures, key=lambda each: each.doubts)
+        standing = [each for each in failures if not may_bring_fix(versions, each)]
+        if is_version_stopped(standing):
+            first = min(standing, key=lambda each: each.doubts)
             why = f"{version} has failed on {first.node}: {first.why}"
             return PackageWait(why, get_source(version), is_stopped=True)
-    for version, (failure,) in found.items():
+    for version, failures in found.items():
+        failure = max(failures, key=lambda each: each.at)
         if why := _why_other_node_tries_first(board, this, failure, now):
             why = f"{version} may have failed on {failure.node}, so {why}"
             return PackageWait(why, get_source(version))

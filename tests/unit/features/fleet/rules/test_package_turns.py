@@ -172,6 +172,14 @@ def test_another_version_is_not_stopped(facts):
     assert wait(fleet(failed("a", version="systemd@1")), facts) is None
 
 
+@BOTH_WAYS
+def test_newer_version_of_one_suspect_is_tried_one_node_at_a_time_after_the_repair(facts):
+    both = [replace(failed(name), suspects=("systemd@1", "tzdata@2")) for name in "ab"]
+    assert wait(fleet(*both), facts) is None
+    assert "one at a time" in wait(fleet(*both, upgrading("c")), facts).why
+    assert wait(fleet(replace(both[0], unwell=True)), facts).is_stopped
+
+
 def test_node_does_not_install_again_what_has_failed_on_it():
     assert wait(fleet(failed("x")), replace(ASKS, turn=TURN)).is_stopped
 
@@ -291,6 +299,7 @@ def test_unknown_plan_takes_a_turn_unless_something_has_just_failed(days, waits)
     [
         (FAILURE, "", failed("x")),
         (replace(FAILURE, in_doubt=True), "", failed("x", 1)),
+        (replace(FAILURE, losses=("routes",)), "", replace(failed("x"), unwell=True)),
         (replace(FAILURE, is_certain=False), "", None),
         (FAILURE, at(5), None),
     ],
