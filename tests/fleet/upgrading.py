@@ -108,7 +108,7 @@ class UpgradingMember(CommandMember):
 
     def _known(self) -> LocalFleetState:
         results, now = self._tracker._results, self._agenda.timestamp()
-        turn = find_open_turn(self._turn, results, self.trial, NEVER, now)
+        turn = self._turn and find_open_turn(self._turn, results, self.trial, NEVER, now)
         packages = PackageFacts(results=results, turn=turn, request=self._request)
         return replace(super()._known(), packages=packages)
 

@@ -16,11 +16,15 @@ loader, the node worker to the API server, and logind reboots.
 
 import sys
 from contextlib import suppress
+from typing import Final
 
 from trialboot import __version__
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.daemon.process import main as run
 from trialboot.host.host import call_dbus_method
+from trialboot.host.output import print_error, print_line
+
+_USAGE: Final = "usage: trialbootd [--help | --version]"
 
 
 def main() -> int:
@@ -47,14 +51,18 @@ def _reset_systemd_start_limit() -> None:
 
 
 def _print_help_version_or_usage(arguments: list[str]) -> int:
-    """Print the help or the version. Any other argument is a usage error, and exits with 2."""
-    from argparse import ArgumentParser  # noqa: PLC0415  the daemon would keep it in memory
+    """Print the help or the version. Any other argument is a usage error, and exits with 2.
 
-    parser = ArgumentParser(
-        prog="trialbootd",
-        description="The daemon that makes each changed boot a trial. It takes no arguments: "
-        "systemctl start trialbootd starts it, and trialboot controls it.",
-    )
-    parser.add_argument("--version", action="version", version=f"trialbootd {__version__}")
-    parser.parse_args(arguments)
+    The daemon would keep `argparse` in memory for as long as it runs.
+    """
+    if arguments == ["--version"]:
+        print_line(f"trialbootd {__version__}")
+    elif arguments in (["-h"], ["--help"]):
+        print_line(_USAGE)
+        print_line("The daemon that makes each changed boot a trial.")
+        print_line("systemctl start trialbootd starts it, and trialboot controls it.")
+    else:
+        print_error(_USAGE)
+        print_error(f"trialbootd: unrecognized arguments: {' '.join(arguments)}")
+        return 2
     return 0

@@ -31,6 +31,6 @@ if __name__ == "__main__":
     marked = _mark_unattended_upgrade(sys.argv[1]) if sys.argv[1:] else _mark_full_upgrade()
     for each in marked.get_changes():
         if each.marked_delete:
-            sys.stdout.write(f"{each.installed.source_name}\n")
+            print(each.installed.source_name)  # noqa: T201  only host/ reads this
         else:
-            sys.stdout.write(f"{each.candidate.source_name} {each.candidate.source_version}\n")
+            print(each.candidate.source_name, each.candidate.source_version)  # noqa: T201

@@ -32,14 +32,12 @@ def load_package_facts(host: Host, trial: Trial) -> PackageFacts:
     """Return these records. One that cannot be read counts as missing."""
     results, turn, request, done = (each.load(host) for each in (RESULTS, TURN, REQUEST, DONE))
     results = results if isinstance(results, PackageResults) else PackageResults()
+    open_turn = None
+    if isinstance(turn, UpgradeTurn):
+        done_at = Timestamp(done) if isinstance(done, str) else NEVER
+        open_turn = find_open_turn(turn, results, trial, done_at, host.timestamp())
     return PackageFacts(
         results=results,
-        turn=find_open_turn(
-            turn if isinstance(turn, UpgradeTurn) else None,
-            results,
-            trial,
-            Timestamp(done) if isinstance(done, str) else NEVER,
-            host.timestamp(),
-        ),
+        turn=open_turn,
         request=request if isinstance(request, UpgradeRequest) else None,
     )

@@ -20,6 +20,7 @@ from trialboot.records import (
     duration_and_counter_records,
     fleet_records,
     node_object_records,
+    package_result_records,
 )
 from trialboot.records.baseline_records import BASELINES
 
@@ -58,6 +59,7 @@ def test_critical_records_have_backup_copy() -> None:
             RECORD,
         ),
         *(node_object_records.DESIRED, node_object_records.DELIVERED, fleet_records.MEMBERSHIP),
+        *(package_result_records.RESULTS, package_result_records.TURN),
     } == records.COPIED
 
 

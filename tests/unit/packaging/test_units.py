@@ -208,7 +208,9 @@ def test_member_of_a_board_reports_each_reboot_but_a_rollback(
         pytest.param({"next_boot": next_boot(changes=())}, False, id="no change"),
         pytest.param({"next_boot": next_boot()}, True, id="a change"),
         pytest.param({"next_boot": next_boot(), "trial": trials.LEAVING}, False, id="a rollback"),
-        pytest.param({"next_boot": next_boot(changes=()), "outdated": "apt"}, True, id="outdated"),
+        pytest.param(
+            {"next_boot": next_boot(changes=()), "package_run": "apt"}, True, id="outdated"
+        ),
         pytest.param({"next_boot": next_boot(changes=Unknown("no menu"))}, True, id="not known"),
         pytest.param({"next_boot": None}, True, id="no snapshot yet"),
         pytest.param(None, True, id="no daemon"),

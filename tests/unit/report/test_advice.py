@@ -44,9 +44,9 @@ def test_uncordon_is_only_suggested_for_a_node_that_works(
 def test_silent_pings_point_to_other_nodes_and_policies() -> None:
     silent = replace(WORSE, elsewhere=True, checks=(Check(name="proof", answer=CheckAnswer.FAIL),))
     assert choose_most_urgent_status(state(trial(Phase.STEADY, judged=silent))).todo == (
-        "look for the cause in the cluster: are other nodes down? If a network policy or a "
-        "firewall drops these packets on purpose, add their «reach:» line to «ignore» in "
-        "/etc/trialboot/contract.toml"
+        "look for the cause in the cluster, or in the other packages: are other nodes down? If a "
+        "network policy or a firewall drops these packets on purpose, add their «reach:» line to "
+        "«ignore» in /etc/trialboot/contract.toml"
     )
 
 

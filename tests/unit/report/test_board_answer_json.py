@@ -30,6 +30,8 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
         "control_plane": False,
         "quorum_waits": "",
         "reboot_waits": "",
+        "package_waits": [],
+        "storage_unknown": "",
         "has_given_up": False,
         "lacks_budget": False,
         "soak_trouble": "",

@@ -119,14 +119,14 @@ def list_losses(verdict: Verdict | None) -> set[str]:
 
 
 def find_open_turn(
-    turn: UpgradeTurn | None,
+    turn: UpgradeTurn,
     results: PackageResults,
     trial: Trial,
     done_at: Timestamp,
     now: Timestamp,
 ) -> UpgradeTurn | None:
     """Return a turn unless it has ended. `done_at` is when an upgrade last reported its end."""
-    if turn is None or turn.at == results.passed_turn or turn.at < trial.forgiven_at:
+    if turn.at == results.passed_turn or turn.at < trial.forgiven_at:
         return None
     is_awaited = done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_TURN_LASTS
     return turn if is_awaited or results.last_run >= turn.at else None

@@ -54,7 +54,7 @@ class Node:
         self.turn = UpgradeTurn(at=self.now, plan=(), losses=losses)
 
     def open_turn(self, done_at=""):
-        return find_open_turn(self.turn, self.results, self.trial, done_at, self.now)
+        return self.turn and find_open_turn(self.turn, self.results, self.trial, done_at, self.now)
 
     def install(self, *, settled=True, boot=HERE, **versions):
         self.wait()

@@ -108,7 +108,10 @@ def test_pings_can_be_ignored_afterwards(tmp_path: Path) -> None:
 
 
 def test_pings_that_were_never_sent_do_not_pass(tmp_path: Path) -> None:
+    """Releases up to 0.8.0 sent no pings while another check failed."""
     bundle = unpack_bundle(export(tmp_path, DEAD_UPLINK))
+    readings = tuple(replace(each, slow=()) for each in bundle.recording.readings)
+    bundle = replace(bundle, recording=replace(bundle.recording, readings=readings))
     verdict = replay_bundle(bundle, amendments=BaselineAmendments(ignore=("*eth0*",)))
     assert any(why.startswith("not tried: proof: it never ran") for why in verdict.reasons)
 
