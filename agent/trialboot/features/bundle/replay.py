@@ -46,8 +46,8 @@ def replay_bundle(
         verdict = judge.add_sample(reading, checks)
         # Where the first samples are missing, only the last one has all that went before it.
         if verdict and (recording.is_complete or number == len(recording.readings)):
-            if verdict.outcome is Outcome.SOUND and not reading.slow:
-                verdict = replace(verdict, checks=(*verdict.checks, *_never_run()))
+            if verdict.outcome is Outcome.SOUND:
+                verdict = replace(verdict, checks=(*verdict.checks, *_never_run(reading)))
             return finish_verdict(verdict, expectations, reading.seen, recording.kernel)
     why = f"the samples end before a verdict, at {judge.pending}"
     return Verdict(outcome=Outcome.UNSURE, reasons=(why,), checks=judge.pending.sample.checks)
@@ -67,11 +67,12 @@ def _recorded_features(reading: SampleReadings, *_: object) -> tuple[Check, ...]
     return reading.features
 
 
-def _never_run() -> list[Check]:
+def _never_run(reading: SampleReadings) -> list[Check]:
     why = "it never ran, because other checks failed on the node"
     return [
         replace(make_check(name), untried=(f"{NOT_TRIED}{name}: {why}",))
         for name in (CheckName.OPERATOR, CheckName.PROOF)
+        if all(check.name != name for check in reading.slow)
     ]
 
 

@@ -107,6 +107,13 @@ def test_pings_can_be_ignored_afterwards(tmp_path: Path) -> None:
     assert replay_bundle(bundle, amendments=ignoring).outcome == "sound"
 
 
+def test_operators_checks_that_never_ran_do_not_pass(tmp_path: Path) -> None:
+    bundle = unpack_bundle(export(tmp_path, DEAD_UPLINK))
+    verdict = replay_bundle(bundle, amendments=BaselineAmendments(ignore=("*eth0*",)))
+    (untried,) = (why for why in verdict.reasons if "it never ran" in why)
+    assert untried.startswith("not tried: operator")
+
+
 def test_pings_that_were_never_sent_do_not_pass(tmp_path: Path) -> None:
     """Releases up to 0.8.0 sent no pings while another check failed."""
     bundle = unpack_bundle(export(tmp_path, DEAD_UPLINK))
