@@ -11,9 +11,11 @@ from hypothesis import strategies as st
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
+from tests.unit.features.fleet.rules.answers import GO
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, RECALLED, RECOVERED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import PackageWait
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
@@ -61,6 +63,18 @@ def test_summary_of_armed_node_includes_fields_needed_to_decide_permission() -> 
     assert (summary.candidate, summary.since, summary.late) == (NEW, at(5), 60)
     assert (summary.held, summary.alone) == ("", False)
     assert parse_summary(format_summary_annotation(summary)) == summary
+
+
+@pytest.mark.parametrize(
+    ("waits", "held"),
+    [
+        ({}, ""),
+        ({"storage_waits": "the last replica"}, "the last replica"),
+        ({"package_wait": PackageWait(why="it failed", package="systemd")}, "it failed"),
+    ],
+)
+def test_summary_names_the_holds_that_only_the_node_can_see(waits, held):
+    assert build_node_summary(WAITING, CHANGED, asked=replace(GO, **waits)).held == held
 
 
 def test_summary_omits_parts_if_wanted_boot_set_is_not_the_candidate() -> None:

@@ -21,6 +21,7 @@ from tests.unit.features.fleet.rules.clusters import (
     node,
     report,
     soaking,
+    upgrading,
 )
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.rollout.board_entries import Entry
@@ -79,6 +80,20 @@ def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> NodeRol
 )
 def test_each_sample_rollout_gives_expected_node_stages(name: str, stages: str) -> None:
     assert ", ".join(each.stage for each in read(SAMPLES[name])[0]) == stages
+
+
+@pytest.mark.parametrize(
+    ("facts", "minute", "stage"),
+    [
+        ({}, 0, "upgrading"),
+        ({"ready": False}, 59, "upgrading"),
+        ({"ready": False}, 0, "not reporting"),
+        ({"reason": "NetworkWorse"}, 0, "worse"),
+    ],
+)
+def test_node_with_a_turn_to_upgrade_is_shown_by_how_it_fares(facts, minute, stage):
+    turn = replace(upgrading("w1"), at=at(minute))
+    assert standing(node("w1", STEADY, **facts), turn).stage == stage
 
 
 @pytest.mark.parametrize(

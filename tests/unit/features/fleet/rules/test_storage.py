@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WAITING
+from tests.unit.features.fleet.rules.nodes import CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
@@ -15,6 +16,7 @@ from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
+    decide_shutdown,
     must_reserve_turn,
 )
 
@@ -99,3 +101,11 @@ def test_only_a_worker_with_replicas_reserves_each_reboot(trial):
     for volumes, must in (((WHOLE,), True), ((), False), (Unknown("no right"), False)):
         found = replace(this, volumes=volumes)
         assert must_reserve_turn(EMPTY, found, None, was_missed=False, is_armed=True) is must
+
+
+@pytest.mark.parametrize("trial", [WAITING, RECALLED])
+def test_shutdown_is_refused_its_turn_for_the_last_replica(trial):
+    this = OwnNodeFacts(node="a", trial=trial, claim=None, wanted=NEW, volumes=(DEGRADED,))
+    permission, entry = decide_shutdown(EMPTY, this, CLAIM)
+    assert (permission.is_granted, entry) == (False, None)
+    assert "shop/db" in permission.why
