@@ -1,6 +1,6 @@
 """Drawn clusters in which apt's daily timer installs a bad or a good version of a package.
 
-The first night brings three packages, and maybe a good kernel. If one of them is bad, it breaks
+The first night brings four packages, and maybe a good kernel. If one of them is bad, it breaks
 nodes at once or at their next boot. The operator repairs only those, and a fix comes days later.
 """
 
@@ -31,7 +31,8 @@ AT_ONCE: Final = (Fault.NO_ROUTES, *_ANY_TIME)
 """The routes are lost when the network service restarts, and are back after the next boot."""
 Versions: TypeAlias = dict[str, int]
 """A version for each source package."""
-CULPRIT, LIBC, KERNEL = "systemd", "glibc", "linux-image-amd64"
+LIBC, KERNEL = "glibc", "linux-image-amd64"
+_EACH_TIME: Final = ("systemd", "pam", "tzdata")
 OLD, NEW, FIXED = 1, 2, 3
 APT_TIMER: Final = NIGHT + 4 * HOUR
 """The first 06:00. apt-daily-upgrade.timer adds up to an hour, and makes up for a missed day."""
@@ -51,6 +52,7 @@ class Repair(str, Enum):
     NONE = "waits for the fix"
     DOWNGRADE = "downgrades the package, which comes back the next night"
     HOLD = "downgrades the package, and holds it until the fix is out"
+    UNDO = "downgrades all packages of that night"
     RESTART = "restarts the CNI, and keeps the package"
 
 
@@ -61,6 +63,8 @@ class PackageLayout:
     nodes: int
     rebooter: str
     fault: Fault | None
+    culprit: str = "systemd"
+    """The product thinks of systemd for many faults, and of pam for none."""
     acts_at_once: bool = False
     servers: int = 0
     setup: Setup = Setup()  # noqa: RUF009  it is frozen
@@ -116,6 +120,7 @@ def _add_fault(dice: random.Random, layout: PackageLayout) -> PackageLayout:
     return replace(
         layout,
         fault=fault,
+        culprit=dice.choice(("systemd", "systemd", "pam")),
         acts_at_once=acts_at_once,
         has_libc=not acts_at_once or dice.random() < 1 / 2,
         spares=dice.choice((0, 0, 1 / 2)),
@@ -149,8 +154,8 @@ class PackageWorld(TrueSite):
         super().__init__(
             layout.seed, folder, layout.setup, nodes=layout.nodes, servers=layout.servers
         )
-        self.layout = layout
-        self.archive: Versions = dict.fromkeys((CULPRIT, LIBC, KERNEL, "tzdata", "curl"), OLD)
+        self.layout, self.culprit = layout, layout.culprit
+        self.archive: Versions = dict.fromkeys((*_EACH_TIME, LIBC, KERNEL, "curl"), OLD)
         self.installed = {host: dict(self.archive) for host in self.hosts}
         self.broken_in_all: set[Host] = set()
         self.most_broken = 0
@@ -213,9 +218,7 @@ class PackageWorld(TrueSite):
     def publish_packages(self) -> None:
         layout = self.layout
         self.note("cluster", "new packages come out")
-        self.archive |= dict.fromkeys(
-            (CULPRIT, "tzdata", LIBC if layout.has_libc else "curl"), NEW
-        )
+        self.archive |= dict.fromkeys((*_EACH_TIME, LIBC if layout.has_libc else "curl"), NEW)
         if layout.has_second_night:
             self.agenda.after(DAY, partial(self.archive.update, tzdata=FIXED))
         if layout.has_kernel:
@@ -225,11 +228,11 @@ class PackageWorld(TrueSite):
 
     def publish_fix(self) -> None:
         self.note("cluster", "the fix comes out")
-        self.archive[CULPRIT] = FIXED
+        self.archive[self.culprit] = FIXED
         self.updates[-1].at = self.agenda.seconds
         self._held.clear()
         for host in self.hosts:
-            if Fault.NO_UPLINK in host.faults:
+            if self.layout.fault in host.faults:
                 self.agenda.after(self.layout.person_comes, partial(self._carry_fix_to, host))
 
     def _list_upgradable(self, host: Host) -> Versions:
@@ -237,7 +240,7 @@ class PackageWorld(TrueSite):
             name: version
             for name, version in self.archive.items()
             if version > self.installed[host][name]
-            and not (name == CULPRIT and host in self._held)
+            and not (name == self.culprit and host in self._held)
         }
 
     def _start_timer(self, host: Host) -> None:
@@ -286,7 +289,7 @@ class PackageWorld(TrueSite):
         self.installed[host] |= versions
         if KERNEL in versions:
             self._unpack(host, self.updates[-1])
-        culprit = versions.get(CULPRIT)
+        culprit = versions.get(self.culprit)
         if LIBC in versions or (culprit == FIXED and layout.fix_needs_reboot):
             node.is_reboot_requested = True
         if culprit == NEW and layout.acts_at_once and host in self._exposed:
@@ -304,7 +307,7 @@ class PackageWorld(TrueSite):
 
     def _begin_boot(self, host: Host) -> None:
         fault = self.layout.fault
-        is_bad = fault and host in self._exposed and self.installed[host][CULPRIT] == NEW
+        is_bad = fault and host in self._exposed and self.installed[host][self.culprit] == NEW
         if is_bad and fault is not Fault.NO_ROUTES:
             self._break(host)
         elif fault in host.faults:
@@ -325,19 +328,19 @@ class PackageWorld(TrueSite):
         broken = sum(layout.fault in one.faults for one in self.broken_in_all)
         self.most_broken = max(self.most_broken, broken)
         self._publish_nodes(host)
-        if layout.fault is Fault.NO_UPLINK and self.archive[CULPRIT] == FIXED:
+        if self.archive[self.culprit] == FIXED:
             self.agenda.after(layout.person_comes, partial(self._carry_fix_to, host))
 
     def _cure(self, host: Host) -> None:
         del host.faults[self.layout.fault]
-        self._was_in_doubt |= self.installed[host][CULPRIT] == NEW
+        self._was_in_doubt |= self.installed[host][self.culprit] == NEW
         self._publish_nodes(host)
 
     # --- the operator ---------------------------------------------------------------------------
 
     def _repair(self, host: Host) -> None:
         repair = self.layout.repair
-        if self.layout.fault not in host.faults or self.installed[host][CULPRIT] != NEW:
+        if self.layout.fault not in host.faults or self.installed[host][self.culprit] != NEW:
             return
         if not host.is_up or host.is_verifying or host.node.is_going_back:
             self.agenda.after(7 * MINUTE, partial(self._repair, host))
@@ -347,17 +350,21 @@ class PackageWorld(TrueSite):
             self._cure(host)
             self._stir(host)
             return
-        if repair is Repair.HOLD and self.archive[CULPRIT] == NEW:
+        if repair is Repair.HOLD and self.archive[self.culprit] == NEW:
             self._held.add(host)
-        self._install(host, {CULPRIT: OLD})
+        newer = [x for x, version in self.installed[host].items() if version > OLD and x != KERNEL]
+        self._install(host, dict.fromkeys(newer if repair is Repair.UNDO else [self.culprit], OLD))
 
     def _carry_fix_to(self, host: Host) -> None:
-        """Install the fix at the console of a node that cannot download it."""
+        """Install the fix at the console of a node that cannot download it, or ask for it."""
+        if self.layout.fault not in host.faults or self.installed[host][self.culprit] != NEW:
+            return
         if not host.is_up or host.is_verifying or host.node.is_going_back:
             self.agenda.after(7 * MINUTE, partial(self._carry_fix_to, host))
-        elif Fault.NO_UPLINK in host.faults and self.installed[host][CULPRIT] == NEW:
-            self.excuses.add("a person carried the fix to a node without a network")
-            self._install(host, {CULPRIT: FIXED})
+        elif Fault.NO_UPLINK in host.faults or self.api.is_away():
+            lacks = "a network" if Fault.NO_UPLINK in host.faults else "an API server"
+            self.excuses.add(f"a person installed the fix on a node without {lacks}")
+            self._install(host, {self.culprit: FIXED})
 
     def _reboot_by_hand(self, host: Host) -> None:
         if self.layout.fault in host.faults and host.is_up:

@@ -9,7 +9,6 @@ from tests.fleet.faults import Fault
 from tests.fleet.package_worlds import (
     AT_BOOT,
     AT_ONCE,
-    CULPRIT,
     NEW,
     OLD,
     PackageLayout,
@@ -43,7 +42,7 @@ def test_kured_stops_within_the_budget_and_goes_on_after_the_fix(tmp_path, fault
 
 
 @pytest.mark.parametrize("rebooter", [Rebooter.KURED, SCRIPT])
-@pytest.mark.parametrize("repair", [Repair.DOWNGRADE, Repair.HOLD])
+@pytest.mark.parametrize("repair", [Repair.DOWNGRADE, Repair.HOLD, Repair.UNDO])
 def test_repair_of_one_node_does_not_free_the_next(tmp_path, rebooter, repair):
     layout = replace(LAYOUT, rebooter=rebooter, repair=repair, person_comes=HOUR)
     world = PackageWorld(layout, tmp_path)
@@ -86,7 +85,7 @@ def test_upgrades_that_ask_nobody_break_all_nodes(tmp_path):
 def test_downgraded_package_is_back_the_next_night_unless_it_is_held(tmp_path, repair, version):
     plain = {"nodes": 1, "has_libc": False, "takes_turns": False}
     world = after_days(1.8, tmp_path, fault=Fault.GPU, acts_at_once=True, repair=repair, **plain)
-    assert world.installed[world.hosts[0]][CULPRIT] == version
+    assert world.installed[world.hosts[0]][world.culprit] == version
 
 
 def test_timer_runs_between_six_and_seven_and_makes_up_for_a_missed_day(tmp_path):
@@ -95,9 +94,9 @@ def test_timer_runs_between_six_and_seven_and_makes_up_for_a_missed_day(tmp_path
     world.hang(off)
     world.agenda.run_for(17 * HOUR - 1)
     assert world.agenda.now().hour == 5
-    assert {world.installed[host][CULPRIT] for host in world.hosts} == {OLD}
+    assert {world.installed[host][world.culprit] for host in world.hosts} == {OLD}
     world.agenda.run_for(HOUR + 1)
-    assert [host for host in world.hosts if world.installed[host][CULPRIT] == NEW] == others
+    assert [host for host in world.hosts if world.installed[host][world.culprit] == NEW] == others
     world._restart(off, off.node.panics())
     world.agenda.run_for(2 * HOUR)
-    assert world.installed[off][CULPRIT] == NEW
+    assert world.installed[off][world.culprit] == NEW
