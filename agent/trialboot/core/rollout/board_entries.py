@@ -165,7 +165,7 @@ class Passed(Entry):
     blamed: tuple[str, ...] = ()
     """Those of them that count against the update."""
     blamed_before: tuple[str, ...] = ()
-    """As in `Trying`."""
+    """As in `Trying`; or those that were blamed earlier, and have failed on this update too."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -71,7 +71,10 @@ def compare_with_nodes_without_update(
         one for one in seen.failing if one.digest in known or one.digest + update in worked
     ]
     regressed = [one for one in seen.failing if one.worked_before or one in confirmed]
-    worse = [one for one in seen.failing if one.is_suspected or one in regressed]
+    # Their order must not depend on `broken`, or an answer would displace its own question.
+    asked = sorted(seen.failing, key=lambda one: not (one.is_suspected or one in regressed))
+    suspected = [one for one in asked if one.is_suspected and one.digest + update not in broken]
+    worse = [one for one in seen.failing if one in suspected or one in regressed]
     blamed = [
         one
         for one in (confirmed if is_past_stale else regressed)
@@ -81,8 +84,7 @@ def compare_with_nodes_without_update(
         seen,
         trouble=seen.trouble or _describe_failures(blamed),
         risk=_describe_failures(worse),
-        # Their order must not depend on `broken`, or an answer would displace its own question.
-        failing=tuple(sorted(seen.failing, key=lambda one: one not in worse)[:MAX_FAILING]),
+        failing=tuple(replace(one, is_suspected=one in suspected) for one in asked[:MAX_FAILING]),
         blamed=tuple(sorted(one.digest for one in blamed[:MAX_FAILING])),
     )
 

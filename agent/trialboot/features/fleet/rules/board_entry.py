@@ -229,7 +229,7 @@ def _with_first_blame(report: Entry, said: Iterable[Entry]) -> Entry:
         return report
     before = next((each for each in said if each.boot_set == report.boot_set), report)
     if isinstance(before, Trying | Passed):
-        return replace(report, blamed_before=before.blamed_before)
+        return replace(report, blamed_before=report.blamed_before or before.blamed_before)
     return replace(report, blamed_before=list_blamed_applications(before))
 
 

@@ -117,7 +117,11 @@ def _end_soak(
 
 def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Report:
     failing = tuple(sorted(one.digest for one in seen.failing))
-    return replace(report, failing=failing, blamed=seen.blamed)
+    # A suspicion is handed on from update to update, for as long as the application fails.
+    suspected = {one.digest for one in seen.failing if one.is_suspected} - {*seen.blamed}
+    is_known = suspected <= {*report.blamed_before}
+    before = report.blamed_before if is_known else tuple(sorted(suspected))
+    return replace(report, failing=failing, blamed=seen.blamed, blamed_before=before)
 
 
 def finalize_success_report(report: Proven) -> Proven:

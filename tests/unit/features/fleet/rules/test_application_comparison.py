@@ -33,7 +33,7 @@ from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     is_soak_new,
     must_read_pods_for_soak,
 )
-from trialboot.features.fleet.rules.soak import boot_id_on_board
+from trialboot.features.fleet.rules.soak import boot_id_on_board, finalize_success_report
 from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
@@ -175,6 +175,17 @@ def test_past_on_a_blamed_kernel_excuses_nothing():
     alone = canary(PASSED, earlier, past=BROKEN)
     assert (alone.unwell, alone.blamed) == (True, ())
     assert canary(alone, earlier, control("b", WORKED, ASKING), past=BROKEN).blamed == (DB,)
+
+
+def test_suspicion_outlasts_an_update_on_which_the_application_has_failed_too():
+    unwell = canary(PASSED, replace(FAILED, candidate=PREVIOUS), past=BROKEN)
+    left = replace(finalize_success_report(unwell), node="a", candidate=PREVIOUS)
+    assert canary(PASSED, left, past=BROKEN).unwell
+
+
+def test_failure_on_a_node_without_any_blamed_update_ends_the_suspicion():
+    found = canary(PASSED, replace(FAILED, candidate=PREVIOUS), NO, past=BROKEN)
+    assert found == ASKING
 
 
 def test_blame_of_an_unrelated_kernel_withdraws_no_excuse():
