@@ -6,6 +6,8 @@ import pytest
 
 from tests.fakes import kured
 from tests.unit.cli.shell import Shell
+from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.next_boots import HELD
 from tests.unit.report.states import AT, NEW, blocked_drain, state, trial
 from trialboot.core.drain_blockers import DRAIN_PAUSE, LOOK_LATER
 from trialboot.core.errors import HostError
@@ -15,6 +17,7 @@ from trialboot.core.rollout.board import LastBoardAnswer, Permission
 from trialboot.core.rollout.board_answer_age import SENTINEL_PATIENCE
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.timestamp import add_seconds
+from trialboot.core.trial.queries.wait_reasons import WaitKind, WaitReason
 from trialboot.records.package_records import JOURNAL
 from trialboot.workers import render
 
@@ -66,6 +69,15 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
     assert shell.run("kured", "sentinel") == 1
     assert shell.run("kured", "sentinel", "--reboot-required") == code
     assert shell.run("kured", "reserve", "--reboot-required") == code
+
+
+@pytest.mark.parametrize(("is_on_hold", "code"), [(False, 0), (True, 1)])
+def test_hold_also_keeps_back_a_reboot_for_libc(shell, is_on_hold, code):
+    made = flat_replace(trial(Phase.STEADY), hold=HELD.hold if is_on_hold else None)
+    shell.daemon = state(made, against_reboot=(WaitReason(WaitKind.NOT_ARMED),))
+    shell.daemon["next"]["boots_another"] = False
+    shell.write("/run/reboot-required", "")
+    assert shell.run("kured", "sentinel", "--reboot-required") == code
 
 
 @pytest.mark.parametrize(

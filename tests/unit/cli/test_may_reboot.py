@@ -190,6 +190,7 @@ class IdleServer(Shell):
 
     waits = ""
     has_change = False
+    trial = trial(Phase.STEADY)
     answer: LastBoardAnswer | None = None
 
     def _call(self, *words: Any, **_options: Any) -> str:
@@ -203,7 +204,7 @@ class IdleServer(Shell):
                 reserved_at=now if takes else "",
                 quorum_waits=self.waits,
             )
-        made = state(trial(Phase.STEADY), asked=self.answer, is_member=True, next_boot=unchanged())
+        made = state(self.trial, asked=self.answer, is_member=True, next_boot=unchanged())
         made["next"]["boots_another"] = self.has_change
         return json.dumps(made)
 
@@ -250,6 +251,19 @@ def test_drained_server_takes_the_turn_as_soon_as_it_is_free(tmp_path: Path) -> 
     daemon.waits = ""
     assert daemon.run("kured", "reserve") == 0
     assert daemon.clock.seconds == PAUSE + 3
+
+
+@pytest.mark.parametrize(("options", "polls"), [((), True), (("--no-reserve",), False)])
+def test_server_with_an_update_reads_the_board_again_for_the_turn_of_servers(
+    tmp_path: Path, options: tuple[str, ...], *, polls: bool
+) -> None:
+    daemon = IdleServer(tmp_path)
+    daemon.trial, daemon.waits = trial(Phase.ARMED, candidate=NEW), "s2 is being rebooted"
+    daemon._call("LookAtBoard")
+    daemon.waits = ""
+    daemon.clock.sleep(PAUSE)
+    daemon.run("may-reboot", *options)
+    assert bool(daemon.answer.quorum_waits) is not polls
 
 
 class BesideBrokenNodes(Shell):

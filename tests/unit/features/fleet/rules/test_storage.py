@@ -10,7 +10,7 @@ from tests.unit.features.fleet.rules.nodes import CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
-from trialboot.core.rollout.board import BoardSettings, Budget, Gate
+from trialboot.core.rollout.board import BoardSettings, Budget, Gate, NodeObjectFacts
 from trialboot.core.rollout.board_entries import REBOOT, Broken, Rebooting, Trying
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
@@ -109,3 +109,12 @@ def test_shutdown_is_refused_its_turn_for_the_last_replica(trial):
     permission, entry = decide_shutdown(EMPTY, this, CLAIM)
     assert (permission.is_granted, entry) == (False, None)
     assert "shop/db" in permission.why
+
+
+def test_server_that_waits_for_another_announces_no_reboot():
+    nodes = NodeObjectFacts(servers=frozenset("ac"))
+    first = poll(HEALTHY, WHOLE, node="c", is_control_plane=True, on=replace(EMPTY, nodes=nodes))
+    busy = replace(EMPTY, nodes=nodes).with_entry("c", first.entry)
+    found = poll(HEALTHY, WHOLE, is_control_plane=True, on=busy)
+    assert found.asked.quorum_waits
+    assert (found.entry, found.asked.reserved_at) == (None, "")
