@@ -62,6 +62,10 @@ def test_fix_arrives_after_two_nodes_have_recovered_with_the_bad_version(tmp_pat
     assert (world.play().laws, len(world.broken_in_all)) == ([], 2)
 
 
+def test_reboot_does_not_hide_the_fault_of_an_upgrade():
+    assert play_package_world(1320060).laws == []
+
+
 def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path):
     result = PackageWorld(replace(LAYOUT, nodes=20, fault=None, has_libc=False), tmp_path).play()
     (hours,) = result.figures.values()

@@ -54,6 +54,9 @@ def find_wait_of_reboot(board: Board, this: OwnNodeFacts, now: Timestamp) -> Pac
     versions = _list_versions_at_stake(board, this)
     if wait := _find_wait_for_suspects(board, this, versions, now):
         return wait
+    if versions and this.packages.turn and not this.packages.results.sound_since:
+        # The reboot might cure a fault before anybody has seen it.
+        return PackageWait("its upgrade has no verdict yet", get_source(versions[0]))
     # The turn for a trial has its own place in the budget.
     needs_room = versions and board.rules.budget and not candidate_if_armed(this.trial)
     why = _why_budget_is_full(board, this.node, now) if needs_room else ""

@@ -110,6 +110,12 @@ def test_reboot_with_new_packages_is_on_the_board_once_it_is_reserved():
     assert poll(fleet(), HAS, renews=False).entry is None
 
 
+def test_reboot_waits_for_the_first_verdict_on_an_upgrade():
+    upgraded = replace(HAS, turn=TURN)
+    assert wait(fleet(), upgraded).why == "its upgrade has no verdict yet"
+    assert wait(fleet(), replace(upgraded, results=replace(HAS.results, sound_since=NOW))) is None
+
+
 @BOTH_WAYS
 def test_no_more_nodes_go_than_the_budget(facts):
     rebooting = Rebooting(node="b", at=NOW, candidate=REBOOT, boot="b")
