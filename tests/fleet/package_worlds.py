@@ -23,6 +23,8 @@ from tests.fleet.site import REPEAT
 from tests.fleet.true_node import Setup, TrueScene
 from tests.fleet.true_site import HARMLESS_ACCIDENTS, PEERS, SCRIPT, TrueSite, WorldResult
 from tests.fleet.upgrading import UpgradingMember
+from trialboot.core.rollout.package_results import name_version
+from trialboot.features.fleet.rules.package_reports import list_package_failures
 
 LAWS: Final = ("budget", "servers", "service", "cordon", "progress")
 _ANY_TIME: Final = (Fault.NO_FORWARDING, Fault.NO_UPLINK, Fault.KUBELET, Fault.GPU)
@@ -231,6 +233,7 @@ class PackageWorld(TrueSite):
         self.archive[self.culprit] = FIXED
         self.updates[-1].at = self.agenda.seconds
         self._held.clear()
+        self.agenda.after(3 * DAY, self._retry_if_guess_is_wrong)
         for host in self.hosts:
             if self.layout.fault in host.faults:
                 self.agenda.after(self.layout.person_comes, partial(self._carry_fix_to, host))
@@ -366,6 +369,16 @@ class PackageWorld(TrueSite):
             self.excuses.add(f"a person installed the fix on a node without {lacks}")
             self._install(host, {self.culprit: FIXED})
 
+    def _retry_if_guess_is_wrong(self) -> None:
+        """Withdraw the failures that blame only innocent packages, if they keep the fix away."""
+        if all(one[self.culprit] == FIXED for one in self.installed.values()):
+            return
+        guilty = name_version(self.culprit, str(NEW))
+        wrong = {x.node for x in list_package_failures(self.api.board) if guilty not in x.suspects}
+        for host in (one for one in self.hosts if one.name in wrong and one.is_up):
+            self.excuses.add("the fix needed «trialboot retry», because the suspects were wrong")
+            host.node.retries()
+
     def _reboot_by_hand(self, host: Host) -> None:
         if self.layout.fault in host.faults and host.is_up:
             self.excuses.add("a person rebooted a broken node, to end its repair")
@@ -377,7 +390,11 @@ class PackageWorld(TrueSite):
         was_broken = host.node.trial.broken
         super()._judge(host, found, scene)
         trial = host.node.trial
-        if trial.broken and not was_broken and self.layout.fault not in scene.faults:
+        if was_broken or not trial.broken or self.layout.fault in scene.faults:
+            return
+        if self.broken_in_all and scene.peers and not any(x.is_reachable for x in scene.peers):
+            self.excuses.add("a node was out of service, because all that it pings were broken")
+        else:
             self.count_cordon("cordon", f"{host.name} has no fault: {trial.broken}", scene)
 
     def on_api_back(self, host: Host) -> None:

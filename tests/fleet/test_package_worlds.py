@@ -62,6 +62,12 @@ def test_fix_arrives_after_two_nodes_have_recovered_with_the_bad_version(tmp_pat
     assert (world.play().laws, len(world.broken_in_all)) == ([], 2)
 
 
+def test_fix_needs_a_retry_if_an_innocent_package_fits_the_fault_better(tmp_path):
+    layout = replace(LAYOUT, fault=Fault.NO_FORWARDING, culprit="pam", repair=Repair.UNDO)
+    result = PackageWorld(replace(layout, acts_at_once=True, has_libc=False), tmp_path).play()
+    assert (result.laws, any("retry" in note for note in result.notes)) == ([], True)
+
+
 def test_reboot_does_not_hide_the_fault_of_an_upgrade():
     assert play_package_world(1320060).laws == []
 

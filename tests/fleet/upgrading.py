@@ -20,7 +20,7 @@ from trialboot.core.rollout.package_results import (
 )
 from trialboot.core.status_enums import BoardAnswer, Outcome
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.events import Event, Judgement
+from trialboot.core.trial.events import Event, Judgement, Retried
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import PollResult
@@ -99,6 +99,11 @@ class UpgradingMember(CommandMember):
             self._history.record(self.trial, None)
         if self._tracker._results != before:
             self._polled = ()
+
+    def retries(self) -> None:
+        self._advance(Retried(at=self._agenda.timestamp()))
+        self._snapshot()
+        self._poll_soon()
 
     # --- the board ------------------------------------------------------------------------------
 
