@@ -469,6 +469,8 @@ def test_change_with_objection_is_armed_only_after_allow_command(
         "answer": False,
         "reasons": ["ice is missing from the next kernel"],
         "refusal": "other",
+        "holds": {"next_boot": "ice is missing from the next kernel"},
+        "drain_waits": [],
     }
     assert "It is not tried" in machine.host.read_text("/run/trialboot/motd")
     machine.ask("Allow")

@@ -72,7 +72,8 @@ def test_fleet_permission_creates_reboot_required_file(member: Machine) -> None:
     member.script(fleet=[answers(go, **{LOOKED: calls})])
     member.runs()
     wait_for("the flag", (member.root / "run/reboot-required").exists)
-    assert member.state()["may_reboot"] == {"answer": True, "reasons": [], "refusal": ""}
+    answer = member.state()["may_reboot"]
+    assert (answer["answer"], answer["reasons"], answer["refusal"]) == (True, [], "")
 
 
 def test_board_is_not_polled_when_node_updates_are_disabled(machine: Machine) -> None:

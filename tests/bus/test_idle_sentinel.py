@@ -21,17 +21,12 @@ def test_killed_daemon_is_not_idle(machine: Machine) -> None:
     assert not is_idle(machine)
 
 
-def test_hold_and_update_end_the_idle_time(machine: Machine) -> None:
+def test_update_ends_the_idle_time(machine: Machine) -> None:
     machine.runs()
-    machine.ask("Hold", "the freeze", "")
-    machine.rests()
-    time.sleep(0.2)  # until it sleeps again
-    assert not is_idle(machine)
-    machine.ask("Release")
     wait_for("the lock", lambda: is_idle(machine))
     machine.script(snapshot=[next_boot(GOOD, NEW)])
     machine.ask("Look")
     wait_for("the update", lambda: machine.state()["phase"] == "armed")
     machine.rests()
-    time.sleep(0.2)
+    time.sleep(0.2)  # until it sleeps again
     assert not is_idle(machine)

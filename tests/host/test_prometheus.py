@@ -24,14 +24,18 @@ from tests.unit.packaging.fleet import (
     ARMED,
     HEALTHY,
     NEW,
+    NOON,
     OLD,
     STATES,
     WORSE,
     behind,
+    node,
     page,
     program_of,
     returning,
 )
+from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 
 ROOT: Final = Path(__file__).parents[2]
@@ -40,7 +44,21 @@ DASHBOARD: Final = json.loads((ROOT / "packaging/grafana/trialboot.json").read_t
 PATIENCE: Final = 120.0
 SELECTOR: Final = re.compile(r"\b(?:(?:\w+:)?trialboot_\w+|up)\b(?:\{[^}]*\})?")
 """A metric with its matchers, in an expression of ours."""
+
+
+def waiting(**waits: Any) -> dict[str, Any]:
+    yes = Permission(answer=BoardAnswer.GO, why="")
+    return node(asked=LastBoardAnswer(at=NOON, permission=yes, **waits), is_member=True)
+
+
+WAITING: Final = {
+    "package-stopped": waiting(upgrade_wait=PackageWait("w", "systemd", is_stopped=True)),
+    "package-waits": waiting(package_wait=PackageWait("w", "systemd")),
+    "storage": waiting(storage_waits="w"),
+}
+"""Healthy nodes that wait for others."""
 NODES: Final = {
+    **WAITING,
     "healthy": HEALTHY,
     "dead": HEALTHY,
     "gone": HEALTHY,
@@ -203,7 +221,8 @@ def test_dashboard_lists_exactly_the_nodes_needing_attention(
     query, _ = QUERIES[0]
     fine = {"healthy", "trial", "upgraded", "unkept", "failed-run", "unprotected", *UNIFORM}
     fine |= {"stopped", "silent", "untried", "in-doubt", "observing", "no-budget", "small-boot"}
-    fine |= {"held"}  # It is healthy. The table lists the broken node for which it waits.
+    fine |= {"held", *WAITING}  # They are healthy. The table lists a node for which they wait.
+    fine |= {"cordon-left"}  # For its first hours, that is a drain.
     wanted = {*NODES} - fine
 
     def named() -> set[str]:
@@ -244,7 +263,14 @@ def test_every_dashboard_filter_has_label_values(prometheus: Prometheus) -> None
         assert prometheus.get(f"label/{found[2]}/values", **{"match[]": selector})
 
 
-WITHOUT_KERNEL = {"TrialbootGone", "TrialbootNoBudget", "TrialbootRebootsHeld"}
+WITHOUT_KERNEL = {
+    "TrialbootPackageStopped",
+    "TrialbootPackageWaits",
+    "TrialbootRebootWaitsForStorage",
+    "TrialbootGone",
+    "TrialbootNoBudget",
+    "TrialbootRebootsHeld",
+}
 
 
 def test_every_alert_rule_fires_and_names_node_and_kernel(prometheus: Prometheus) -> None:

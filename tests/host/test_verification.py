@@ -202,7 +202,9 @@ def test_verdict_is_reached_even_if_records_cannot_be_written(tmp_path: Path) ->
     assert watching(tmp_path, flow).outcome is Outcome.SOUND
 
 
-def test_losing_learned_default_route_gives_worse_verdict_at_deadline(tmp_path: Path) -> None:
+def test_losing_learned_default_route_gives_worse_verdict_after_two_minutes(
+    tmp_path: Path,
+) -> None:
     def flow(watched: Watched) -> tuple[Judgement, Judgement, float]:
         watched.learn()
         again = watched.judge()
@@ -214,7 +216,7 @@ def test_losing_learned_default_route_gives_worse_verdict_at_deadline(tmp_path: 
     assert again.verdict.outcome is Outcome.SOUND
     assert worse.verdict.outcome is Outcome.WORSE
     assert worse.verdict.reasons == ("route default via 10.1.0.1 dev eth0 table 254 is gone",)
-    assert clock == 560.0, "a missing route is no proof: it may come until the deadline"
+    assert clock == 120.0, "this boot has been sound, so nothing is still starting"
 
 
 @pytest.mark.parametrize(
