@@ -49,12 +49,14 @@ def find_package_headlines(
 def render_package_failures(
     found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
 ) -> Iterator[Block]:
-    """Yield the rows of each failure, with what to do."""
-    for each in _list_current_failures(found, board, now):
+    """Yield the rows of the failures, with what to do. The same suspects are shown once."""
+    failures = _list_current_failures(found, board, now)
+    for each in {x.suspects: x for x in failures}.values():
+        same = [x for x in failures if x.suspects == each.suspects]
         stopped, (having, waiting) = _list_stopped(board, each), _find_affected_nodes(found, each)
         rows = (
             ("suspects", _join(each.suspects, 2 * _MAX_NAMES)),
-            ("inconclusive" if each.doubts else "failed", f"on {each.node}: {each.why}"),
+            *(("inconclusive" if x.doubts else "failed", f"on {x.node}: {x.why}") for x in same),
             ("have them", having and f"{_join(having)}: not rebooted since"),
             ("waiting", waiting and f"{_join(waiting)}: would install them"),
             (
@@ -73,10 +75,9 @@ def render_package_failures(
             yield SuggestedCommand(
                 shlex.join(command), "To let other updates go on, on nodes with apt that lack it:"
             )
-        if stopped:
-            yield SuggestedCommand(
-                f"kubectl trialboot retry {each.node}", "If it is harmless now:"
-            )
+        for failure in same if stopped else ():
+            retry = f"kubectl trialboot retry {failure.node}"
+            yield SuggestedCommand(retry, "If it is harmless now:")
 
 
 def _list_stopped(board: Board, failure: PackagesFailed) -> list[str]:

@@ -252,6 +252,13 @@ SAMPLES = {
         ],
         data(PACKAGE_FAILURE, **SHIPPED),
     ),
+    "package_failed_twice": Sample(
+        [
+            *(node(name, STEADY) for name in ("w1", "w2")),
+            node("w3", replace(STEADY, planned=digest_version(SYSTEMD))),
+        ],
+        data(*(replace(PACKAGE_FAILURE, node=x, doubts=1) for x in ("w1", "w2")), **SHIPPED),
+    ),
     "package_inconclusive": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, unbooted=digest_version(SYSTEMD)))],
         data(replace(PACKAGE_FAILURE, doubts=1, suspects=(SYSTEMD, "tzdata@2027a-1")), **SHIPPED),
