@@ -27,7 +27,7 @@ ALWAYS: Final = (
     *("whole-node", "last-release", "grub-bios", "systemd-boot", "cut-failed", "histories"),
     # Each of these has found a fault in the product.
     *("grubenv", "immutable-grubenv", "missing-firmware", "full-disk"),
-    *("large-node", "cluster-soaks"),
+    *("large-node", "cluster-soaks", "cluster-upgrades"),
 )
 _LAYOUTS: Final = " ".join(row.name for row in HOSTS)
 SUBJECTS: Final = (
@@ -59,7 +59,7 @@ SUBJECTS: Final = (
         " records/earlier_verification_records.py records/pod_probe_records.py"
         " records/ping_records.py records/cluster_view_records.py",
         "",
-        "rules cluster churn silent-network lost-disks",
+        "rules cluster cluster-plain-boots churn silent-network lost-disks",
     ),
     _subject("features/load_test host/bpf.py", "", "ebpf"),
     _subject("features/fleet core/rollout cluster", "", "cluster-rollouts volume"),

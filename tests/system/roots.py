@@ -197,7 +197,7 @@ def _make(suite: str, packages: Sequence[str], folder: Path) -> None:
     progress = Progress(log)
     progress.say(f"making a root of Debian {suite}; everything said goes to {log}")
     include = "--include=" + ",".join(packages)
-    words = (*_RECIPE, *_ways_to_mirror(), include, suite, str(folder), *_mirror(suite))
+    words = (*_RECIPE, *_ways_to_mirror(), include, suite, str(folder), *mirror_lines(suite))
     progress.run("mmdebstrap", *words)
     progress.say(f"the root of Debian {suite} is ready")
 
@@ -213,7 +213,7 @@ def _ways_to_mirror() -> list[str]:
     return [f"--aptopt={line}" for line in found]
 
 
-def _mirror(suite: str) -> list[str]:
+def mirror_lines(suite: str) -> list[str]:
     """Lines for apt: this machine's mirror with another suite, else mmdebstrap's default."""
     if shutil.which("apt-get") is None:
         return []

@@ -1,0 +1,276 @@
+"""Real Debian packages arrive through the real unattended-upgrades, behind `may-upgrade`.
+
+Each fault has a cluster of its own, whose nodes route their pods' packets without a tunnel.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from tests.system.cluster import debian_updates as updates
+from tests.system.cluster import fragile_networks, running
+from tests.system.cluster.prometheus import Prometheus
+from tests.system.cluster.reboots import Kured
+from tests.system.cluster.running import STEADY, TRYING, Cluster
+from trialboot.core.rollout.board_entries import UPGRADE
+
+pytestmark = pytest.mark.long
+
+ALL = (*TRYING, STEADY)
+BUDGET = 2
+SOAK = 15
+"""Seconds for which a turn outlasts its run, and between two questions of a waiting node."""
+PATIENCE = 900
+DEADLINE = "[verify]\ndeadline_seconds = 130\n"
+
+
+@contextmanager
+def upgrading_cluster(
+    package: Path, folder: Path, make_fragile: Callable[[Path], None]
+) -> Iterator[Cluster]:
+    def prepare(place: Path) -> None:
+        updates.prepare(place)
+        make_fragile(place)
+
+    with running.cluster(package, folder, tunnel=False, prepare=prepare) as cluster:
+        cluster.wait_until_settled()
+        cluster.set_board(soak=f"{SOAK}s")
+        wait_until_in_service(cluster, ALL)
+        yield cluster
+
+
+def run_on(cluster: Cluster, name: str, line: str) -> str:
+    """Type a line of shell on a node, and return its output with plain quotes."""
+    said = cluster.nodes[name].machine.run(("sh", "-ec", line), timeout=600)
+    cluster.note(f"{name}# {line}\n{said}")
+    return re.sub("[«»]", "'", said)
+
+
+def ask_plugin(cluster: Cluster, words: str = "status") -> str:
+    said = cluster.type(f"kubectl trialboot {words}")
+    print(said, flush=True)
+    return said
+
+
+def find_command(screen: str, beginning: str) -> str:
+    """Return the command on a screen that begins so: in quotes, or up to the end of its line."""
+    found = re.search(rf"'({beginning}.*?)'", screen) or re.search(rf"({beginning}.*)", screen)
+    assert found, f"no command «{beginning}» in:\n{screen}"
+    return found[1]
+
+
+def having(cluster: Cluster, package: str) -> set[str]:
+    return {name for name, node in cluster.nodes.items() if updates.has_update(node, package)}
+
+
+def in_turn(cluster: Cluster) -> set[str]:
+    return {name for name in ALL if UPGRADE.parts[0] in str(cluster.said(name))}
+
+
+def begin_night(cluster: Cluster, *packages: str) -> None:
+    """Publish updates, and fire the timers of n1 and n2. The others follow a little later."""
+    for name in ALL:  # a day has passed, so no node waits any more
+        cluster.nodes[name].machine.run(("systemctl", "stop", updates.UPGRADE))
+    with ThreadPoolExecutor() as threads:
+        list(threads.map(lambda node: updates.publish(node, *packages), cluster.nodes.values()))
+    cluster.note(f"published: {' '.join(packages)}")
+    first, others = ALL[:BUDGET], ALL[BUDGET:]
+    for name in first:
+        updates.fire_timer(cluster.nodes[name])
+
+    def has_answer(name: str) -> bool:
+        return name in in_turn(cluster) or not updates.is_upgrade_running(cluster.nodes[name])
+
+    cluster.wait("the first nodes have asked", lambda: all(map(has_answer, first)))
+    for name in others:
+        updates.fire_timer(cluster.nodes[name])
+
+
+def wait_for_update(cluster: Cluster, package: str, names: Iterable[str]) -> None:
+    wanted = set(names)
+
+    def has_arrived() -> bool:
+        is_busy = any(updates.is_upgrade_running(cluster.nodes[name]) for name in wanted)
+        return having(cluster, package) >= wanted and not is_busy
+
+    cluster.wait(f"{package} is on {', '.join(sorted(wanted))}", has_arrived, timeout=PATIENCE)
+
+
+def wait_until_in_service(cluster: Cluster, names: Iterable[str]) -> None:
+    wanted = sorted(names)
+
+    def is_in_service(name: str) -> bool:
+        return cluster.outcome(name) == "sound" and not cluster.is_cordoned(name)
+
+    cluster.wait(
+        f"in service: {wanted}", lambda: all(map(is_in_service, wanted)), timeout=PATIENCE
+    )
+
+
+def wait_until_turns_end(cluster: Cluster) -> None:
+    cluster.wait("no node has a turn", lambda: not in_turn(cluster), timeout=PATIENCE)
+    wait_until_in_service(cluster, ALL)
+
+
+def wait_until_broken(cluster: Cluster, name: str) -> str:
+    """Wait until a node has taken itself out of service, and return its `why`."""
+    cluster.wait(
+        f"{name} is broken and cordoned",
+        lambda: cluster.outcome(name) == "worse" and cluster.is_cordoned(name),
+        timeout=PATIENCE,
+    )
+    assert "other-node" in cluster.broken_for_pods(name)
+    return run_on(cluster, name, "trialboot why || true")
+
+
+# --- faults that act at once --------------------------------------------------------------------
+
+
+class TestUpgradesThatActAtOnce:
+    """The cluster of these tests ends with them, because two must not run at once."""
+
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def cluster(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+        folder = tmp_path_factory.mktemp("networkd")
+        with upgrading_cluster(
+            package, folder, fragile_networks.let_networkd_manage_uplink
+        ) as made:
+            yield made
+
+    def test_healthy_upgrade_reaches_all_nodes_unaided(self, cluster: Cluster) -> None:
+        at_once, cordoned = [0], set[str]()
+
+        def watch() -> None:
+            at_once.append(len(in_turn(cluster)))
+            cordoned.update(filter(cluster.is_cordoned, ALL))
+
+        cluster.each_second.append(watch)
+        try:
+            begin_night(cluster, *updates.HARMLESS)
+            for package in updates.HARMLESS:
+                wait_for_update(cluster, package, ALL)
+            wait_until_turns_end(cluster)
+        finally:
+            cluster.each_second.remove(watch)
+        assert (max(at_once), cordoned) == (BUDGET, set())
+
+    def test_restart_of_networkd_stops_within_the_budget(self, cluster: Cluster) -> None:
+        begin_night(cluster, *updates.SYSTEMD)
+        wait_for_update(cluster, "systemd", ALL[:BUDGET])
+        whys = {name: wait_until_broken(cluster, name) for name in ALL[:BUDGET]}
+        for why in whys.values():
+            assert re.search(r"systemd 252\S+ → 257\S+, likely", why)
+            assert "restart the CNI's agent" in why
+        assert "systemd@257" in ask_plugin(cluster)
+
+        # n1 takes the first advice, and n2 also the second.
+        run_on(cluster, "n2", find_command(whys["n2"], "apt-get install"))
+        run_on(cluster, "n2", find_command(whys["n2"], "apt-mark hold"))
+        for name in whys:
+            fragile_networks.restart_cni_agent(cluster.nodes[name])
+        wait_until_in_service(cluster, ALL)
+        cluster.sleep(4 * SOAK)
+        assert having(cluster, "systemd") == {"n1"}
+
+        # The failure stands in the next night, and a hold lets the other updates go on.
+        begin_night(cluster, *updates.LATER)
+        wait_for_update(cluster, updates.LATER[0], whys)
+        status = ask_plugin(cluster)
+        assert re.search(r"waiting +n3, n4", status)
+        for name in ALL[BUDGET:]:
+            run_on(cluster, name, find_command(status, "apt-mark hold"))
+        begin_night(cluster)
+        wait_for_update(cluster, updates.LATER[0], ALL)
+        wait_until_turns_end(cluster)
+        assert having(cluster, "systemd") == {"n1"}
+
+        # doctor's advice removes the cause.
+        for name in ALL:
+            doctor = run_on(cluster, name, "trialboot doctor || true")
+            run_on(cluster, name, find_command(doctor, "trialboot doctor --set networkd"))
+            run_on(cluster, name, f"apt-mark unhold {' '.join(updates.SYSTEMD)}")
+        for line in set(re.findall(r"kubectl trialboot retry \S+", ask_plugin(cluster))):
+            cluster.type(f"{line} --yes")
+        begin_night(cluster)
+        wait_for_update(cluster, "systemd", ALL)
+        wait_until_turns_end(cluster)
+        assert [cluster.broken_for_pods(name) for name in TRYING] == [set()] * len(TRYING)
+
+
+# --- faults that show at a boot -----------------------------------------------------------------
+
+
+def put_setting_back(cluster: Cluster, name: str, why: str) -> None:
+    found = re.search(r"add '(.+?)' to (\S+), and run '(.+?)'", why)
+    assert found, why
+    line, file, load = found.groups()
+    run_on(cluster, name, f"echo '{line}' >>{file}; {load}")
+
+
+def check_that_the_rest_waits_and_then_follows(cluster: Cluster, kured: Kured, why: str) -> None:
+    rest = sorted(set(ALL) - set(kured.rebooted))
+    for name in rest:
+        code, said = cluster.nodes[name].ask("may-reboot", "--no-reserve")
+        assert (code != 0, "has failed on" in said) == (True, True), said
+
+    status = ask_plugin(cluster)
+    assert re.search(rf"have them +{', '.join(rest)}", status)
+    for name in rest:
+        put_setting_back(cluster, name, why)
+    for line in set(re.findall(r"kubectl trialboot retry \S+", status)):
+        cluster.type(f"{line} --yes")
+    cluster.wait("kured reboots the third node", lambda: kured.rebooted[2:], timeout=PATIENCE)
+    cluster.wait("it is up", lambda: all(cluster.nodes[name].boots > 1 for name in TRYING))
+    wait_until_in_service(cluster, ALL)
+    # A drain of this node would end the DNS and Prometheus.
+    steady = cluster.nodes[STEADY]
+    cluster.wait(f"{STEADY} may reboot", lambda: steady.ask("may-reboot")[0] == 0)
+    cluster.reboot(STEADY)
+    wait_until_in_service(cluster, ALL)
+    assert sorted(kured.rebooted) == list(TRYING)
+
+
+class TestUpgradeThatActsAtTheBoot:
+    @pytest.fixture
+    def cluster(self, package: Path, tmp_path: Path) -> Iterator[Cluster]:
+        fragile = fragile_networks.forward_only_by_sysctl_conf
+        with upgrading_cluster(package, tmp_path, fragile) as made:
+            yield made
+
+    @pytest.fixture
+    def prometheus(self, cluster: Cluster) -> Prometheus:
+        return Prometheus(cluster.server)
+
+    def test_ignored_sysctl_conf_breaks_one_more_node(
+        self, cluster: Cluster, kured: Kured
+    ) -> None:
+        for name in ALL:
+            cluster.configure(name, DEADLINE)
+        begin_night(cluster, *updates.SYSTEMD, *updates.DBUS)
+        wait_for_update(cluster, "systemd", ALL)
+        wait_until_turns_end(cluster)
+        assert "net.ipv4.ip_forward" in run_on(cluster, "n1", "trialboot next")
+
+        kured.reboot("n1")
+        kured.open_window(*TRYING)
+        why = wait_until_broken(cluster, "n1")
+        assert "sysctl net.ipv4.ip_forward: 1 → not set" in why
+        assert "systemd@257" in ask_plugin(cluster)
+        assert kured.rebooted == ["n1"]
+
+        # n1 recovers with the same versions, so one more node tries them.
+        put_setting_back(cluster, "n1", why)
+        wait_until_in_service(cluster, ["n1"])
+        cluster.wait("a second node reboots", lambda: kured.rebooted[1:], timeout=PATIENCE)
+        second = kured.rebooted[1]
+        put_setting_back(cluster, second, wait_until_broken(cluster, second))
+        wait_until_in_service(cluster, ALL)
+        kured.wait_until_unlocked()
+        cluster.sleep(6 * SOAK)
+        assert kured.rebooted == ["n1", second]
+        check_that_the_rest_waits_and_then_follows(cluster, kured, why)
