@@ -3,6 +3,8 @@
 import json
 from typing import Any
 
+import pytest
+
 from tests.system.conftest import on_each_suite
 from tests.system.nspawn import Machine
 from tests.system.one_pod import start_pod
@@ -28,6 +30,15 @@ CHECKS = {
     "wanted.d/10-cuts-off": "ip link set lo down 2>&1 || exit 2",
 }
 TARGETS = ["gateway", "service", "tcp://127.0.0.7:1", "ping://10.1.0.1", "ping://10.1.0.9"]
+
+
+@pytest.fixture
+def machine(machine: Machine) -> Machine:
+    """A machine without its own verifications, which would start the same services."""
+    units = ("trialbootd", "trialboot-verify", "trialboot-prove", "trialboot-operator-checks")
+    for unit in units:
+        machine.run(("systemctl", "stop", f"{unit}.service"))
+    return machine
 
 
 def record(machine: Machine, worker: str, name: str) -> Any:
