@@ -246,13 +246,21 @@ def _blame_after_recovery(
     """Narrow a failure to what the repair has replaced, and to what fits; None if it is withdrawn.
 
     A repair often puts back all packages of a run. Innocent ones may never get a newer version,
-    and would keep the fix from all other nodes.
+    and would keep the fix from all other nodes. What was put back outweighs what was upgraded,
+    because the timer goes on upgrading a broken node.
     """
-    since = list_versions(list_changed_packages(journal, failure.at, now).rows)
-    replaced = {get_source(version) for version in since if version not in failure.suspects}
-    gone = tuple(each for each in failure.suspects if get_source(each) in replaced)
+    since = {*list_versions(list_changed_packages(journal, failure.at, now).rows)}
+    since.difference_update(failure.suspects)
+    earlier = (list_changed_packages((run,), NEVER, failure.at).sources for run in journal)
+    put_back = since.intersection(name_version(x.name, x.before) for run in earlier for x in run)
+    gone = _select_replaced(failure, put_back) or _select_replaced(failure, since)
     if not gone and (failure.is_accepted or not failure.is_certain):
         return None
     left = gone or failure.suspects
     suspects = tuple(each for each in left if each in failure.likely) or left
     return replace(failure, suspects=suspects, losses=(), is_certain=True, in_doubt=not gone)
+
+
+def _select_replaced(failure: PackageFailure, versions: Iterable[str]) -> tuple[str, ...]:
+    sources = set(map(get_source, versions))
+    return tuple(each for each in failure.suspects if get_source(each) in sources)

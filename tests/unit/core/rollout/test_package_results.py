@@ -300,3 +300,13 @@ def test_repair_outweighs_what_seemed_to_fit():
     node.install(tzdata=(2, 1))
     node.judge(SOUND)
     assert node.failures == [(("tzdata@2",), "final")]
+
+
+def test_downgrade_outweighs_an_upgrade_that_the_broken_node_got_meanwhile():
+    node = upgraded()
+    node.judge(NO_ROUTES)
+    node.install(systemd=(2, 3))
+    node.judge(NO_ROUTES)
+    node.install(tzdata=(2, 1))
+    node.judge(SOUND)
+    assert node.failures == [(("tzdata@2",), "final")]
