@@ -149,21 +149,27 @@ def list_faults_local_to_node(
 
 
 def mark_ping_loss_as_clear_failure(
-    slow: Sequence[Check], others: Sequence[Check], absent: Collection[str] = OTHER_NODES
+    slow: Sequence[Check],
+    others: Sequence[Check],
+    absent: Collection[str] = OTHER_NODES,
+    *,
+    is_resuming: bool = False,
 ) -> tuple[Check, ...]:
     """Return the slow checks, with lost packets marked as clear if nothing else explains them.
 
     `absent` are the groups whose members may all be down themselves. The other groups that no
-    outside cause can silence are failed work, whatever else fails.
+    outside cause can silence are failed work, whatever else fails. A node that `is_resuming` after
+    a long absence of the API server starts its pods with a back-off, so it has until the deadline.
     """
     is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
+    is_clear = is_in_place and not is_resuming
 
     def mark(check: Check) -> Check:
         lost = tuple(one for one in check.broken if one not in absent)
         own = (one for one in lost if one in _PINGS and not is_ping_failure_possibly_external(one))
         check = replace(check, stops_work=(*own, *check.stops_work))
         is_proof = not _OWN_PATHS.isdisjoint(check.broken)
-        return replace(check, clear=lost, is_proof=is_proof) if is_in_place else check
+        return replace(check, clear=lost, is_proof=is_proof) if is_clear else check
 
     return tuple(
         mark(x) if x.name == CheckName.PROOF and x.answer is CheckAnswer.FAIL else x for x in slow
