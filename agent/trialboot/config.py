@@ -29,6 +29,7 @@ PATH: Final = "/etc/trialboot/trialboot.toml"
 DROP_INS: Final = "/etc/trialboot/trialboot.d"
 DISARMED: Final = f"{DROP_INS}/zz-disarmed.toml"
 """Written by «trialboot disarm» where another file would keep this host armed."""
+NO_MODE: Final = Unknown(f"{PATH} has no mode")
 _MAX_VERIFY_SECONDS: Final = 900.0
 """The upper limit of the verification's times, in seconds.
 
@@ -248,7 +249,7 @@ def read_mode(host: Host) -> Mode | Unknown:
             raise_first_config_error(path, mistakes)
     except ConfigError as error:
         return Unknown(str(error))
-    return Unknown(f"{PATH} has no mode")
+    return NO_MODE
 
 
 def is_armed(host: Host) -> bool | Unknown:

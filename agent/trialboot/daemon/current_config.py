@@ -2,7 +2,14 @@
 
 from dataclasses import replace
 
-from trialboot.config import PATH, Mode, read_config, read_config_ignoring_errors, read_mode
+from trialboot.config import (
+    NO_MODE,
+    PATH,
+    Mode,
+    read_config,
+    read_config_ignoring_errors,
+    read_mode,
+)
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ConfigError
 from trialboot.core.trial.execution.armed_mode import (
@@ -53,7 +60,8 @@ class CurrentConfig:
         return is_readable
 
     def _reload_config_files(self, trial: Trial) -> bool:
-        mode, is_readable = read_mode(self._host), True
+        mode = read_mode(self._host)
+        is_readable = not isinstance(mode, Unknown) or mode is NO_MODE
         try:
             self.config = read_config(self._host)
             self._publisher.clear_trouble("configuration")
