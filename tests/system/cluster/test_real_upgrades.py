@@ -224,15 +224,20 @@ def check_that_the_rest_waits_and_then_follows(cluster: Cluster, kured: Kured, w
         put_setting_back(cluster, name, why)
     for line in set(re.findall(r"kubectl trialboot retry \S+", status)):
         cluster.type(f"{line} --yes")
-    cluster.wait("kured reboots the third node", lambda: kured.rebooted[2:], timeout=PATIENCE)
-    cluster.wait("it is up", lambda: all(cluster.nodes[name].boots > 1 for name in TRYING))
+    cluster.wait(
+        "kured has rebooted the third node",
+        lambda: all(cluster.nodes[name].boots > 1 for name in TRYING),
+        timeout=PATIENCE,
+    )
     wait_until_in_service(cluster, ALL)
     # A drain of this node would end the DNS and Prometheus.
     steady = cluster.nodes[STEADY]
-    cluster.wait(f"{STEADY} may reboot", lambda: steady.ask("may-reboot")[0] == 0)
+    cluster.wait(
+        f"{STEADY} may reboot", lambda: steady.ask("may-reboot")[0] == 0, timeout=PATIENCE
+    )
     cluster.reboot(STEADY)
     wait_until_in_service(cluster, ALL)
-    assert sorted(kured.rebooted) == list(TRYING)
+    assert set(kured.rebooted) == set(TRYING)
 
 
 class TestUpgradeThatActsAtTheBoot:
@@ -266,11 +271,12 @@ class TestUpgradeThatActsAtTheBoot:
         # n1 recovers with the same versions, so one more node tries them.
         put_setting_back(cluster, "n1", why)
         wait_until_in_service(cluster, ["n1"])
-        cluster.wait("a second node reboots", lambda: kured.rebooted[1:], timeout=PATIENCE)
-        second = kured.rebooted[1]
+        # The new setting changes the next boot, so kured also reboots each repaired node once.
+        cluster.wait("another node reboots", lambda: {*kured.rebooted} - {"n1"}, timeout=PATIENCE)
+        (second,) = {*kured.rebooted} - {"n1"}
         put_setting_back(cluster, second, wait_until_broken(cluster, second))
         wait_until_in_service(cluster, ALL)
         kured.wait_until_unlocked()
         cluster.sleep(6 * SOAK)
-        assert kured.rebooted == ["n1", second]
+        assert set(kured.rebooted) == {"n1", second}
         check_that_the_rest_waits_and_then_follows(cluster, kured, why)
