@@ -6,12 +6,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.bus.conftest import BOOT, GOOD
+from tests.bus.conftest import BOOT, GOOD, NEW
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, PackageWait, Permission
-from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Keep
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.process import Daemon
@@ -24,7 +24,7 @@ ARMED, OBSERVE = 'mode = "armed"\n', 'mode = "observe"\n'
 
 @pytest.fixture
 def start_daemon(tmp_path):
-    """Return a function that starts a daemon which has taken a snapshot and polled the board."""
+    """Return a function that starts a daemon after a snapshot; without an update, after a poll."""
     host, started = folder_host(tmp_path), []
 
     def start(trial=STEADY, *, todo=(), config=ARMED, next_boot=SAME, is_member=True, **asked):
@@ -35,7 +35,8 @@ def start_daemon(tmp_path):
         fleet_records.MEMBERSHIP.save(host, BoardMembership(seen=is_member))
         permission = Permission(answer=asked.pop("answer", BoardAnswer.GO), why="down")
         last = LastBoardAnswer(at=host.timestamp(), permission=permission, **asked)
-        fleet_records.LAST_ANSWER.save(host, last)
+        if trial.candidate is None:
+            fleet_records.LAST_ANSWER.save(host, last)
         nothing = lambda *_: ""  # noqa: E731  each method of the bus
         bus = SimpleNamespace(acquire_name=nothing, watch_jobs=nothing, unit_job_path=nothing)
         started.append(daemon := Daemon(host, bus))
@@ -101,5 +102,26 @@ def test_setting_allows_a_reboot_beside_an_update_on_hold(start_daemon, setting,
         flat_replace(STEADY, hold=HELD.hold),
         config=f"{ARMED}may_reboot.without_change = {setting}\n",
         next_boot=replace(NEXT_BOOT, next_entry=GOOD.entry),
+    )
+    assert list(holds(daemon)) == names
+
+
+@pytest.mark.parametrize(
+    ("is_member", "setting", "names"),
+    [
+        (False, "", []),
+        (True, "", ["rollout"]),
+        (False, 'fleet.lock = "http://127.0.0.1:1"', ["rollout"]),
+    ],
+    ids=["alone", "board", "FleetLock"],
+)
+def test_update_that_a_reboot_has_missed_waits_for_an_answer(
+    start_daemon, is_member, setting, names
+):
+    daemon = start_daemon(
+        flat_replace(STEADY, phase=Phase.ARMED, candidate=NEW, armed_at="2020-01-01T00:00:00Z"),
+        config=f"{ARMED}{setting}\n",
+        next_boot=replace(NEXT_BOOT, wanted=NEW, next_entry=GOOD.entry),
+        is_member=is_member,
     )
     assert list(holds(daemon)) == names

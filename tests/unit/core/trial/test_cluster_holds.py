@@ -8,10 +8,10 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import AT, GOOD, NEW, STEADY, WAITING
 from trialboot.core.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
-from trialboot.core.rollout.board import LastBoardAnswer, Permission
-from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
-from trialboot.core.rollout.reboot_holds import find_hold
-from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
+from trialboot.core.rollout.may_reboot import RebootFacts, list_cluster_holds, list_reboot_holds
+from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot, find_hold
+from trialboot.core.status_enums import BoardAnswer, RebootRefusal
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
 
@@ -73,3 +73,19 @@ def test_reboot_is_of_no_use_only_if_it_is_known_to_change_nothing():
     assert not is_reboot_of_no_use(STEADY, NEXT_BOOT)
     assert not is_reboot_of_no_use(RETURNING, SAME)
     assert not is_reboot_of_no_use(WAITING, SAME)
+
+
+@pytest.mark.parametrize(
+    "waits",
+    [
+        {"reboot_waits": "full"},
+        {"quorum_waits": "s2"},
+        {"storage_waits": "the last replica"},
+        {"package_wait": PackageWait("it has failed", "systemd")},
+        {"permission": AWAY.permission},
+    ],
+)
+def test_hold_of_the_cluster_also_keeps_back_a_reboot_for_libc(waits):
+    """kured would reboot for it if only the update were held back."""
+    found = list_cluster_holds(STEADY, replace(GO, **waits))
+    assert classify_reasons_against_reboot(found) is RebootRefusal.TURN

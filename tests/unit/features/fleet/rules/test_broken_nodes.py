@@ -35,6 +35,7 @@ from trialboot.features.fleet.rules.board_poll import (
 from trialboot.features.fleet.rules.broken_nodes import build_boot_report
 from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node_table
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import decide_poll
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
     SOON,
@@ -254,3 +255,9 @@ def test_broken_node_that_is_set_not_to_cordon_itself_takes_no_place_in_the_budg
     found, serving = cluster(broken("x")), replace(FAULTY, cordon=False)
     assert build_boot_report(found, "x", FAULTY, at(9)) == broken("x")
     assert build_boot_report(found, "x", serving, at(9)) is None
+
+
+@pytest.mark.parametrize("node", [this(), this(WAITING, wanted=NEW), this(RECALLED)])
+def test_answer_of_a_poll_tells_the_daemon_of_broken_nodes(node):
+    found = decide_poll(FULL, node, None, renews=False, boot=HERE, clock=at(20), now=at(20))
+    assert found.asked.reboot_waits == WHY
