@@ -41,18 +41,18 @@ class PackageResultTracker:
         self._stored = self._results
 
     def follow_journal(self) -> None:
-        """Take note of new package runs."""
+        """Store the versions that new package runs have installed in this boot."""
         if self._journal is not self._runs.journal:
             self._journal = journal = self._runs.journal
             self._store(with_package_runs(self._results, journal, self._host.boot_id()))
 
     def follow_accepted_losses(self) -> None:
-        """Take note of accepted losses, which are forgotten once a baseline has learned them."""
+        """Mark failures as accepted, before a new baseline deletes the accepted losses."""
         times = [loss.at for loss in load_accepted_losses(self._host)]
         self._store(with_accepted_losses(self._results, times))
 
     def follow_verdict(self, trial: Trial, judgement: Judgement) -> Judgement:
-        """Take note of a verdict, and return it with what the packages have to do with it."""
+        """Store what a verdict says of the packages, and return it with its suspects."""
         self.follow_journal()
         self.follow_accepted_losses()
         journal, turn = self._runs.journal, load_package_facts(self._host, trial).turn

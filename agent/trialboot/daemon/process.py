@@ -222,7 +222,7 @@ class Daemon:
     # --- workers that have ended
 
     def _pass_on_news_of_poll(self) -> None:
-        """Tell the plugin of a new wait, and the snapshot of firmware that has failed."""
+        """Update the Node for a new wait, and request a snapshot if firmware has failed."""
         asked, before = self._fleet.last_answer, self._waits
         waits = (asked.storage_waits, asked.package_wait, asked.upgrade_wait) if asked else ()
         self._waits = waits if any(waits) else None

@@ -18,7 +18,7 @@ def _mark_full_upgrade() -> Any:
 
 
 def _mark_unattended_upgrade(path: str) -> Any:
-    """Take the steps of the program's `run` that precede its download, without its lock."""
+    """Return apt's cache with what unattended-upgrade would install, without taking its lock."""
     program = ModuleType("unattended_upgrade")
     SourceFileLoader(program.__name__, path).exec_module(program)
     cache = program.UnattendedUpgradesCache(rootdir=None)

@@ -94,7 +94,7 @@ def test_path_that_cannot_be_examined_is_not_taken_for_absent(tmp_path: Path, te
         getattr(folder / ("x" * 300), test)()
 
 
-def test_paths_tell_files_folders_and_links_apart(tmp_path: Path) -> None:
+def test_paths_distinguish_files_folders_and_links(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     (tmp_path / "folder").mkdir()
     (tmp_path / "link").symlink_to("file")

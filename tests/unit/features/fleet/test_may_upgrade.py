@@ -156,7 +156,7 @@ def test_node_that_observes_or_has_no_board_never_waits(node, settings):
     assert (node.ask("--wait", "1h"), node.ask("--done"), node.polls) == (0, 0, 0)
 
 
-def test_wait_is_told_once_remembered_for_the_alert_and_ended_by_a_hold(node):
+def test_wait_is_printed_once_stored_for_the_alert_and_ended_by_a_hold(node):
     node.server.cluster.board.setdefault("data", {})["node.b"] = serialize_entry(FAILED)
     assert node.ask("--wait", "10m") == 3
     assert node.err.count("waiting: systemd@2 has failed on b: no routes") == 1

@@ -258,6 +258,6 @@ def test_broken_node_that_is_set_not_to_cordon_itself_takes_no_place_in_the_budg
 
 
 @pytest.mark.parametrize("node", [this(), this(WAITING, wanted=NEW), this(RECALLED)])
-def test_answer_of_a_poll_tells_the_daemon_of_broken_nodes(node):
+def test_poll_result_includes_the_hold_for_broken_nodes(node):
     found = decide_poll(FULL, node, None, renews=False, boot=HERE, clock=at(20), now=at(20))
     assert found.asked.reboot_waits == WHY
