@@ -72,8 +72,13 @@ def test_fleet_permission_creates_reboot_required_file(member: Machine) -> None:
     member.script(fleet=[answers(go, **{LOOKED: calls})])
     member.runs()
     wait_for("the flag", (member.root / "run/reboot-required").exists)
-    answer = member.state()["may_reboot"]
-    assert (answer["answer"], answer["reasons"], answer["refusal"]) == (True, [], "")
+    assert member.state()["may_reboot"] == {
+        "answer": True,
+        "reasons": [],
+        "refusal": "",
+        "holds": {},
+        "drain_waits": ["this node offers its reboot again after its next poll"],  # `AT` is old
+    }
 
 
 def test_board_is_not_polled_when_node_updates_are_disabled(machine: Machine) -> None:
