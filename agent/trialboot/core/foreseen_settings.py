@@ -13,4 +13,4 @@ def select_settings_named_by_verdict(
     """Return the settings that were to lose their value, and whose loss a verdict names."""
     findings = " ".join((*verdict.reasons, *verdict.evidence)) if verdict else ""
     words = set(re.findall(r"[\w.-]+", findings))
-    return [x for x in foreseen if x.before != NOT_SET and x.subject.split()[-1] in words]
+    return [x for x in foreseen if x.before != NOT_SET and x.subject.split(" ")[-1] in words]

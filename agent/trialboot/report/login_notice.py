@@ -105,7 +105,7 @@ def _notices_by_urgency(state: StateJson) -> Iterator[str]:
         and not describe_wait_for_baseline(state)
     ):
         head = "It is not tried" if state["pinned"] or refused["obstacles"] else _UNPINNED
-        yield f"{head}: {[*refused['obstacles'], *refused['objections']][0]}"
+        yield from (f"{head}: {x}" for x in [*refused["obstacles"], *refused["objections"]][:1])
     yield from protection_warning_lines(state)
 
 

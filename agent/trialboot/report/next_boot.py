@@ -144,8 +144,8 @@ def _describe_known_good_as_next_boot(state: StateJson) -> str:
     if not why and not (leaves and is_wanted):
         return ""
     verb = "rolls back to" if leaves else "stays on"
-    if is_waiting_for_fleet(state):
-        new = require_present(state["candidate"])["release"]
+    if is_waiting_for_fleet(state) and state["candidate"]:
+        new = state["candidate"]["release"]
         name = "the update" if good and new == good["release"] else new
         why = why.rstrip(".")  # it is about the candidate
         return (

@@ -332,8 +332,9 @@ def _second_trial_to_json(view: StateFileInputs) -> SecondTrialJson | None:
         else None
     )
     if trial.phase not in {Phase.ARMED, Phase.TRIAL}:
-        at, wanted = view.second_trial_at, view.next_boot.wanted if view.next_boot else None
-        inconclusive = trial.condemned[-1] if at and view.mode == "armed" else None
+        at = view.second_trial_at if view.mode == "armed" else NEVER
+        wanted = view.next_boot.wanted if view.next_boot else None
+        inconclusive = trial.condemned[-1] if at and trial.condemned else None
         if (
             inconclusive
             and isinstance(wanted, BootSetWithEntry)

@@ -104,7 +104,7 @@ def _select_dependencies(
     yield from FailureDependency.INITRD.select(present)
     lines = (*errors, *faults.get(CheckName.DEVICES, ()))
     yield from (
-        x for x in FailureDependency.DRIVER.select(present) if _find_lines(x.split()[1], lines)
+        x for x in FailureDependency.DRIVER.select(present) if _find_lines(x.split(" ")[1], lines)
     )
 
 
@@ -178,7 +178,7 @@ def list_dependencies_of_failure(
     if select_parts(list_suspects(failed, others), *_CODE):
         drivers = FailureDependency.DRIVER.select(tried)
         found += FailureDependency.KERNEL.select(tried)
-        found += (each for each in drivers if _find_lines(each.split()[1], failed.reasons))
+        found += (each for each in drivers if _find_lines(each.split(" ")[1], failed.reasons))
     lacks_file = any(_is_missing_from_initrd(each, errors) for each in failed.blame.named)
     if lacks_file or _UNUSABLE_INITRD.search(failed.why):
         found += FailureDependency.INITRD.select(tried)
@@ -205,7 +205,7 @@ def find_dependency_that_ends_failure(
 
 def describe_new_dependency_version(dependency: str) -> str:
     """Return what another version of a dependency is called on screens."""
-    kind, name, *_ = *dependency.split(), ""
+    kind, name, *_ = *dependency.split(" "), ""
     words: dict[str, str] = {
         FailureDependency.CNI: f"another image of {name}",
         FailureDependency.PROGRAMS: "other eBPF programs of the CNI that pass a rehearsal",

@@ -277,6 +277,6 @@ def with_recurring_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Tri
 
 def summarize_verdict_reasons(verdict: Verdict) -> str:
     """Return a verdict's cause, and how many more reasons there are."""
-    cause = sort_cause_first((*verdict.reasons, *verdict.evidence))[0]
+    cause = sort_cause_first((*verdict.reasons, *verdict.evidence) or ("no reason is known",))[0]
     more = len(verdict.reasons) - 1
     return f"{cause}{f' (and {more} more)' if more > 0 else ''}"
