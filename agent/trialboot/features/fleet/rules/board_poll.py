@@ -220,7 +220,7 @@ def _with_quorum_turn(
     """Add the control plane's turn to the entry of a node that takes or keeps it."""
     why = why_control_plane_node_must_wait(board, this.node)
     returns = result.return_turn is not None and result.return_turn.is_granted
-    is_due = result.calls or returns or bool(this.reserved)
+    is_due = ((result.calls or returns) and not this.is_undrainable) or bool(this.reserved)
     turn = (
         new_control_plane_turn(this.node, this.trial, now)
         if this.leaves and not why

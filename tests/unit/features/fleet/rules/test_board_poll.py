@@ -242,3 +242,10 @@ def test_node_that_cannot_be_drained_gives_up_its_place_but_may_still_reboot(thi
     assert before.entry
     after = look(replace(this, is_undrainable=True), before.entry)
     assert after == replace(before, entry=None)
+
+
+@pytest.mark.parametrize("this", [CALLING, OwnNodeFacts(node="me", trial=RECALLED, claim=None)])
+def test_server_that_cannot_be_drained_leaves_the_turn_to_the_others(this) -> None:
+    server = replace(this, is_control_plane=True)
+    assert look(server).entry
+    assert look(replace(server, is_undrainable=True)).entry is None
