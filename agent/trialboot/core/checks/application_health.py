@@ -27,6 +27,8 @@ _AGENT_AWAITED: Final = 2 * 3600.0
 """The uptime until which a missing agent is remembered, so that the next update is not excused."""
 _LONGEST_RUN: Final = 3 * 3600.0
 """A crash after more seconds than these is too rare to say anything about an update."""
+_STEADY_RUN: Final = 8 * _LONGEST_RUN
+"""A pod that ran this long before its crash is unlikely to crash twice within hours by itself."""
 
 
 def update_known_workloads(
@@ -203,8 +205,9 @@ def _find_crash_in_this_boot(pod: NodePod, booted: Timestamp) -> ContainerCrash 
 
 
 def _is_steady(pods: Sequence[NodePod], now: Timestamp, booted: Timestamp) -> bool | None:
-    crashes = (_find_crash_in_this_boot(pod, booted) for pod in pods)
-    if any(one and seconds_between(one.at, now) < _MEMORY_SECONDS for one in crashes):
+    crashes = filter(None, (_find_crash_in_this_boot(pod, booted) for pod in pods))
+    early = (one for one in crashes if one.after_seconds < _STEADY_RUN)
+    if any(seconds_between(one.at, now) < _MEMORY_SECONDS for one in early):
         return False
     working = (pod for pod in pods if _is_working(pod, START_SECONDS, now))
     ages = (seconds_between(max(pod.bound_at, booted), now) for pod in working)

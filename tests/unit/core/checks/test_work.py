@@ -703,9 +703,10 @@ def test_recent_crashes_in_this_boot_are_counted(one: NodePod, uptime: float, co
         ((replace(SHOP, bound_at=ago(21599)),), 21600, None),
         ((replace(SHOP, bound_at=ago(21600)),), 21599, None),
         ((unready(replace(SHOP, bound_at=ago(21600))),), 21600, None),
-        ((killed(1e6, 4 * 86400 - 1, 1e5), SHOP), 1e6, False),
-        ((killed(1e6, 4 * 86400, 1e5),), 1e6, True),
-        ((killed(1e6, 21601, 1e5),), 21600, True),
+        ((killed(1e6, 4 * 86400 - 1, 86399), SHOP), 1e6, False),
+        ((killed(1e6, 3600, 86400),), 1e6, True),
+        ((killed(1e6, 4 * 86400, 86399),), 1e6, True),
+        ((killed(1e6, 21601, 86399),), 21600, True),
     ],
 )
 def test_application_is_steady_after_six_hours_without_a_crash(pods, uptime, is_steady) -> None:
