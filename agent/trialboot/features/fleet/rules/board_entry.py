@@ -45,7 +45,7 @@ from trialboot.core.update.pre_checks import pre_check_failure_for_change
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, serialize_entry
 from trialboot.features.fleet.rules.board_without_budget import is_budget_unlimited
 from trialboot.features.fleet.rules.broken_nodes import (
-    build_boot_report,
+    build_boot_reports,
     is_report_on_boot_without_trial,
 )
 from trialboot.features.fleet.rules.etcd_quorum import (
@@ -212,7 +212,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     new = list(_drop_redundant_reports(board, this, said, named, now))
     reboots = (
         own_report_on_non_trial_reboot(board, node, trial, now),
-        build_boot_report(board, node, trial, now),
+        *build_boot_reports(board, node, trial, now),
         *build_package_reports(node, this.packages, trial),
     )
     kept = list(select_still_valid_reports(said, new, board, trial, now))

@@ -37,7 +37,7 @@ from trialboot.features.fleet.rules.board_entry import (
 )
 from trialboot.features.fleet.rules.board_format import NOTE
 from trialboot.features.fleet.rules.broken_nodes import (
-    build_boot_report,
+    build_boot_reports,
     is_broken,
     is_report_on_boot_without_trial,
 )
@@ -170,19 +170,29 @@ def _as_refused(result: PollDecision, this: OwnNodeFacts, why: str) -> PollDecis
 def _with_reboot_announced(
     result: PollDecision, board: Board, this: OwnNodeFacts, now: Timestamp
 ) -> PollDecision:
-    """Report that a node with replicas or new packages goes down, unless a report says so."""
-    is_awaited = this.has_replicas or must_reserve_for_packages(board, this)
-    if not (this.leaves and is_awaited) or any(list_cluster_holds(this.trial, result)):
-        return result
-    turn = result.return_turn or result.permission
-    if not turn.is_granted and not is_exempt_from_permission(this.trial):
+    """Confirm a reboot that may follow. Report it if the node has replicas or new packages."""
+    if not this.leaves or not _may_reboot_follow(result, this.trial):
         return result
     settled = board.with_entry(this.node, result.entry)
-    if not any(isinstance(e, Trying) and is_leaving(e) for e in settled.reports_by(this.node)):
+    is_told = any(isinstance(e, Trying) and is_leaving(e) for e in settled.reports_by(this.node))
+    if not is_told and (this.has_replicas or must_reserve_for_packages(board, this)):
         result = replace(
             result, entry=build_entry_for_plain_reboot(settled, this.node, this.trial, now)
         )
     return replace(result, reserved_at=now)
+
+
+def _may_reboot_follow(result: PollDecision, trial: Trial) -> bool:
+    """Return whether the cluster lets a node reboot, with its update or without it.
+
+    A failed update holds no reboot that a package asks for, and no update holds a broken node.
+    """
+    if any(list_cluster_holds(trial, result)):
+        return False
+    if result.return_turn:
+        return result.return_turn.is_granted
+    awaits_turn = result.permission.answer is BoardAnswer.WAIT
+    return not awaits_turn or is_exempt_from_permission(trial) or bool(trial.broken)
 
 
 def _why_reboot_waits(
@@ -199,10 +209,9 @@ def build_entry_for_plain_reboot(
     board: Board, node: str, trial: Trial, now: Timestamp
 ) -> Entry | None:
     """Return a node's entry while it goes down for a reboot that is no trial."""
-    report = build_boot_report(board, node, trial, now, goes_down=True)
-    return _with_report_replaced(
-        board.entry_for_node(node), report, is_report_on_boot_without_trial
-    )
+    rest = (each for each in board.reports_by(node) if not is_report_on_boot_without_trial(each))
+    reports = build_boot_reports(board, node, trial, now, goes_down=True)
+    return merge_reports_into_entry(*reports, *rest)
 
 
 def _with_own_failures(board: Board, this: OwnNodeFacts, entry: Entry | None) -> Board:

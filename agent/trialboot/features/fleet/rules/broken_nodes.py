@@ -3,6 +3,7 @@
 A node reports such a reboot while it goes down, so that it counts even if it never returns.
 """
 
+from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.rollout.board import Board
@@ -27,23 +28,26 @@ def is_broken(report: Entry) -> bool:
     return is_stranded or isinstance(report, Broken)
 
 
-def build_boot_report(
+def build_boot_reports(
     board: Board, node: str, trial: Trial, now: Timestamp, *, goes_down: bool = False
-) -> Entry | None:
-    """Return a node's report on its boot; None if all is well. Only an armed node writes one.
+) -> Iterator[Entry]:
+    """Yield that a node is broken, and that it reboots. Only an armed node reports either.
 
     With `verify.cordon_after_boot = false` a broken node wants no cordon, and holds nobody back.
     """
     if not trial.pinned:
-        return None
-    own = next(filter(is_report_on_boot_without_trial, board.reports_by(node)), None)
+        return
+    own = board.reports_by(node)
     if trial.broken and trial.cordon:
-        at = own.at if isinstance(own, Broken) else now
-        return Broken(node=node, at=at, candidate=REBOOT, why=trial.broken)
+        at = next((each.at for each in own if isinstance(each, Broken)), now)
+        yield Broken(node=node, at=at, candidate=REBOOT, why=trial.broken)
     if goes_down:
-        return Rebooting(node=node, at=now, candidate=REBOOT, boot=boot_id_on_board(trial))
-    if not isinstance(own, Rebooting):
-        return None
-    if own.boot == boot_id_on_board(trial):
-        return own if seconds_between(own.at, now) < _SHUTDOWN_LASTS else None
-    return own if is_boot_still_being_judged(trial) else None
+        yield Rebooting(node=node, at=now, candidate=REBOOT, boot=boot_id_on_board(trial))
+    else:
+        yield from (e for e in own if isinstance(e, Rebooting) and _is_under_way(e, trial, now))
+
+
+def _is_under_way(reboot: Rebooting, trial: Trial, now: Timestamp) -> bool:
+    if reboot.boot == boot_id_on_board(trial):
+        return seconds_between(reboot.at, now) < _SHUTDOWN_LASTS
+    return is_boot_still_being_judged(trial)

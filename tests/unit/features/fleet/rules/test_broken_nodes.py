@@ -32,7 +32,7 @@ from trialboot.features.fleet.rules.board_poll import (
     decide_entry_and_permission,
     must_list_nodes,
 )
-from trialboot.features.fleet.rules.broken_nodes import build_boot_report
+from trialboot.features.fleet.rules.broken_nodes import build_boot_reports
 from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node_table
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import decide_poll
@@ -172,7 +172,10 @@ def test_report_of_a_reboot_lasts_until_the_next_boots_verdict():
 
 def test_report_of_a_broken_node_keeps_its_time_across_reboots_and_ends_with_the_fault():
     found = cluster(broken("x"))
-    assert build_entry_for_plain_reboot(found, "x", FAULTY, at(9)) == broken("x")
+    leaving = build_entry_for_plain_reboot(found, "x", FAULTY, at(9))
+    assert broken("x") in leaving.all_reports
+    back = this(replace(FAULTY, boot=LATER))
+    assert build_own_entry(cluster(leaving), back, now=at(12)) == broken("x")
     assert build_own_entry(found, this(FAULTY), now=at(9)) == broken("x")
     assert build_own_entry(found, this(), now=at(9)) is None
 
@@ -253,8 +256,8 @@ def test_kernel_gets_its_second_trial_on_nodes_that_a_package_had_stranded(more,
 
 def test_broken_node_that_is_set_not_to_cordon_itself_takes_no_place_in_the_budget():
     found, serving = cluster(broken("x")), replace(FAULTY, cordon=False)
-    assert build_boot_report(found, "x", FAULTY, at(9)) == broken("x")
-    assert build_boot_report(found, "x", serving, at(9)) is None
+    assert [*build_boot_reports(found, "x", FAULTY, at(9))] == [broken("x")]
+    assert [*build_boot_reports(found, "x", serving, at(9))] == []
 
 
 @pytest.mark.parametrize("node", [this(), this(WAITING, wanted=NEW), this(RECALLED)])

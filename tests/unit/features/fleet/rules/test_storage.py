@@ -11,7 +11,7 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
 from trialboot.core.rollout.board import BoardSettings, Budget, Gate, NodeObjectFacts
-from trialboot.core.rollout.board_entries import REBOOT, Broken, Rebooting, Trying
+from trialboot.core.rollout.board_entries import REBOOT, Broken, Failed, Rebooting, Trying
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
@@ -26,6 +26,7 @@ RECALLED = flat_replace(HEALTHY, wants_reboot="recalled")
 ALONE = flat_replace(WAITING, alone=WAITING.candidate.boot_set.fingerprint)
 WHOLE = ReplicatedVolume(name="shop/db", wanted=2, replicas=(Replica(node="a"), Replica(node="b")))
 DEGRADED = replace(WHOLE, replicas=(Replica(node="a"), Replica(node="b", state=ReplicaState.LOST)))
+BROKEN = replace(HEALTHY, broken="no runc", cordon=True)
 EVERY_REBOOT = pytest.mark.parametrize("trial", [HEALTHY, WAITING, RECALLED, ALONE])
 
 
@@ -74,6 +75,33 @@ def test_yes_for_one_replica_holds_the_other_before_longhorn_sees_it(trial):
     assert poll(
         HEALTHY, WHOLE, node="b", on=EMPTY.with_entry("a", first.entry)
     ).asked.storage_waits
+
+
+def test_only_one_of_two_broken_nodes_gets_a_yes():
+    first = EMPTY.with_entry("a", poll(BROKEN, WHOLE).entry)
+    later = EMPTY.with_entry("a", poll(BROKEN, WHOLE, on=first, renews=False).entry)
+    assert poll(BROKEN, WHOLE, node="b", on=later).asked.storage_waits
+
+
+@pytest.mark.parametrize(
+    ("trial", "other"),
+    [
+        pytest.param(WAITING, Failed, id="for libc, beside a failed update"),
+        pytest.param(replace(WAITING, broken="no runc"), Trying, id="for a fix, before its turn"),
+    ],
+)
+def test_reboot_without_the_waiting_update_is_announced(trial, other):
+    on = EMPTY.with_entry("c", other(node="c", at=at(0), candidate=NEW))
+    found = poll(trial, WHOLE, on=on)
+    assert not found.asked.permission.is_granted
+    assert (type(found.entry), found.asked.reserved_at) == (Rebooting, at(1))
+    unseen = poll(trial, Unknown("no right"), on=on)
+    assert (unseen.entry, unseen.asked.reserved_at) == (None, at(1))
+
+
+def test_rollback_that_awaits_its_turn_is_not_announced():
+    on = EMPTY.with_entry("c", poll(RECALLED, WHOLE, node="c", renews=False).entry)
+    assert poll(RECALLED, WHOLE, on=on).entry is None
 
 
 def test_mere_question_holds_no_other_node():
