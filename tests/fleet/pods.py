@@ -112,13 +112,11 @@ class Pod:
     def state(self) -> str:
         """The kubelet's reason why it does not run. It outlasts a move of its database."""
         database = self.app.database
-        is_verdict_without_api_server = database is not None and all(
-            pod.state for pod in database.pods
-        )
+        lacks_database = database is not None and all(pod.state for pod in database.pods)
         return (
             self.kernel_trouble
             or self.own_trouble
-            or CRASHES * is_verdict_without_api_server
+            or CRASHES * lacks_database
             or SEALED * self.is_sealed
         )
 

@@ -86,7 +86,8 @@ class Storage:
     def _fail_replica(self, volume: Volume, host: Host, now: float) -> None:
         hit = [host] if volume.replicas[host][0] != FAILED else []
         if volume.list_hosts(GOOD) == [host]:
-            self._site.note(host.name, f"takes the last good replica of {volume.name}")
+            which = "last good" if volume.wanted > 1 else "only"
+            self._site.note(host.name, f"takes the {which} replica of {volume.name}")
             volume.last = host
             hit += volume.list_hosts(REBUILDING)
         volume.replicas |= dict.fromkeys(hit, (FAILED, now))

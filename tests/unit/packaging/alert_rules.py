@@ -31,3 +31,25 @@ def promtool(*argv: str) -> None:
         [program, *argv], capture_output=True, text=True, check=False, timeout=120
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def assert_alert_counts(
+    folder: Path, labels: str, samples: dict[str, str], firing: dict[int, int]
+) -> None:
+    """Check how many alerts with these labels fire in some minutes. Samples are five apart."""
+    alerts = f'ALERTS{{{labels},alertstate="firing"}}'
+    case = {
+        "interval": "5m",
+        "input_series": [{"series": name, "values": values} for name, values in samples.items()],
+        "promql_expr_test": [
+            {
+                "expr": f"count({alerts}) or vector(0)",
+                "eval_time": f"{minute}m",
+                "exp_samples": [{"labels": "{}", "value": count}],
+            }
+            for minute, count in firing.items()
+        ],
+    }
+    test = {"rule_files": [*map(str, RULES)], "evaluation_interval": "5m", "tests": [case]}
+    (folder / "test.yml").write_text(yaml.safe_dump(test))
+    promtool("test", "rules", str(folder / "test.yml"))

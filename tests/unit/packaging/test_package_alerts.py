@@ -1,9 +1,8 @@
 """promtool runs the alerts for upgrades and reboots that wait because of a package."""
 
 import pytest
-import yaml
 
-from tests.unit.packaging.alert_rules import RULES, promtool
+from tests.unit.packaging.alert_rules import assert_alert_counts
 
 
 def wait(node, what, reason):
@@ -27,19 +26,4 @@ def wait(node, what, reason):
     ],
 )
 def test_alert_names_the_package_once_for_the_cluster(tmp_path, alert, samples, firing):
-    alerts = f'ALERTS{{alertname="{alert}",alertstate="firing",package="systemd"}}'
-    case = {
-        "interval": "5m",
-        "input_series": [{"series": name, "values": values} for name, values in samples.items()],
-        "promql_expr_test": [
-            {
-                "expr": f"count({alerts}) or vector(0)",
-                "eval_time": f"{minute}m",
-                "exp_samples": [{"labels": "{}", "value": count}],
-            }
-            for minute, count in firing.items()
-        ],
-    }
-    test = {"rule_files": [*map(str, RULES)], "evaluation_interval": "5m", "tests": [case]}
-    (tmp_path / "test.yml").write_text(yaml.safe_dump(test))
-    promtool("test", "rules", str(tmp_path / "test.yml"))
+    assert_alert_counts(tmp_path, f'alertname="{alert}",package="systemd"', samples, firing)

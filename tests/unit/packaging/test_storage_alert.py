@@ -3,9 +3,8 @@
 from pathlib import Path
 
 import pytest
-import yaml
 
-from tests.unit.packaging.alert_rules import RULES, promtool
+from tests.unit.packaging.alert_rules import assert_alert_counts
 
 HOLD = 'trialboot_reboot_hold{job="trialboot",instance="n1",hold="storage"}'
 BOOT = 'trialboot_boot_duration_seconds{job="trialboot",instance="n3"}'
@@ -32,19 +31,4 @@ CASES: dict[str, tuple[dict[str, str], dict[int, int]]] = {
 def test_alert_fires_once_storage_has_held_reboots_for_hours(
     tmp_path: Path, samples: dict[str, str], firing: dict[int, int]
 ) -> None:
-    alerts = 'ALERTS{alertname="TrialbootRebootWaitsForStorage",alertstate="firing"}'
-    case = {
-        "interval": "5m",
-        "input_series": [{"series": name, "values": values} for name, values in samples.items()],
-        "promql_expr_test": [
-            {
-                "expr": f"count({alerts}) or vector(0)",
-                "eval_time": f"{minute}m",
-                "exp_samples": [{"labels": "{}", "value": count}],
-            }
-            for minute, count in firing.items()
-        ],
-    }
-    test = {"rule_files": [*map(str, RULES)], "evaluation_interval": "5m", "tests": [case]}
-    (tmp_path / "test.yml").write_text(yaml.safe_dump(test))
-    promtool("test", "rules", str(tmp_path / "test.yml"))
+    assert_alert_counts(tmp_path, 'alertname="TrialbootRebootWaitsForStorage"', samples, firing)

@@ -7,18 +7,10 @@ from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import BootId
-from trialboot.core.rollout.board import (
-    Board,
-    BoardSettings,
-)
-from trialboot.core.rollout.board_entries import (
-    Entry,
-)
+from trialboot.core.rollout.board import Board, BoardSettings
+from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.board_entry import (
-    OwnNodeFacts,
-    build_own_entry,
-)
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 
 CONTROL_PLANE: Final = "control plane"
 WORKER: Final = "worker"
