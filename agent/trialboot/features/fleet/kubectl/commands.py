@@ -6,6 +6,7 @@ from typing import TypeAlias
 
 from trialboot.core.errors import TrialbootError
 from trialboot.core.rollout.board import Board, Gate
+from trialboot.core.rollout.board_entries import ControlPlaneTurn, Upgrading
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.update.part import PartKind, kernel_part_without_build, parse_part
 from trialboot.features.fleet.format_board_reports import render_board_error_rows
@@ -32,7 +33,6 @@ from trialboot.features.fleet.rules.board_settings import (
     parse_rollout_rules,
     split_recall_setting,
 )
-from trialboot.features.fleet.rules.etcd_quorum import is_control_plane_turn
 from trialboot.features.fleet.rules.node_summary import RETRY
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject
 from trialboot.features.fleet.rules.rollout_overview import (
@@ -113,7 +113,9 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         )
     reports = (each for each in entry.all_reports if each.why) if entry else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
-    has_turn = entry is not None and any(map(is_control_plane_turn, entry.all_reports))
+    has_turn = entry is not None and any(
+        isinstance(each, ControlPlaneTurn | Upgrading) for each in entry.all_reports
+    )
     if not (reasons or has_turn) and standing.stage not in {
         RolloutStage.FAILED,
         RolloutStage.STRANDED,

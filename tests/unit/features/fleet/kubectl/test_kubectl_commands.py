@@ -43,6 +43,11 @@ def test_recalls_are_deduplicated_and_cancelled_individually() -> None:
     assert "recall" not in laptop.board
 
 
+def test_retry_ends_a_turn_for_an_upgrade_that_has_no_failure() -> None:
+    blocks = commands.request_retry(Laptop("upgrade_not_back"), "w2", lambda _plan: None)
+    assert "REQUESTED" in str(blocks)
+
+
 def test_recall_added_concurrently_during_confirmation_is_kept() -> None:
     laptop = Laptop("steady")
     commands.recall_change(laptop, NEW, lambda _plan: laptop.type("recall 6.99 --yes"))
