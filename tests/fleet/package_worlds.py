@@ -42,6 +42,7 @@ _REBOOTERS: Final = (
     *3 * (Rebooter.KURED,),
     *(Rebooter.KURED_WINDOW, Rebooter.TIMER, Rebooter.PLAY, Rebooter.NIGHTLY, SCRIPT),
 )
+_ONLY_FOR_KERNELS: Final = frozenset({Rebooter.TIMER, Rebooter.PLAY})
 _WAITS: Final = 12 * HOUR
 """For how long apt's service waits for its turn."""
 _NOTICED_WITHIN: Final = 30 * MINUTE
@@ -83,6 +84,8 @@ class PackageLayout:
     fixed_after: float = 3 * DAY
     has_second_night: bool = False
     """An innocent package of the first night gets another version on the next day."""
+    innocent: str = "tzdata"
+    """That package. It may be the one that seems to fit the fault."""
     fix_needs_reboot: bool = False
     """So does a downgrade."""
     accident: str = ""
@@ -100,7 +103,7 @@ def draw_package_layout(seed: int, *, is_good: bool = False) -> PackageLayout:
     sizes = (3, 5, 8, 20, 20) if is_good else (1, 2, 3, 3, 4, 5, 5, 6, 8, 12, 21)
     nodes, rebooter = dice.choice(sizes), dice.choice(_REBOOTERS)
     servers = dice.choice((0, 1, 3, 3)) if nodes >= 3 else dice.choice((0, 1))
-    has_kernel = rebooter in {Rebooter.TIMER, Rebooter.PLAY} or dice.random() < 1 / 3
+    has_kernel = rebooter in _ONLY_FOR_KERNELS or dice.random() < 1 / 3
     layout = PackageLayout(
         nodes=nodes,
         rebooter=rebooter,
@@ -119,10 +122,11 @@ def _add_fault(dice: random.Random, layout: PackageLayout) -> PackageLayout:
     acts_at_once = dice.random() < 1 / 2
     fault = dice.choice(AT_ONCE if acts_at_once else AT_BOOT)
     repairs = [one for one in Repair if one is not Repair.RESTART or fault is Fault.NO_ROUTES]
+    culprit = dice.choice(("systemd", "systemd", "pam"))
     return replace(
         layout,
         fault=fault,
-        culprit=dice.choice(("systemd", "systemd", "pam")),
+        culprit=culprit,
         acts_at_once=acts_at_once,
         has_libc=not acts_at_once or dice.random() < 1 / 2,
         spares=dice.choice((0, 0, 1 / 2)),
@@ -131,6 +135,7 @@ def _add_fault(dice: random.Random, layout: PackageLayout) -> PackageLayout:
         fixed_after=dice.choice((DAY, 3 * DAY, 9 * DAY)),
         has_second_night=dice.random() < 1 / 2,
         fix_needs_reboot=dice.random() < 1 / 2,
+        innocent=dice.choice([name for name in _EACH_TIME if name != culprit]),
     )
 
 
@@ -222,7 +227,7 @@ class PackageWorld(TrueSite):
         self.note("cluster", "new packages come out")
         self.archive |= dict.fromkeys((*_EACH_TIME, LIBC if layout.has_libc else "curl"), NEW)
         if layout.has_second_night:
-            self.agenda.after(DAY, partial(self.archive.update, tzdata=FIXED))
+            self.agenda.after(DAY, partial(self.archive.update, {layout.innocent: FIXED}))
         if layout.has_kernel:
             self.archive[KERNEL] = NEW
             self.updates.append(Update(1))
@@ -234,9 +239,22 @@ class PackageWorld(TrueSite):
         self.updates[-1].at = self.agenda.seconds
         self._held.clear()
         self.agenda.after(3 * DAY, self._retry_if_guess_is_wrong)
+        self.agenda.after(7 * DAY, self._publish_kernel_if_suspects_await_boot)
         for host in self.hosts:
             if self.layout.fault in host.faults:
                 self.agenda.after(self.layout.person_comes, partial(self._carry_fix_to, host))
+
+    def _publish_kernel_if_suspects_await_boot(self) -> None:
+        """Bring out the next kernel, if nothing else makes the failed node boot with the fix."""
+        fixed = {x.name for x in self.hosts if self.installed[x][self.culprit] == FIXED}
+        failures = list_package_failures(self.api.board)
+        current = {name_version(name, str(version)) for name, version in self.archive.items()}
+        awaits_boot = any(x.node in fixed and current & {*x.suspects} for x in failures)
+        if awaits_boot and self.layout.rebooter in _ONLY_FOR_KERNELS:
+            self.excuses.add("reboots resumed only with the next kernel")
+            self.archive[KERNEL] += 1
+            self.updates.append(Update(self.updates[-1].number + 1))
+            self.updates[-1].at = self.agenda.seconds
 
     def _list_upgradable(self, host: Host) -> Versions:
         return {
@@ -422,7 +440,7 @@ class PackageWorld(TrueSite):
 
     def _list_lacking(self) -> list[str]:
         """Return the hosts that lack a package, its reboot or its kernel, or are cordoned."""
-        reboots = self.layout.rebooter not in {Rebooter.TIMER, Rebooter.PLAY}
+        reboots = self.layout.rebooter not in _ONLY_FOR_KERNELS
         return [
             host.name
             for host in self.hosts

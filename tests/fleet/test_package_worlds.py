@@ -62,10 +62,14 @@ def test_fix_arrives_after_two_nodes_have_recovered_with_the_bad_version(tmp_pat
     assert (world.play().laws, len(world.broken_in_all)) == ([], 2)
 
 
-def test_fix_needs_a_retry_if_an_innocent_package_fits_the_fault_better(tmp_path):
+@pytest.mark.parametrize("acts_at_once", [False, True])
+def test_innocent_package_that_fits_the_fault_neither_frees_the_culprit_nor_stops_its_fix(
+    tmp_path, acts_at_once
+):
     layout = replace(LAYOUT, fault=Fault.NO_FORWARDING, culprit="pam", repair=Repair.UNDO)
-    result = PackageWorld(replace(layout, acts_at_once=True, has_libc=False), tmp_path).play()
-    assert (result.laws, any("retry" in note for note in result.notes)) == ([], True)
+    layout = replace(layout, acts_at_once=acts_at_once, has_second_night=True, innocent="systemd")
+    result = PackageWorld(layout, tmp_path).play()
+    assert (result.laws, any("retry" in note for note in result.notes)) == ([], False)
 
 
 def test_reboot_does_not_hide_the_fault_of_an_upgrade():

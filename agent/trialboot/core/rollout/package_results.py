@@ -1,10 +1,11 @@
 """Tracks what package runs have done to this node: its failures, and the end of its turn.
 
 A failure begins with a verdict that finds a new loss after packages have changed. It outlasts the
-repair, which only shows what is to blame. Versions are named by `name_version`.
+repair, which only shows what is to blame: what the node no longer has. Of several such versions,
+the same node finds out which are innocent. Versions are named by `name_version`.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -47,6 +48,8 @@ class PackageFailure:
     is_certain: bool = True
     """False while the cause may lie outside the node. Only the node's turn holds others then."""
     is_accepted: bool = False
+    followed_boot: bool = False
+    """It showed only at a boot, so nothing but a boot can clear a suspect."""
     in_doubt: bool = False
     """The node has recovered with the same versions."""
 
@@ -110,6 +113,25 @@ def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
     """Return the versions that changes have brought, in their order."""
     sources = group_by_source(changes)[:MAX_VERSIONS]
     return tuple(name_version(source.name, source.after) for source in sources)
+
+
+def replaces_suspect(versions: Collection[str], suspects: Iterable[str]) -> bool:
+    """Return whether these versions have another one in place of a suspect, which may fix it."""
+    sources = set(map(get_source, versions))
+    return any(get_source(each) in sources and each not in versions for each in suspects)
+
+
+def may_try_again(failures: Collection[PackageFailure], versions: Collection[str]) -> bool:
+    """Return whether a node may meet a suspect of its own failures again, among these versions.
+
+    They must replace a suspect, or lack all likely ones, as they do after a hold. Each try may
+    break the node, so there are only a few.
+    """
+    return 0 < len(failures) < MAX_FAILURES and all(
+        replaces_suspect(versions, each.suspects)
+        or (each.likely and set(versions).isdisjoint(each.likely))
+        for each in failures
+    )
 
 
 def list_losses(verdict: Verdict | None) -> set[str]:
@@ -179,11 +201,37 @@ def with_package_verdict(
     results = _without_forgiven_failures(results, trial.forgiven_at)
     new = list_losses(verdict).difference(results.old_losses, turn.losses if turn else ())
     results = _with_failure_updated(results, trial, event, journal, new, has_turn=turn is not None)
-    if new or turn is None or results.last_run < turn.at:
+    if new or (turn and results.last_run < turn.at):
         return replace(results, sound_since=NEVER)
-    if results.sound_since and seconds_between(results.sound_since, event.at) >= turn.sound_for:
-        return replace(results, sound_since=NEVER, passed_turn=turn.at)
-    return replace(results, sound_since=results.sound_since or event.at)
+    since = results.sound_since
+    if turn and not (since and seconds_between(since, event.at) >= turn.sound_for):
+        return replace(results, sound_since=since or event.at)
+    return replace(
+        results,
+        failures=tuple(_clear_suspects(results.failures, journal, event.boot)),
+        sound_since=NEVER,
+        passed_turn=turn.at if turn else results.passed_turn,
+    )
+
+
+def _clear_suspects(
+    failures: Collection[PackageFailure], journal: Journal, boot: str
+) -> Iterator[PackageFailure]:
+    """Yield the failures of a sound node without the suspects that it has installed again.
+
+    If it has all of them again, somebody has made them harmless here, but perhaps nowhere else.
+    """
+    doubted = {version for each in failures if each.in_doubt for version in each.suspects}
+    for failure in failures:
+        latest = {
+            get_source(version): "" if failure.followed_boot and run.boot == boot else version
+            for run in journal
+            if run.time > failure.at and not isinstance(run.changes, Unknown)
+            for version in list_versions(run.changes)
+        }
+        cleared = set(latest.values()) - doubted
+        left = tuple(each for each in failure.suspects if each not in cleared)
+        yield replace(failure, suspects=left or failure.suspects)
 
 
 def _without_forgiven_failures(results: PackageResults, at: Timestamp) -> PackageResults:
@@ -214,13 +262,15 @@ def _with_failure_updated(
     )
     if failure is None and new and event.packages and trial.pinned and (is_own or has_turn):
         likely = rank_changed_packages(event.packages, verdict).likely
+        suspects = list_versions(event.packages)
         failure = PackageFailure(
             at=event.at,
             why=summarize_verdict_reasons(verdict),
-            suspects=list_versions(event.packages),
+            suspects=suspects,
             likely=tuple(name_version(source.name, source.after) for source in likely),
             losses=tuple(sorted(new)),
             is_certain=is_own,
+            followed_boot=not set(suspects).issubset(results.unbooted),
         )
     elif failure and new and is_own:
         why = failure.why if failure.is_certain else summarize_verdict_reasons(verdict)
@@ -243,11 +293,10 @@ def _has_recovered(failure: PackageFailure, verdict: Verdict) -> bool:
 def _blame_after_recovery(
     failure: PackageFailure, journal: Journal, now: Timestamp
 ) -> PackageFailure | None:
-    """Narrow a failure to what the repair has replaced, and to what fits; None if it is withdrawn.
+    """Narrow a failure to what the repair has replaced; None if it is withdrawn.
 
-    A repair often puts back all packages of a run. Innocent ones may never get a newer version,
-    and would keep the fix from all other nodes. What was put back outweighs what was upgraded,
-    because the timer goes on upgrading a broken node.
+    What was put back outweighs what was upgraded, because the timer goes on upgrading a broken
+    node. If nothing was replaced, only the names of the packages are left to go by.
     """
     since = {*list_versions(list_changed_packages(journal, failure.at, now).rows)}
     since.difference_update(failure.suspects)
@@ -256,8 +305,7 @@ def _blame_after_recovery(
     gone = _select_replaced(failure, put_back) or _select_replaced(failure, since)
     if not gone and (failure.is_accepted or not failure.is_certain):
         return None
-    left = gone or failure.suspects
-    suspects = tuple(each for each in left if each in failure.likely) or left
+    suspects = gone or failure.likely or failure.suspects
     return replace(failure, suspects=suspects, losses=(), is_certain=True, in_doubt=not gone)
 
 

@@ -286,12 +286,53 @@ def test_no_version_is_masked(source):
     assert mask_secrets(name) == name
 
 
-def test_repair_that_undoes_the_whole_run_blames_what_fits_the_fault():
-    node = upgraded()
+def undone(boot=HERE):
+    """Return a node that has failed with two versions, and works again without them."""
+    node = Node()
+    node.install(systemd=(1, 2), tzdata=(1, 2), boot=boot)
     node.judge(NO_ROUTES)
     node.install(systemd=(2, 1), tzdata=(2, 1))
     node.judge(SOUND)
-    assert node.failures == [(("systemd@2",), "final")]
+    return node
+
+
+def test_repair_that_undoes_the_whole_run_leaves_all_its_versions_suspect():
+    assert undone().failures == [(BOTH, "final")]
+
+
+def test_suspect_is_cleared_when_the_node_has_passed_a_turn_with_it():
+    node = undone()
+    node.take_turn()
+    node.install(systemd=(1, 2), tzdata=(1, 3))
+    node.judge(SOUND)
+    assert node.failures == [(BOTH, "final")]
+    count_minutes_of_turn(node)
+    assert node.failures == [(("tzdata@2",), "final")]
+
+
+@pytest.mark.parametrize(("boot", "suspects"), [(HERE, BOTH), ("earlier", ("systemd@2",))])
+def test_only_a_boot_clears_a_suspect_of_a_fault_that_came_with_a_boot(boot, suspects):
+    node = undone(boot="first")
+    node.install(tzdata=(1, 2), boot=boot)
+    node.judge(SOUND)
+    assert node.failures == [(suspects, "final")]
+
+
+def test_failure_stands_if_the_node_works_with_all_suspects_again():
+    node = undone()
+    node.install(systemd=(1, 2), tzdata=(1, 2))
+    node.judge(SOUND)
+    assert node.failures == [(BOTH, "final")]
+
+
+@pytest.mark.parametrize(("repair", "second"), [({}, "doubt"), ({"systemd": (2, 1)}, "final")])
+def test_suspect_that_breaks_the_node_again_is_not_cleared(repair, second):
+    node = undone()
+    node.install(systemd=(1, 2), tzdata=(1, 3))
+    node.judge(NO_ROUTES)
+    node.install(**repair)
+    node.judge(SOUND)
+    assert node.failures == [(BOTH, "final"), (("systemd@2",), second)]
 
 
 def test_repair_outweighs_what_seemed_to_fit():

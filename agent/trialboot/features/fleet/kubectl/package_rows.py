@@ -23,6 +23,7 @@ _SHOWN_FOR: Final = 7 * DAY
 """Seconds for which a failure is shown although no node is known to wait because of it."""
 _MAX_NAMES: Final = 8
 _MAX_HELD: Final = 3
+_GOES_ON: Final = "nothing: other nodes try them, and a second failure stops them"
 _SOURCE: Final = re.compile(r"[a-z0-9][-a-z0-9+.]+")
 
 
@@ -59,12 +60,7 @@ def render_package_failures(
             *(("inconclusive" if x.doubts else "failed", f"on {x.node}: {x.why}") for x in same),
             ("have them", having and f"{_join(having)}: not rebooted since"),
             ("waiting", waiting and f"{_join(waiting)}: would install them"),
-            (
-                "to do",
-                "wait for a newer version; or downgrade and hold it where it is installed"
-                if stopped
-                else "nothing: nodes get them one at a time, and a second failure stops them",
-            ),
+            ("to do", _advise(board, same) if stopped else _GOES_ON),
         )
         yield ""
         yield Table([(label, text) for label, text in rows if text], most=4)
@@ -78,6 +74,18 @@ def render_package_failures(
         for failure in same if stopped else ():
             retry = f"kubectl trialboot retry {failure.node}"
             yield SuggestedCommand(retry, "If it is harmless now:")
+
+
+def _advise(board: Board, same: Sequence[PackagesFailed]) -> str:
+    """Return what to do about stopped versions that all these failures suspect."""
+    nodes = sorted({each.node for each in same if not each.doubts} - board.nodes.gone)
+    if nodes and len(same[0].suspects) > 1:
+        return (
+            f"the others get each of these versions once it works on {_join(nodes)}. "
+            "Downgrade and hold the culprit there, or wait for its fix. "
+            "If the fault came with a boot, reboot there after the next upgrade"
+        )
+    return "wait for a newer version; or downgrade and hold it where it is installed"
 
 
 def _list_stopped(board: Board, failure: PackagesFailed) -> list[str]:

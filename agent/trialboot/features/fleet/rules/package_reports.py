@@ -11,7 +11,7 @@ from trialboot.core.rollout.board_entries import (
     PackagesFailed,
     Upgrading,
 )
-from trialboot.core.rollout.package_results import PackageFacts, get_source
+from trialboot.core.rollout.package_results import PackageFacts
 from trialboot.core.safe_text import shorten_text
 from trialboot.core.trial.state import Trial
 
@@ -65,13 +65,6 @@ def find_failures_by_version(
     failures = list_package_failures(board)
     found = {version: [x for x in failures if version in x.suspects] for version in versions}
     return {version: some for version, some in found.items() if some}
-
-
-def may_bring_fix(versions: Collection[str], failure: PackagesFailed) -> bool:
-    """Return whether these versions replace one of the suspects that a repair has left."""
-    sources = set(map(get_source, failure.suspects))
-    others = (version for version in versions if version not in failure.suspects)
-    return not (failure.unwell or sources.isdisjoint(map(get_source, others)))
 
 
 def is_version_stopped(failures: Collection[PackagesFailed]) -> bool:

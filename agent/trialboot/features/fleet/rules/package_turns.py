@@ -1,8 +1,8 @@
 """Decides whether a node may install package versions, or boot with them for the first time.
 
-Either may break the node, so both get the same answer: no version that has failed, one node at a
-time after an inconclusive failure or with a possible fix, and otherwise as many nodes as the
-budget has room for.
+Either may break the node, so both get the same answer: no version that has failed, and otherwise
+as many nodes as the budget has room for. A node on which a version has failed keeps its place in
+the budget for that version, so it is also the one that tries a possible fix.
 """
 
 from collections.abc import Sequence
@@ -19,6 +19,8 @@ from trialboot.core.rollout.package_results import (
     UpgradeTurn,
     get_source,
     list_losses,
+    may_try_again,
+    replaces_suspect,
 )
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
@@ -31,12 +33,11 @@ from trialboot.features.fleet.rules.budget import (
     find_nodes_at_risk,
 )
 from trialboot.features.fleet.rules.etcd_quorum import why_control_plane_node_must_wait
-from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.evidence_on_update import DAY, count_distinct_nodes
 from trialboot.features.fleet.rules.package_reports import (
     find_failures_by_version,
     is_version_stopped,
     list_package_failures,
-    may_bring_fix,
 )
 from trialboot.features.fleet.rules.storage import is_reboot_a_repair
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
@@ -125,36 +126,46 @@ def _find_wait_for_suspects(
 ) -> PackageWait | None:
     found = find_failures_by_version(board, versions)
     for version, failures in found.items():
-        standing = [each for each in failures if not may_bring_fix(versions, each)]
+        own = [each for each in this.packages.results.failures if version in each.suspects]
+        tries_again = may_try_again(own, versions)
+        standing = [
+            x for x in failures if _does_apply(board, x, versions, tries_again=tries_again)
+        ]
         if is_version_stopped(standing):
             first = min(standing, key=lambda each: each.doubts)
             why = f"{version} has failed on {first.node}: {first.why}"
             return PackageWait(why, get_source(version), is_stopped=True)
     for version, failures in found.items():
-        failure = max(failures, key=lambda each: each.at)
-        if why := _why_other_node_tries_first(board, this, failure, now):
-            why = f"{version} may have failed on {failure.node}, so {why}"
+        if why := _why_other_node_tries_first(board, this, failures, now):
+            why = f"{version} may have failed on {failures[0].node}, so {why}"
             return PackageWait(why, get_source(version))
     return None
 
 
+def _does_apply(
+    board: Board, failure: PackagesFailed, versions: Sequence[str], *, tries_again: bool
+) -> bool:
+    """Return whether a failure counts against versions among which is one of its suspects."""
+    if failure.doubts or failure.node in board.nodes.gone:  # its own node cannot test a fix
+        return not replaces_suspect(versions, failure.suspects)
+    return failure.unwell or not tries_again or set(failure.suspects).issubset(versions)
+
+
 def _why_other_node_tries_first(
-    board: Board, this: OwnNodeFacts, failure: PackagesFailed, now: Timestamp
+    board: Board, this: OwnNodeFacts, failures: Sequence[PackagesFailed], now: Timestamp
 ) -> str:
-    """Return why a node must not be the one that follows an inconclusive failure."""
-    busy = (
-        x
-        for x in board.reports_by_others(this.node)
-        if isinstance(x, Upgrading | Rebooting | Trying)
-    )
-    if other := next((x.node for x in busy if x.node not in board.nodes.gone), ""):
-        return f"nodes go one at a time, and {other} is not done"
+    """Return why a node must not be the next one after failures that do not stop a version."""
+    others = board.reports_by_others(this.node)
+    busy = {x.node for x in others if isinstance(x, Upgrading | Rebooting | Trying)}
+    busy -= board.nodes.gone
+    room = max(1, budget_size(board) - count_distinct_nodes(failures))
+    if len(busy) >= room:
+        return f"nodes go {room if room > 1 else 'one'} at a time, and {min(busy)} is not done"
     servers = board.nodes.servers
-    was_server = isinstance(servers, Unknown) or failure.node in servers
-    is_recent = this.is_control_plane and seconds_between(failure.at, now) < DAY
-    return (
-        "the control plane leaves it to the workers for a day" if was_server and is_recent else ""
-    )
+    recent = (each.node for each in failures if seconds_between(each.at, now) < DAY)
+    if this.is_control_plane and any(isinstance(servers, Unknown) or x in servers for x in recent):
+        return "the control plane leaves it to the workers for a day"
+    return ""
 
 
 def _why_budget_is_full(board: Board, node: str, now: Timestamp) -> str:

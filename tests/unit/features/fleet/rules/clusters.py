@@ -252,6 +252,10 @@ SAMPLES = {
         ],
         data(PACKAGE_FAILURE, **SHIPPED),
     ),
+    "package_among_several": Sample(
+        [node("w1", STEADY), node("w2", replace(STEADY, planned=digest_version(SYSTEMD)))],
+        data(replace(PACKAGE_FAILURE, suspects=(SYSTEMD, "tzdata@2027a-1")), **SHIPPED),
+    ),
     "package_failed_twice": Sample(
         [
             *(node(name, STEADY) for name in ("w1", "w2")),

@@ -62,7 +62,12 @@ ASKS = PackageFacts(request=UpgradeRequest(at=NOW, plan=PLAN))
 HAS = PackageFacts(results=PackageResults(unbooted=PLAN))
 TURN = UpgradeTurn(at=at(10), plan=PLAN)
 FAILURE = PackageFailure(at=at(5), why="no routes", suspects=("systemd@2",))
+REPLACED = replace(FAILURE, suspects=("systemd@1", "tzdata@2"))
 BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])
+
+
+def with_failures(facts, *failures):
+    return replace(facts, results=replace(facts.results, failures=failures))
 
 
 def upgrading(node, minute=19):
@@ -179,11 +184,41 @@ def test_another_version_is_not_stopped(facts):
 
 
 @BOTH_WAYS
-def test_newer_version_of_one_suspect_is_tried_one_node_at_a_time_after_the_repair(facts):
-    both = [replace(failed(name), suspects=("systemd@1", "tzdata@2")) for name in "ab"]
-    assert wait(fleet(*both), facts) is None
-    assert "one at a time" in wait(fleet(*both, upgrading("c")), facts).why
-    assert wait(fleet(replace(both[0], unwell=True)), facts).is_stopped
+def test_only_a_node_that_has_failed_tries_a_newer_version_of_one_suspect(facts):
+    other = replace(failed("a"), suspects=REPLACED.suspects)
+    assert wait(fleet(other), facts).is_stopped
+    own, facts = replace(other, node="x"), with_failures(facts, REPLACED)
+    assert wait(fleet(own, other), facts) is None
+    assert "one at a time" in wait(fleet(own, other, upgrading("c")), facts).why
+    assert wait(fleet(own, replace(other, unwell=True)), facts).is_stopped
+    assert wait(fleet(own, failed("a", version="tzdata@2")), facts).is_stopped
+
+
+@pytest.mark.parametrize(
+    ("failures", "tries"),
+    [
+        ([replace(FAILURE, suspects=("runc@2", "tzdata@2"), likely=("runc@2",))], True),
+        ([replace(FAILURE, suspects=("runc@2", "tzdata@2"), likely=("tzdata@2",))], False),
+        ([replace(FAILURE, suspects=("runc@2", "tzdata@2"))], False),
+        ([REPLACED, replace(FAILURE, suspects=(*PLAN, "runc@2"))], False),
+        ([REPLACED, REPLACED], True),
+        ([REPLACED, REPLACED, REPLACED], False),
+        ([REPLACED, replace(FAILURE, suspects=("vim@2",))], True),
+    ],
+)
+def test_failed_node_tries_again_only_a_few_times_and_after_a_fix_or_a_hold(failures, tries):
+    on = fleet(replace(failed("x"), suspects=failures[0].suspects))
+    assert (wait(on, with_failures(ASKS, *failures)) is None) is tries
+
+
+@BOTH_WAYS
+@pytest.mark.parametrize(("doubts", "gone"), [(1, ""), (0, "ab")])
+def test_any_node_tries_a_possible_fix_if_the_failed_ones_cannot(facts, doubts, gone):
+    both = [
+        replace(failed(x, doubts), suspects=REPLACED.suspects, unwell=not doubts) for x in "ab"
+    ]
+    assert wait(fleet(*both, gone=frozenset(gone)), facts) is None
+    assert "one at a time" in wait(fleet(*both, upgrading("c"), gone=frozenset(gone)), facts).why
 
 
 def test_node_does_not_install_again_what_has_failed_on_it():
@@ -191,11 +226,16 @@ def test_node_does_not_install_again_what_has_failed_on_it():
 
 
 @BOTH_WAYS
-def test_one_node_at_a_time_follows_an_inconclusive_failure(facts):
-    many = replace(TWO, budget=Budget(9))
-    assert wait(fleet(failed("a", 1), rules=many), facts) is None
-    waits = wait(fleet(failed("a", 1), upgrading("b"), rules=many), facts)
-    assert ("one at a time, and b is not done" in waits.why, waits.is_stopped) == (True, False)
+@pytest.mark.parametrize(
+    ("budget", "others", "pace"), [(1, "b", "one"), (2, "b", "one"), (4, "bcd", 3)]
+)
+def test_node_keeps_its_place_in_the_budget_after_an_inconclusive_failure(
+    facts, budget, others, pace
+):
+    rules, busy = replace(TWO, budget=Budget(budget)), [*map(upgrading, others)]
+    assert wait(fleet(failed("a", 1), *busy[1:], rules=rules), facts) is None
+    waits = wait(fleet(failed("a", 1), *busy, rules=rules), facts)
+    assert (f"{pace} at a time, and b is not done" in waits.why, waits.is_stopped) == (True, False)
 
 
 @pytest.mark.parametrize(
