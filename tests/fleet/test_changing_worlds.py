@@ -52,7 +52,7 @@ def test_k3s_agent_without_its_server_is_not_broken():
     assert play(ONLY_APPLICATIONS, Round(reboot=AT_ONCE, api_away=HOUR)).laws == []
 
 
-@pytest.mark.parametrize("seed", [1, 1100025, 1104052, 1400208])
+@pytest.mark.parametrize("seed", [1, 1100025, 1104052, 1400208, 1410086])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_changing_layout(draw_changing_layout(seed))[0].laws == []
 

@@ -56,14 +56,7 @@ from trialboot.core.failure_cause import is_refused_probe
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import NodeSample, ProcessCount, Unit
 from trialboot.core.status_enums import Outcome
-from trialboot.core.verdict import (
-    Check,
-    CheckAnswer,
-    Verdict,
-    had_nothing_to_check,
-    is_verdict_without_api_server,
-    make_check,
-)
+from trialboot.core.verdict import Check, CheckAnswer, Verdict, had_nothing_to_check, make_check
 
 _T = TypeVar("_T")
 MAX_READINGS: Final = 400
@@ -156,7 +149,7 @@ class SampleReadings:
     """As in `OperatorChecksAndProof`."""
     starting: tuple[StartingAgent, ...] = ()
     server_delay: float = 0.0
-    """The seconds for which this verification has waited for the API server's first answer."""
+    """The seconds for which this verification has waited for the API server."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -246,7 +239,7 @@ class SampleJudge:
             checks = mark_crash_loops(checks, reading.starting, reading.seen, reading.at)
         others = mark_pods_and_resources_as_awaited(checks)
         checks += mark_ping_loss_as_clear_failure(
-            reading.slow, others, reading.absent, is_resuming=self._is_resuming(reading)
+            reading.slow, others, reading.absent, self._view
         )
         if not self._expectations.on_trial:
             checks = mark_broken_network_as_clear(checks)
@@ -254,14 +247,6 @@ class SampleJudge:
         sample = SampledChecks(at=reading.at, checks=checks, refusals=refusals)
         self._samples = [*self._samples, sample][-self._most :]
         return self._judge(reading)
-
-    def _is_resuming(self, reading: SampleReadings) -> bool:
-        """Return whether the API server was long absent, in this verification or the last."""
-        before = self._expectations.before
-        was_away = before is not None and is_verdict_without_api_server(before)
-        return not self._expectations.is_candidate and (
-            was_away or reading.server_delay > STANDING
-        )
 
     def _judge(self, reading: SampleReadings) -> Verdict | None:
         """Return the verdict, with what the cluster explains of it; None if it is too early."""

@@ -247,7 +247,9 @@ class _Sampler:
 
     def _measure_server_delay(self, reading: SampleReadings) -> None:
         server = reading.server
-        is_silent = server is not None and (isinstance(server, Unknown) or not server.answered)
+        is_silent = isinstance(reading.seen.cluster, Unknown) or (
+            server is not None and (isinstance(server, Unknown) or not server.answered)
+        )
         if is_silent and self._silent_since is None:
             self._silent_since = reading.at
         elif not is_silent and self._silent_since is not None:

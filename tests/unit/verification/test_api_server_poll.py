@@ -95,7 +95,7 @@ def test_sound_verdict_adds_node_readiness_to_baseline_that_lacks_it(host: Host)
 def test_verification_outside_a_trial_sends_only_four_api_requests(
     host: Host, server: ApiServer
 ) -> None:
-    server.cluster.pods.add("web", "node-a")  # a node without applications sends a fourth
+    server.cluster.pods.add("web", "node-a")  # a node without applications sends a fifth
     verify(host)
     server.log.clear()
     assert verify(host).outcome is Outcome.SOUND

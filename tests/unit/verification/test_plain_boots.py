@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.checks.cluster_views import pod, refused, unready, view
+from tests.unit.core.checks.cluster_views import down, pod, refused, unready, view
 from tests.unit.core.checks.host_states import SERVER, card, gpu, kernel
 from tests.unit.core.checks.nodes import cni
 from tests.unit.core.trial.samples import GOOD, NEW
@@ -141,6 +141,31 @@ def test_blackout_cordons_nothing_however_late_the_api_server_is(tmp_path, late)
         cordons.append(node.trial.cordon)
     assert not any(cordons)
     assert bool(cordons) is (late > 600)
+
+
+NO_SERVICES = replace(WITH_AGENT, silent=(PingGroup.API,))
+STARTING = changed(
+    NO_SERVICES, cluster=view(PROXY, *(down(one, "ContainerCreating") for one in (APP, AGENT)))
+)
+
+
+@pytest.mark.parametrize("running", [GOOD, NEW], ids=["plain", "trial"])
+def test_pod_network_that_starts_late_is_sound(tmp_path, running):
+    node = rebooted(tmp_path, running)
+    assert node.verify(lambda at: STARTING if at < 400 else WITH_AGENT).outcome == "sound"
+
+
+@pytest.mark.parametrize(("shows", "seconds"), [(NO_SERVICES, 140), (STARTING, 620)])
+def test_services_that_stay_dead_cordon_the_node(tmp_path, shows, seconds):
+    node = rebooted(tmp_path)
+    node.verify(shows)
+    assert (node.trial.cordon, node.clock.seconds) == (True, seconds)
+
+
+def test_api_server_that_answers_once_and_leaves_again_extends_the_deadline(tmp_path):
+    node, away = rebooted(tmp_path), changed(STARTING, cluster=Unknown("away"))
+    verdict = node.verify(lambda at: away if at < 500 else STARTING if at < 800 else WITH_AGENT)
+    assert verdict.outcome == "sound"
 
 
 def test_fault_is_not_the_boots_if_that_boot_has_taught_the_baseline(tmp_path):

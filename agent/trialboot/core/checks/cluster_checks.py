@@ -376,13 +376,21 @@ def _does_node_stop_all_containers(view: ClusterView) -> bool:
 def _lacks_sandbox(pod: NodePod) -> bool:
     """Return whether a pod has got no sandbox, although it waits for nothing outside the node.
 
-    It gets none until its volumes are mounted, and their server may be down. With CRI-O a sandbox
-    has no process, so a container's start shows it too.
+    It gets none until its volumes are mounted, and their server may be down.
     """
-    has_one = pod.has_sandbox or any(
-        one.has_started and one.trouble not in NOT_CREATED for one in pod.containers
-    )
-    return not (has_one or pod.has_volumes or why_pod_blocked_externally(pod))
+    return not (_has_got_sandbox(pod) or pod.has_volumes or why_pod_blocked_externally(pod))
+
+
+def is_first_sandbox_awaited(view: ClusterView) -> bool:
+    """Return whether the pod network has pods, and none has got a sandbox in this boot."""
+    pods = _list_pods_of_pod_network(view)
+    return bool(pods) and not any(map(_has_got_sandbox, pods))
+
+
+def _has_got_sandbox(pod: NodePod) -> bool:
+    """Return whether a pod has a sandbox. That of CRI-O has no process, so a start counts too."""
+    has_started = any(one.has_started and one.trouble not in NOT_CREATED for one in pod.containers)
+    return pod.has_sandbox or has_started or _has_running_container(pod)
 
 
 def _pods_of_item(subject: str, baseline: Baseline, view: ClusterView) -> list[NodePod]:

@@ -368,6 +368,25 @@ def test_pings_stop_the_work_only_if_their_other_end_is_known_to_be_up(subject, 
     assert bool(own) is (stops or subject.startswith("targets"))
 
 
+@pytest.mark.parametrize(
+    ("pods", "is_clear"),
+    [
+        ((ROUTER,), True),
+        ((ROUTER, unready(WEB), without_sandbox(DB)), True),
+        ((pulling(WEB),), True),
+        ((crashing(WEB),), True),
+        ((ROUTER, replace(unready(ROUTER), is_shut_down=True)), True),
+        ((unready(ROUTER), WEB), False),
+        ((ROUTER, without_sandbox(WEB), without_sandbox(DB, has_volumes=True)), False),
+    ],
+)
+def test_lost_pings_are_clear_only_once_the_pod_network_has_started(pods, is_clear):
+    lost = Check(name="proof", answer=CheckAnswer.FAIL, broken=("reach: API Service over IPv4",))
+    (marked,) = mark_ping_loss_as_clear_failure([lost], [], (), view(*pods))
+    assert bool(marked.clear) is is_clear
+    assert (marked.stops_work, marked.is_proof) == (lost.broken, True)
+
+
 def test_dns_service_stops_the_work_if_its_pods_answer():
     dns = ("reach: cluster DNS over IPv4",)
     lost = Check(name="proof", answer=CheckAnswer.FAIL, broken=dns, stops_work=dns)

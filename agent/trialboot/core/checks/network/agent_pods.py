@@ -1,8 +1,9 @@
 """Finds what the cluster says about the pods of the CNI's agents."""
 
 from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.baseline.cluster_items import is_pod_up
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.cluster_checks import why_pod_blocked_externally
+from trialboot.core.checks.cluster_checks import is_first_sandbox_awaited, why_pod_blocked_externally
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.sample.cni_profiles import AGENT_OF
 
@@ -25,6 +26,14 @@ def list_blocked_agents(view: ClusterView | Unknown | None) -> set[str]:
     pods = view.pods if isinstance(view, ClusterView) else ()
     blocked = filter(why_pod_blocked_externally, pods)
     return {name for pod in blocked for name in _list_agents_in_pod(pod)}
+
+
+def is_pod_network_starting(view: ClusterView | Unknown | None) -> bool:
+    """Return whether an agent's pod is not ready yet, or the CNI has yet to connect any pod."""
+    if not isinstance(view, ClusterView):
+        return False
+    agents = (pod for pod in view.pods if _list_agents_in_pod(pod) and not pod.is_shut_down)
+    return not all(map(is_pod_up, agents)) or is_first_sandbox_awaited(view)
 
 
 def _list_agents_in_pod(pod: NodePod) -> list[str]:

@@ -14,6 +14,7 @@ from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.check_table import CheckName, ForWhichFailures, traits_of
 from trialboot.core.checks.failed_work import list_failed_work
+from trialboot.core.checks.network.agent_pods import is_pod_network_starting
 from trialboot.core.checks.network.baseline_comparison import (
     ComparisonContext,
     build_comparison_context,
@@ -152,24 +153,26 @@ def mark_ping_loss_as_clear_failure(
     slow: Sequence[Check],
     others: Sequence[Check],
     absent: Collection[str] = OTHER_NODES,
-    *,
-    is_resuming: bool = False,
+    view: ClusterView | Unknown | None = None,
 ) -> tuple[Check, ...]:
     """Return the slow checks, with lost packets marked as clear if nothing else explains them.
 
     `absent` are the groups whose members may all be down themselves. The other groups that no
-    outside cause can silence are failed work, whatever else fails. A node that `is_resuming` after
-    a long absence of the API server starts its pods with a back-off, so it has until the deadline.
+    outside cause can silence are failed work, whatever else fails. A pod network that is still
+    starting has until the deadline.
     """
     is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
-    is_clear = is_in_place and not is_resuming
+    is_clear = is_in_place and not is_pod_network_starting(view)
 
     def mark(check: Check) -> Check:
         lost = tuple(one for one in check.broken if one not in absent)
         own = (one for one in lost if one in _PINGS and not is_ping_failure_possibly_external(one))
-        check = replace(check, stops_work=(*own, *check.stops_work))
-        is_proof = not _OWN_PATHS.isdisjoint(check.broken)
-        return replace(check, clear=lost, is_proof=is_proof) if is_clear else check
+        return replace(
+            check,
+            stops_work=(*own, *check.stops_work),
+            clear=lost if is_clear else (),
+            is_proof=is_in_place and not _OWN_PATHS.isdisjoint(check.broken),
+        )
 
     return tuple(
         mark(x) if x.name == CheckName.PROOF and x.answer is CheckAnswer.FAIL else x for x in slow
