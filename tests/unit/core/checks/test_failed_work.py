@@ -93,6 +93,10 @@ def with_pods(*pods, node=WELL):
     return replace(node, cluster=view(*pods, ROUTER))
 
 
+def with_kubelet(name):
+    return WELL.with_cni(agents=(*WELL.cni.agents, agent(name)))
+
+
 def with_mounts(*mounts, **more):
     return replace(WELL, host=replace(HOST, mounts=mounts, **more))
 
@@ -153,6 +157,7 @@ STOPS = {
     "no sandbox": (WELL, with_pods(without_sandbox(WEB)), "workloads"),
     "deployed agent": (WELL, NO_ROUTER, "agents"),
     "agent of the host": (WELL, WELL.with_cni(agents=WELL.cni.agents[1:]), "agents"),
+    "no kubelet": (with_kubelet("k3s-agent"), WELL, "agents"),
     "no default route": (WELL, WELL.less("routes", "default *"), "routes"),
     "only one for IPv6": (WELL.plus(routes=(DEFAULT6,)), ONLY_IPV6, "routes"),
     "none for IPv6 either": (ONLY_IPV6, WELL.less("routes", "default *"), "routes"),
@@ -165,6 +170,11 @@ STOPS = {
     "no carrier": (WELL, WELL.changed("links", "eth0", carrier=False), "links"),
     "forwarding": (WELL, WELL.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
     "of the only node": (ALONE, ALONE.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
+    "before any pod": (
+        ALONE,
+        ALONE.less("routes", "* dev cni0 *").with_sysctl("net.ipv4.ip_forward", "0"),
+        "sysctls",
+    ),
     "of a VLAN": (ON_VLAN, ON_VLAN.with_sysctl("*.eth0/7.forwarding", "0"), "sysctls"),
     "of Calico": (CALICO, CALICO.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
     "of Cilium": (CILIUM, CILIUM.with_sysctl("net.ipv4.ip_forward", "0"), "sysctls"),
@@ -209,6 +219,8 @@ ONLY_DIFFERS = {
     "removed tunnel": (WELL.with_card(link("vx-dc2", "vxlan")), WELL),
     "no overlay": (WELL, WELL.without_link("flannel.1")),
     "IPv6 of no pod": (FORWARDS, FORWARDS.with_sysctl("net.ipv6.*.forwarding", "0")),
+    "no more dual stack": (DUAL_STACK, FORWARDS.with_sysctl("net.ipv6.*.forwarding", "0")),
+    "agent becomes server": (with_kubelet("k3s-agent"), with_kubelet("k3s-server")),
     "no socket programs": (CILIUM, CILIUM.less("attachments", "* cil_sock4*")),
     "one bad image": (WELL, with_pods(NO_PROGRAM, DB)),
     "the only pod's image": (WELL, with_pods(replace(NO_PROGRAM, has_sandbox=True))),

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final, TypeVar
 
-from trialboot.core.baseline.baseline import item_matches_any_pattern
+from trialboot.core.baseline.baseline import Baseline, item_matches_any_pattern
 from trialboot.core.baseline.network_items import (
     NOT_LEARNED,
     OWN_PODS,
@@ -21,6 +21,7 @@ from trialboot.core.baseline.network_items import (
     Tunnels,
     address_family_name,
 )
+from trialboot.core.baseline.network_summary import NetworkSummary
 from trialboot.core.baseline.route_summary import (
     TO,
     UNREAD,
@@ -136,13 +137,18 @@ def _is_main_default(route: NodeRoute) -> bool:
 
 
 def list_families_of_pods(case: ComparisonContext) -> set[int]:
-    """Return the address families in which the node routed its own pods, or other nodes' pods."""
-    baseline = case.baseline
-    own = (
-        route.family for route in baseline.routes if _link_has_local_pod_subnet(case, route.link)
-    )
-    remote = (one.family for one in baseline.remote_routes if one.protocol != _ADVERTISED)
-    return {*own, *remote, *(one.family for one in baseline.pod_routes)}
+    """Return the address families in which the node routes pods; if none, those in which it did.
+
+    A cluster may give up its second family.
+    """
+
+    def list_families(state: Baseline | NetworkSummary) -> set[int]:
+        routes = empty_if_unknown(state.routes)
+        own = (one.family for one in routes if _link_has_local_pod_subnet(case, one.link))
+        remote = (one.family for one in state.remote_routes if one.protocol != _ADVERTISED)
+        return {*own, *remote, *(one.family for one in state.pod_routes)}
+
+    return list_families(case.now) or list_families(case.baseline)
 
 
 def _route_grouping_key(route: NodeRoute) -> tuple[str, int, int]:

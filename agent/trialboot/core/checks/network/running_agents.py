@@ -12,6 +12,7 @@ from trialboot.core.sample.cni_profiles import (
     DECISIVE,
     HOLDERS,
     KERNEL_KEEPS,
+    KUBELETS,
     PROFILES,
     PROGRAM_REFUSED,
     PROGRAMS,
@@ -156,14 +157,17 @@ def _mark_kinds_of_failures(
     check: Check, agents: Sequence[CniAgent], blocked: Collection[str]
 ) -> Check:
     """Mark which failures may end by themselves, which are clear, and which stop the work."""
-    waiting = {f"agent: {name}" for name in blocked}
+    present = {one.name for one in agents}
+    # A node needs only one kubelet: a k3s agent may have become a server.
+    spare = set(KUBELETS) - present if present.intersection(KUBELETS) else ()
+    excused = {f"agent: {name}" for name in (*blocked, *spare)}
     up = {f"agent: {one.name}" for one in agents if one.age > 0}
     exiting = {f"agent: {one.name}" for one in agents if one.unit and one.age < STEADY_SECONDS}
     return replace(
         check,
         may_recover=check.answer is not CheckAnswer.PASS and up.issuperset(check.broken),
         clear=tuple(subject for subject in check.broken if subject in exiting),
-        stops_work=tuple(subject for subject in check.broken if subject not in waiting),
+        stops_work=tuple(subject for subject in check.broken if subject not in excused),
     )
 
 
