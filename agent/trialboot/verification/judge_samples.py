@@ -238,9 +238,7 @@ class SampleJudge:
         if self._expectations.on_trial:
             checks = mark_crash_loops(checks, reading.starting, reading.seen, reading.at)
         others = mark_pods_and_resources_as_awaited(checks)
-        checks += mark_ping_loss_as_clear_failure(
-            reading.slow, others, reading.absent, self._view
-        )
+        checks += mark_ping_loss_as_clear_failure(reading.slow, others, reading.absent, self._view)
         if not self._expectations.on_trial:
             checks = mark_broken_network_as_clear(checks)
         refusals = find_refusals_of_missing_programs(checks, reading.seen.cni)

@@ -17,6 +17,7 @@ from trialboot.core.checks.network.ping_plan import PingRequest, build_ping_requ
 from trialboot.core.checks.network.pings import (
     PingGroup,
     baseline_names_of_ping_groups,
+    mark_pings_with_lost_route,
     ping_groups_lost_on_this_node,
     ping_groups_of_nodes_maybe_down,
 )
@@ -121,9 +122,15 @@ class OperatorChecksAndProof:
             or build_ping_request(cluster, self._ignore) != self._order
         )
 
+    def _send_packets(self) -> ProofResult | Unknown | None:
+        proof = proving.run_proof_via_systemd_service(self._host, self._config, self._order)
+        if not isinstance(proof, ProofResult):
+            return proof
+        return replace(proof, pings=mark_pings_with_lost_route(proof.pings, self._faults))
+
     def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
         self._order = build_ping_request(cluster, self._ignore)
-        proof = proving.run_proof_via_systemd_service(self._host, self._config, self._order)
+        proof = self._send_packets()
         before = proving.load_reached_targets(self._host)
         if isinstance(before, tuple):  # the operator's targets are left out one by one
             before = tuple(target for target in before if target not in self._old_faults)

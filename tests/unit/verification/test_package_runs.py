@@ -8,9 +8,9 @@ from tests.unit.core.checks.cluster_views import view
 from tests.unit.core.checks.nodes import agent, cni
 from tests.unit.core.checks.samples import route
 from tests.unit.core.trial.samples import GOOD
-from tests.unit.verification.simulated_node import APP, K3S, PROXY, Moment, learned
+from tests.unit.verification.simulated_node import APP, K3S, PINGS, PROXY, Moment, learned
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.network.pings import PingGroup
+from trialboot.core.checks.network.pings import DNS_PODS, PingGroup
 from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.verdict import does_work_fail, has_own_loss
 from trialboot.features.bundle.replay import replay_bundle
@@ -102,3 +102,16 @@ def test_dead_network_of_a_running_node_has_its_verdict_after_two_minutes(
     assert cause in verdict.reasons[0]
     assert (node.clock.seconds - began == 120) is is_quick
     assert does_work_fail(verdict) is (PingGroup.DNS not in shows.silent)
+
+
+def test_of_two_nodes_only_the_one_without_its_route_fails(tmp_path):
+    pings = (replace(PINGS[0], names=("b", DNS_PODS)),)
+    pair = Moment(K3S.less("routes", "10.244.3.0/24 *"), pings=pings)
+    silent = replace(pair, silent=(PingGroup.NODES,))
+    broken, peer = (learned(tmp_path / name, pair) for name in ("broken", "peer"))
+    for node in (broken, peer):
+        run_packages(node)
+    began = broken.clock.seconds
+    assert does_work_fail(broken.verify(replace(silent, node=NO_PEERS)))
+    assert broken.clock.seconds - began == 120
+    assert peer.verify(silent).outcome == "sound"

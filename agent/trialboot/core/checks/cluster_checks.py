@@ -99,6 +99,14 @@ def is_cluster_view_refresh_due(
     return any(check.answer is not CheckAnswer.PASS for check in last)
 
 
+def is_other_node_known_to_be_up(view: ClusterView | Unknown | None) -> bool:
+    """Return whether a ready DNS pod runs on another node."""
+    if not (isinstance(view, ClusterView) and view.dns_service):
+        return False
+    nodes = {one.node for one in view.dns_service.backends if one.node}
+    return len(nodes) > int(any(pod.is_dns for pod in view.pods))
+
+
 def mark_pods_and_resources_as_awaited(checks: Sequence[Check]) -> tuple[Check, ...]:
     """Return the checks with pods and resources that are not up marked as merely awaited.
 

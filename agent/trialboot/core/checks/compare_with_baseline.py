@@ -30,6 +30,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName, list_baseline_fields_of_check
 from trialboot.core.checks.cluster_checks import (
     build_cluster_checks,
+    is_other_node_known_to_be_up,
     with_node_ready_item_if_unready,
 )
 from trialboot.core.checks.failed_earlier_in_boot import (
@@ -91,6 +92,7 @@ def compare_with_baseline(
         cni=identify_running_cni(seen.cni),
         on_trial=on_trial,
         may_get_pods=seen.cni.bound_pods != 0,
+        has_peer=is_other_node_known_to_be_up(seen.cluster),
     )
     agents = check_cni_agents(
         case.baseline.cni,

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.checks.cluster_views import (
+    DNS,
     crashing,
     down,
     pod,
@@ -306,6 +307,27 @@ def test_runtime_that_starts_nothing_also_fails_a_running_node():
     checks = compare(*STOPS["runtime refuses"][:2], on_trial=False)
     assert stopped_checks(checks) == {"workloads"}
     assert not names_of_broken_items(compare(*ONLY_DIFFERS["one refused pod"], on_trial=False))
+
+
+ONE_PEER = WELL.less("routes", "10.244.3.0/24 *")
+NO_PEER = WELL.less("routes", "* dev flannel.1 *")
+
+
+@pytest.mark.parametrize(
+    ("after", "dns_nodes", "is_dns_here", "fails"),
+    [
+        (NO_PEER, ("b",), False, True),
+        (NO_PEER, ("a", "b"), True, True),
+        (NO_PEER, ("a", "a"), True, False),
+        (NO_PEER, ("",), False, False),
+        (ONE_PEER.changed("routes", "* dev flannel.1 *", protocol=BIRD), ("b",), False, False),
+    ],
+)
+def test_route_to_the_only_peer_is_owed_while_that_is_up(after, dns_nodes, is_dns_here, fails):
+    dns = replace(DNS, backends=tuple(replace(DNS.backends[0], node=x) for x in dns_nodes))
+    cluster = replace(view(WEB, replace(DB, is_dns=is_dns_here), ROUTER), dns_service=dns)
+    checks = compare(ONE_PEER, replace(after, cluster=cluster), on_trial=False)
+    assert (bool(names_of_broken_items(checks)), stopped_checks(checks)) == (fails, set())
 
 
 BY_NAME = with_pods(pod("kube-router"), WEB).with_agent(pod="")

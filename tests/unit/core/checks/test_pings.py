@@ -13,11 +13,13 @@ from trialboot.core.checks.network.active_proof import (
     update_reachability_baseline,
 )
 from trialboot.core.checks.network.pings import (
+    DNS_PODS,
     Ping,
     PingGroup,
     baseline_lines_for_pings,
     is_ping_failure_possibly_external,
     judge_pings,
+    mark_pings_with_lost_route,
     update_ping_baseline,
 )
 from trialboot.core.verdict import CheckAnswer
@@ -225,3 +227,19 @@ def test_new_ping_results_replace_baseline_only_for_their_group() -> None:
         "ping pods IPv4 coredns",
         "ping nodes IPv4 n2",
     )
+
+
+@pytest.mark.parametrize(
+    ("names", "fault", "fails"),
+    [
+        (("n2", DNS_PODS), "remote routes: IPv4 protocol 3", True),
+        (("n2", DNS_PODS), "remote routes: IPv6 protocol 3", False),
+        (("n2", DNS_PODS), "link: eth1", False),
+        (("n2",), "remote routes: IPv4 protocol 3", False),
+    ],
+)
+def test_only_peer_counts_if_it_is_up_and_the_route_to_it_is_lost(
+    names: tuple[str, ...], fault: str, fails: bool
+) -> None:
+    silent = replace(node("n2", answered=False), names=names)
+    assert bool(lost((node("n2"),), mark_pings_with_lost_route([silent], {fault}))) is fails

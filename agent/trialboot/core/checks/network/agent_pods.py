@@ -3,7 +3,10 @@
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.cluster_items import is_pod_up
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.cluster_checks import is_first_sandbox_awaited, why_pod_blocked_externally
+from trialboot.core.checks.cluster_checks import (
+    is_first_sandbox_awaited,
+    why_pod_blocked_externally,
+)
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.sample.cni_profiles import AGENT_OF
 

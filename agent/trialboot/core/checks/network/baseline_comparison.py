@@ -78,6 +78,8 @@ class ComparisonContext:
     """This boot may have broken something. Outside a trial, only the cluster can have changed."""
     may_get_pods: bool
     """A pod of the pod network is bound to this node, or that is not known."""
+    has_peer: bool
+    """Another node is known to be up."""
     owners: frozenset[str]
     """Profiles whose programs make the pod network."""
     changed: bool
@@ -104,6 +106,7 @@ def build_comparison_context(
     cni: BaselineCni = NO_CNI,
     on_trial: bool = True,
     may_get_pods: bool = True,
+    has_peer: bool = False,
 ) -> ComparisonContext:
     """Return baseline and sample ready to be compared, with the operator's amendments applied.
 
@@ -138,6 +141,7 @@ def build_comparison_context(
         pinned=(*amendments.pin, *(parse_baseline_line(line).subject for line in amendments.add)),
         on_trial=on_trial,
         may_get_pods=may_get_pods,
+        has_peer=has_peer,
         owners=owners,
         changed=has_cni_changed(baseline.cni, cni)
         or (not on_trial and _were_all_agent_pods_replaced(baseline.cni, cni)),

@@ -7,7 +7,7 @@ of its members answers, although known ones did before.
 
 import re
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final, NamedTuple
 
 from trialboot.core.basic_host_facts import Unknown
@@ -76,7 +76,7 @@ _RULES: Final = {
 class Ping:
     """One member of a group that was pinged, and whether it has answered."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"do_backends_answer"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"do_backends_answer", "has_lost_route"})
 
     group: PingGroup
     family: str
@@ -91,6 +91,8 @@ class Ping:
     """The address that was tried and its error, if the names do not tell the address."""
     do_backends_answer: bool = False
     """It went to a Service and was lost, but the Service's pods answer at their own addresses."""
+    has_lost_route: bool = False
+    """It went to a node that is known to be up, and this node has lost its routes to others."""
 
 
 def baseline_name_of_ping_group(group: PingGroup, family: str) -> str:
@@ -122,6 +124,19 @@ def ping_groups_lost_on_this_node(pings: Iterable[Ping]) -> tuple[str, ...]:
     return tuple(baseline_name_of_ping_group(ping.group, ping.family) for ping in lost)
 
 
+def mark_pings_with_lost_route(pings: Iterable[Ping], faults: Collection[str]) -> tuple[Ping, ...]:
+    """Return the pings with `has_lost_route`; `faults` are the other checks' broken subjects.
+
+    Between only two nodes, silence alone does not show which of them is broken.
+    """
+
+    def mark(ping: Ping) -> Ping:
+        is_lost = any(one.startswith(f"remote routes: {ping.family} ") for one in faults)
+        return replace(ping, has_lost_route=is_lost and DNS_PODS in ping.names)
+
+    return tuple(map(mark, pings))
+
+
 def is_ping_failure_possibly_external(subject: str) -> bool:
     """Return whether a group of pings can fail on a node that works, for a cause outside it.
 
@@ -148,7 +163,8 @@ def judge_pings(
             undecided.append(f"{words}; whether that worked before is not known: {before.why}")
             continue
         known = [ping for ping in asked if not set(_baseline_lines(ping)).isdisjoint(before or ())]
-        if _count_distinct_ping_targets(known) < _RULES[group].enough:
+        enough = 1 if any(ping.has_lost_route for ping in asked) else _RULES[group].enough
+        if _count_distinct_ping_targets(known) < enough:
             notes.append(f"{words}; too little is known from before")
         else:
             failed.append(f"{words}; that worked on the last sound boot")

@@ -306,9 +306,9 @@ def _judge_lost_routes_or_neighbours(
     replaced. It counts as replaced if its link, or another route of its family, is still there,
     because a changed CNI may need no more than that.
 
-    Each other node has one entry. If there was only one, that node may have left the cluster, so
-    on trial the check is undecided. Outside a trial the node is taken to have left, because no
-    boot can have broken anything.
+    Each other node has one entry. If there was only one, that node may have left the cluster,
+    unless it is known to be up. So on trial the check is undecided. Outside a trial the node is
+    taken to have left, because no boot can have broken anything.
     """
     failed, notes, undecided = [], [], []
     for expected, sentence, replaced in lost:
@@ -317,7 +317,7 @@ def _judge_lost_routes_or_neighbours(
             failed.append(BrokenItemFinding(expected.subject, words))
         elif case.changed and replaced:
             notes.append(f"{words} ({CHANGED})")
-        elif expected.count > 1:
+        elif expected.count > 1 or (case.has_peer and not replaced):
             failed.append(BrokenItemFinding(expected.subject, words))
         elif case.on_trial:
             undecided.append(f"{words}: the only other node may be gone")
