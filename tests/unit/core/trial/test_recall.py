@@ -21,7 +21,7 @@ from tests.unit.core.trial.probations import (
     UNKEPT,
     after,
 )
-from tests.unit.core.trial.samples import condemned, todo_of
+from tests.unit.core.trial.samples import SOUND, condemned, judged, todo_of
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.how_boots_ended import BootEndKind
@@ -96,6 +96,20 @@ def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, 
     assert "it loses data" in trial.wants_reboot
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)
     assert not after(trial, BootEndKind.ORDERLY).wants_reboot
+
+
+@pytest.mark.parametrize(
+    ("change", "shown"),
+    [
+        ({}, ("Unknown", "Recalled")),
+        ({"running": OLD}, ("True", "BootProven")),
+        ({"wants_reboot": ""}, ("True", "BootProven")),
+    ],
+)
+def test_sound_verdict_does_not_prove_a_boot_that_waits_for_its_rollback(change, shown):
+    trial = flat_replace(step(GUARDED, RECALL, POLICY).trial, **change)
+    desired = step(trial, judged(SOUND, trial.boot), POLICY).todo[-1].desired
+    assert (desired.condition, desired.reason) == shown
 
 
 def test_reboot_after_a_recall_is_not_held_back() -> None:

@@ -80,7 +80,10 @@ def _on_sound_verdict(trial: Trial, event: Judgement) -> Decision:
         trial = with_timeline_entry(trial, event.at, story)
     words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
     reason = "BootProven"
-    if trial.next_unknown:
+    failed = {one.fingerprint for one in trial.condemned}
+    if trial.wants_reboot and running and running.boot_set.fingerprint in failed:
+        reason, words = "Recalled", trial.wants_reboot
+    elif trial.next_unknown:
         reason, held = "NextBootUnknown", "it is kept" if trial.pinned else "nothing is armed"
         words += (
             f"; what this host itself boots next is not known, so {held}: {trial.next_unknown}"
