@@ -239,7 +239,7 @@ class SampleJudge:
             checks = mark_crash_loops(checks, reading.starting, reading.seen, reading.at)
         others = mark_pods_and_resources_as_awaited(checks)
         checks += mark_ping_loss_as_clear_failure(reading.slow, others, reading.absent, self._view)
-        if not self._expectations.on_trial:
+        if not self._expectations.on_trial or CheckName.PROOF in self._expectations.passed:
             checks = mark_broken_network_as_clear(checks)
         refusals = find_refusals_of_missing_programs(checks, reading.seen.cni)
         sample = SampledChecks(at=reading.at, checks=checks, refusals=refusals)

@@ -104,6 +104,16 @@ def test_dead_network_of_a_running_node_has_its_verdict_after_two_minutes(
     assert does_work_fail(verdict) is (PingGroup.DNS not in shows.silent)
 
 
+def test_standing_loss_of_the_boot_does_not_delay_that_verdict(tmp_path):
+    node = learned(tmp_path, WITH_GPU)
+    node.boot(GOOD)
+    assert node.verify(NO_ROUTE).is_bearable
+    run_packages(node)
+    began = node.clock.seconds
+    verdict = node.verify(Moment(NO_ROUTE.node.with_sysctl("net.ipv4.ip_forward", "0")))
+    assert (does_work_fail(verdict), node.clock.seconds - began) == (True, 120)
+
+
 def test_of_two_nodes_only_the_one_without_its_route_fails(tmp_path):
     pings = (replace(PINGS[0], names=("b", DNS_PODS)),)
     pair = Moment(K3S.less("routes", "10.244.3.0/24 *"), pings=pings)
