@@ -8,6 +8,7 @@ from tests.unit.core.checks.cluster_views import (
     DNS,
     crashing,
     down,
+    left_over,
     pod,
     pulling,
     refused,
@@ -330,6 +331,12 @@ def test_route_to_the_only_peer_is_owed_while_that_is_up(after, dns_nodes, is_dn
     assert (bool(names_of_broken_items(checks)), stopped_checks(checks)) == (fails, set())
 
 
+@pytest.mark.parametrize("cluster", [Unknown("away"), replace(WELL.cluster, dns_service=None)])
+def test_only_peer_may_have_left_if_no_dns_pod_is_known(cluster):
+    checks = compare(ONE_PEER, replace(NO_PEER, cluster=cluster), on_trial=False)
+    assert not names_of_broken_items(checks)
+
+
 BY_NAME = with_pods(pod("kube-router"), WEB).with_agent(pod="")
 
 
@@ -411,6 +418,7 @@ def test_pings_stop_the_work_only_if_their_other_end_is_known_to_be_up(subject, 
         ((crashing(WEB),), True),
         ((ROUTER, replace(unready(ROUTER), is_shut_down=True)), True),
         ((unready(ROUTER), WEB), False),
+        ((left_over(WEB, "Error"), down(DB, "ContainerCreating")), False),
         ((ROUTER, without_sandbox(WEB), without_sandbox(DB, has_volumes=True)), False),
     ],
 )

@@ -48,7 +48,7 @@ class _PingGroupSpec(NamedTuple):
 
 _RULES: Final = {
     PingGroup.PODS: _PingGroupSpec("pods", "own pods", "no pod of this node answers a ping"),
-    # A single node may be down itself.
+    # A single node may be down itself, or broken.
     PingGroup.NODES: _PingGroupSpec(
         "nodes", "other nodes", "no pod network of another node answers", enough=2
     ),
