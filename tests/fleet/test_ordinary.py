@@ -35,7 +35,7 @@ def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 
 
-@pytest.mark.parametrize("seed", [354, 431, 1146, 810136, 1200432, 1200545])
+@pytest.mark.parametrize("seed", [354, 431, 1146, 810136, 1200432, 1200545, 1200599])
 def test_drawn_world_without_storage_keeps_all_laws(seed):
     assert OrdinaryWorld(draw_layout_without_storage(seed)).play().laws == []
 

@@ -290,7 +290,7 @@ class ApplicationComparisonReport(Entry):
 
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
-    """Each value is the digest of an application, followed by that of the update."""
+    """Each value is the digest of an application. A control adds that of the update."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

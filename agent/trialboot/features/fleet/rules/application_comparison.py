@@ -1,7 +1,7 @@
 """Compares the applications that fail under an update with how they fare without it.
 
 A node with the update lists the digests of its failing applications on the board. The nodes that
-have run the same revisions without the update, the control group, answer with a
+have run the same revisions without the update, the control group, answer with an
 `ApplicationComparisonReport`. So no node reads another's pods, and a healthy cluster writes
 nothing.
 
@@ -53,8 +53,9 @@ def compare_with_nodes_without_update(
     """Return an observation with what its failing applications say about the update.
 
     One that has worked without the update is blamed on it. If its failure has another possible
-    cause, it only keeps the node at risk. One that has never worked says nothing. With
-    `is_past_stale`, what only this node remembers is too old to blame the update.
+    cause, it only keeps the node at risk. So does one that has worked only on nodes that are no
+    control, and never here. One that has worked nowhere says nothing. With `is_past_stale`, what
+    only this node remembers is too old to blame the update.
     """
     if not seen.failing:
         return seen
@@ -74,7 +75,9 @@ def compare_with_nodes_without_update(
     # Their order must not depend on `broken`, or an answer would displace its own question.
     asked = sorted(seen.failing, key=lambda one: not (one.is_suspected or one in regressed))
     suspected = [one for one in asked if one.is_suspected and one.digest + update not in broken]
-    worse = [one for one in seen.failing if one in suspected or one in regressed]
+    unexplained = (e for e in asked if not (e.has_other_cause or e.digest + update in broken))
+    only_here = [one for one in unexplained if one.digest in worked]
+    worse = [one for one in seen.failing if one in (*suspected, *regressed, *only_here)]
     blamed = [
         one
         for one in (confirmed if is_past_stale else regressed)
@@ -152,11 +155,12 @@ def build_comparison_report(
     given_worked, given_broken = _collect_answers(board.with_entry(this.node, None))
     worked = sorted({key for key, works in results.items() if works} - given_worked)
     broken = sorted({key for key, works in results.items() if not works} - given_broken)
+    worked.sort(key=len, reverse=True)  # if room is short, the answers of a control come first
     report = ApplicationComparisonReport(
         node=this.node,
         at=next((e.at for e in board.reports_by(this.node) if is_comparison_report(e)), now),
         candidate=CONTROL,
-        worked=tuple(worked[:MAX_ANSWERS]),
+        worked=tuple(sorted(worked[:MAX_ANSWERS])),
         broken=tuple(broken[:MAX_ANSWERS]),
     )
     return report if worked or broken else None
@@ -168,12 +172,18 @@ def is_comparison_report(report: Entry) -> bool:
 
 
 def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[tuple[str, bool]]:
-    """Yield the key of each question that this node can answer, and whether it has worked."""
+    """Yield the key of each question that this node can answer, and whether it has worked.
+
+    A node that is no control only says that an application has worked, under a key without update.
+    """
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
             results = _list_results_without(board, this, report, now)
+            known = list_application_results(this.work.earlier)
+            known |= list_application_results(this.work.usual)
             update = _digest_update(report.candidate)
             yield from ((one + update, results[one]) for one in report.failing if one in results)
+            yield from ((e, True) for e in report.failing if e not in results and known.get(e))
 
 
 def _list_results_without(

@@ -274,3 +274,23 @@ def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed()
     assert (alone.unwell, alone.blamed) == (True, ())
     assert canary(ASKING, YES, now=later).blamed
     assert canary(SOAKING, past=WORKED, now=later).blamed, "a first soak may be late, or long"
+
+
+def test_application_that_works_only_on_other_updated_nodes_keeps_the_node_at_risk():
+    work = KnownWorkloads(fingerprint=CLAIM.fingerprint, usual=WORKED)
+    answer = build_comparison_report(board(ASKING), this_node(BLESSED, node="a", work=work), NOW)
+    found = canary(ASKING, answer)
+    assert (type(found), found.why, found.blamed) == (Proven, f"{FALL}d", ())
+    assert canary(found, answer, NO) == ASKING, "it fails without the update too"
+    had_passed = replace(BASELINE, passed=(DB,))
+    seen = check_workloads_during_soak(
+        view(*broken("d"), *apps("x"), gpus=2), had_passed, ignored=(), soak=1800, now=NOW
+    )
+    assert poll(this_node(BLESSED, observed=seen), ASKING, answer) == ASKING
+
+
+def test_answers_of_a_control_are_not_displaced_by_the_others():
+    usual = learn_usual_application_health(view(*apps([*map(str, range(200))])), NOW)
+    asking = replace(ASKING, failing=(DB, *(one.digest for one in usual.applications)))
+    this = this_node(BLESSED, node="a", work=replace(WORK, usual=usual))
+    assert YES.worked[0] in build_comparison_report(board(asking), this, NOW).worked
