@@ -11,7 +11,6 @@ from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import TrialbootError
 from trialboot.core.record_codec import stored_class_name
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
@@ -80,7 +79,7 @@ class Looks:
         return self._looks.last_answer
 
     @property
-    def refusal(self) -> FleetRefusal | None:
+    def refusal(self) -> str:
         return self._looks.refusal
 
     def pass_time(self) -> None:

@@ -3,7 +3,7 @@
 A command that only reads the state needs nothing else from the core.
 """
 
-from typing import Final, NamedTuple
+from typing import Final
 
 from trialboot.core.python_compat import TextEnum
 
@@ -115,13 +115,6 @@ class RebootRefusal(TextEnum):
     TURN = "turn"
     """A reboot is safe, but other nodes go first."""
     OTHER = "other"
-
-
-class FleetRefusal(NamedTuple):
-    """The fleet does not let this node try its candidate, or have the reboot that it wants."""
-
-    why: str
-    """It is shown, never compared."""
 
 
 class BoardAnswer(TextEnum):

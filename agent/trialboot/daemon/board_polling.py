@@ -15,7 +15,6 @@ from trialboot.core.rollout.armed_update import (
     has_fleet_answer_for_candidate,
 )
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
@@ -198,8 +197,8 @@ class FleetPollScheduler:
             self._recall(make_recall_event(recall, self._host.timestamp()))
 
     @property
-    def refusal(self) -> FleetRefusal | None:
-        """Why a reboot would not try the armed candidate; None if it would, or none is armed."""
+    def refusal(self) -> str:
+        """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
         needs_answer = self.is_member or self.needs_fleetlock_slot
         return find_fleet_refusal(self._present()[0].trial, self.last_answer, seen=needs_answer)
 

@@ -4,7 +4,6 @@ from contextlib import suppress
 from dataclasses import replace
 
 from trialboot.core.errors import StoreError
-from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.pending_update import track_pending_update
 from trialboot.core.trial.state import Trial
@@ -21,9 +20,7 @@ class PendingUpdateTracker:
         self._clock = ClockTrustTracker(host)
         self.behind = self._stored = duration_and_counter_records.load_pending_update(host)
 
-    def update(
-        self, trial: Trial, next_boot: NextBoot, no_permission: FleetRefusal | None
-    ) -> bool:
+    def update(self, trial: Trial, next_boot: NextBoot, no_permission: str) -> bool:
         """Bring `behind` up to date; return whether the stored record has changed."""
         is_ahead = self.behind is not None and self.behind.since > next_boot.taken_at
         self.behind = behind = track_pending_update(

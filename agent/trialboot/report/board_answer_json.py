@@ -48,7 +48,7 @@ def fleet_answer_to_json(
         "trying_since": _start_of_wait_for_other_nodes(asked),
         "entries": [_board_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
         "mistakes": list(asked.mistakes),
-        "return_waits": turn.why if turn and not turn.is_granted else "",
+        "return_waits": turn.refusal if turn else "",
         "must_reserve": asked.must_reserve
         and (asked.control_plane or asked.has_replicas or not is_exempt),
         "reserved_at": asked.reserved_at or None,

@@ -60,8 +60,8 @@ _TOLD_ABOVE: Final = {
     "recalled": "the update is recalled",
 }
 """The reasons for being behind whose details have rows of their own."""
-_OTHERS_FIRST: Final = frozenset({"control_plane", "board_away", "storage", "packages"})
-"""The holds of a reboot that no other line tells of."""
+_OTHERS_FIRST: Final = ("broken_nodes", "control_plane", "board_away", "storage", "packages")
+"""The holds of a reboot that no other row tells of."""
 _CHECK_LINES: Final = 13
 """The lines that a console of 24 has left for the checks of a trial."""
 
@@ -74,7 +74,7 @@ def build_status_screen(
     # A running trial leaves the room to its checks.
     live = None if state["verdict"] or state["phase"] in AT_REST else progress
     is_full = verbose or live is None
-    holds = state["may_reboot"]["holds"]
+    holds = [why for name, why in state["may_reboot"]["holds"].items() if name in _OTHERS_FIRST]
     waits = state["fleet"]["package_waits"] if state["fleet"] else []
     rows = [
         *_boot_set_rows(state, verbose=verbose),
@@ -86,7 +86,7 @@ def build_status_screen(
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
-        *labeled_rows("no reboot", [why for name, why in holds.items() if name in _OTHERS_FIRST]),
+        *labeled_rows("no reboot", [why for why in holds if why != situation.text]),
         *labeled_rows("no upgrade", [x["why"] for x in waits if x["what"] == "upgrade"]),
         *labeled_rows("drain", [*map(describe_blocker, read_blockers(state))]),
         *(_mode_and_protection_rows(state, verbose=verbose) if is_full else ()),

@@ -17,7 +17,6 @@ from tests.unit.core.trial.samples import (
     judged,
 )
 from tests.unit.daemon.rig import Rig, next_boot_of
-from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.core.trial.state import Trial
@@ -45,11 +44,9 @@ def test_final_failure_has_no_pause(start) -> None:
 
 def test_behind_clock_survives_restarts_and_ignores_rewording(start) -> None:
     host = start(WAITING).host
-    assert PendingUpdateTracker(host).update(WAITING, UPDATED, FleetRefusal("wait"))
+    assert PendingUpdateTracker(host).update(WAITING, UPDATED, "wait")
     clock = PendingUpdateTracker(host)
-    assert not clock.update(
-        WAITING, replace(UPDATED, taken_at="2026-02-01T00:00:00Z"), FleetRefusal("soon")
-    )
+    assert not clock.update(WAITING, replace(UPDATED, taken_at="2026-02-01T00:00:00Z"), "soon")
     assert (duration_and_counter_records.load_pending_update(host), clock.behind) == (
         BEHIND,
         replace(BEHIND, why="soon"),
@@ -62,10 +59,10 @@ def test_behind_clock_runs_in_memory_until_it_can_be_stored(start) -> None:
     host = start(WAITING).host
     host.path(duration_and_counter_records.BEHIND).mkdir()
     clock = PendingUpdateTracker(host)
-    assert (clock.update(WAITING, UPDATED, FleetRefusal("wait")), clock.behind) == (False, BEHIND)
+    assert (clock.update(WAITING, UPDATED, "wait"), clock.behind) == (False, BEHIND)
     host.path(duration_and_counter_records.BEHIND).rmdir()
     assert (
-        clock.update(WAITING, UPDATED, FleetRefusal("wait")),
+        clock.update(WAITING, UPDATED, "wait"),
         duration_and_counter_records.load_pending_update(host),
     ) == (
         True,

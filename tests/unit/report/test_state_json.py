@@ -88,18 +88,10 @@ def test_may_reboot_command_warns_of_reduced_protection_before_a_trial() -> None
     assert screen_frame.format_may_reboot_answer(weaker)[1:] == [
         "Protection is userspace-only: no panic= (and 1 more: trialboot doctor)."
     ]
-    assert (
-        screen_frame.format_may_reboot_answer(state(trial(Phase.STEADY), next_boot=unchanged()))[
-            1:
-        ]
-        == []
-    )
-    assert (
-        screen_frame.format_may_reboot_answer(
-            state(trial(Phase.ARMED), next_boot=None, against_reboot=())
-        )[1:]
-        == []
-    )
+    steady = state(trial(Phase.STEADY), next_boot=unchanged())
+    assert screen_frame.format_may_reboot_answer(steady)[1:] == []
+    unseen = state(trial(Phase.ARMED), next_boot=None, against_reboot=())
+    assert screen_frame.format_may_reboot_answer(unseen)[1:] == []
     unknown = next_boot(changes=Unknown("no menu"), sentence="It is not known.")
     assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=unknown))[0] == (
         "trialboot: It is not known."

@@ -7,7 +7,7 @@ from trialboot.core.rollout.board import (
     LastBoardAnswer,
     OneShotAwaitingTurn,
 )
-from trialboot.core.status_enums import FleetRefusal, Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
 from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
@@ -70,10 +70,8 @@ def candidate_if_armed(trial: Trial) -> BootSetWithEntry | None:
     return trial.candidate if trial.phase is Phase.ARMED else None
 
 
-def find_fleet_refusal(
-    trial: Trial, asked: LastBoardAnswer | None, *, seen: bool
-) -> FleetRefusal | None:
-    """Return why a reboot would not try the armed candidate; None if it would, or none is armed.
+def find_fleet_refusal(trial: Trial, asked: LastBoardAnswer | None, *, seen: bool) -> str:
+    """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
     `seen` means that this node has seen a board, so a missing answer counts as a refusal. For a
     node that wants a reboot without a trial, this is why it is not its turn.
@@ -82,15 +80,15 @@ def find_fleet_refusal(
         return _find_refusal_of_reboot(asked)
     candidate = candidate_if_armed(trial)
     if candidate is None or not seen or is_exempt_from_permission(trial):
-        return None
+        return ""
     if asked is None or not has_fleet_answer_for_candidate(candidate, asked):
-        return FleetRefusal("the board has not been asked yet whether it may be tried")
+        return "the board has not been asked yet whether it may be tried"
     return asked.permission.refusal
 
 
-def _find_refusal_of_reboot(asked: LastBoardAnswer | None) -> FleetRefusal | None:
+def _find_refusal_of_reboot(asked: LastBoardAnswer | None) -> str:
     if asked is None or asked.return_turn is None:
-        return FleetRefusal("the board has not been asked yet whose turn it is to reboot")
+        return "the board has not been asked yet whose turn it is to reboot"
     return asked.return_turn.refusal
 
 

@@ -14,7 +14,7 @@ from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.board_entries import Entry, Soaking
-from trialboot.core.status_enums import BoardAnswer, FleetRefusal
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.update_on_board import BoardUpdate as BoardUpdate  # noqa: PLC0414  one place for all types
 
@@ -150,9 +150,9 @@ class Permission:
         return self.answer in {BoardAnswer.GO, BoardAnswer.OFF}
 
     @property
-    def refusal(self) -> FleetRefusal | None:
-        """The answer as a refusal; None if it is granted."""
-        return None if self.is_granted else FleetRefusal(self.why)
+    def refusal(self) -> str:
+        """Why it is not granted; empty only if it is."""
+        return "" if self.is_granted else self.why or "no reason is known"
 
 
 # --- what this node remembers -------------------------------------------------------------------

@@ -22,7 +22,6 @@ from trialboot.core.status_enums import (
     BoardAnswer,
     ChangeArea,
     ChangeRisk,
-    FleetRefusal,
     Outcome,
     Phase,
 )
@@ -74,8 +73,8 @@ class RebootFacts:
     """The drain of this node in this boot."""
 
     @property
-    def no_permission(self) -> FleetRefusal | None:
-        """Why the fleet makes the candidate or the wanted reboot wait; None if it does not."""
+    def no_permission(self) -> str:
+        """Why the fleet makes the candidate or the wanted reboot wait; empty if it does not."""
         return find_fleet_refusal(self.trial, self.asked, seen=self.is_member or self.needs_slot)
 
     @property
@@ -101,7 +100,7 @@ def list_reboot_holds(facts: RebootFacts) -> tuple[WaitReason, ...]:
             *_verdict_obstacles(trial),
             *(_unprotected_boot_obstacles(trial, next_boot) if is_armed else ()),
             *_next_boot_obstacles(facts),
-            *((WaitReason(WaitKind.TURN, refusal.why),) if trial.wants_reboot and refusal else ()),
+            *((WaitReason(WaitKind.TURN, refusal),) if trial.wants_reboot and refusal else ()),
             *(list_cluster_holds(trial, facts.asked, is_armed=is_armed) if facts.asked else ()),
             *_drain_obstacles(facts),
         )

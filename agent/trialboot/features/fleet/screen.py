@@ -25,7 +25,7 @@ def render_fleet_screen(state: StateJson, age: str, lock: str = "") -> list[Bloc
         ]
     is_armed, change = state["phase"] == Phase.ARMED, format_change(fleet["changes"])
     rows = (
-        ("change" if is_armed else "tried last", change),
+        ("update" if is_armed else "tried last", change),
         ("next boot", _describe_next_boot(state) if is_armed else ""),
         (
             "budget",

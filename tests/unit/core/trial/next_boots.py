@@ -44,7 +44,7 @@ def describe_reboot_obstacles(trial, next_boot, *, armed=False, no_permission=No
     if no_permission:
         facts |= {
             "is_member": True,
-            "asked": refusing(trial, no_permission.why, facts.get("asked")),
+            "asked": refusing(trial, no_permission, facts.get("asked")),
         }
     mode = "armed" if armed else "observe"
     holds = list_reboot_holds(

@@ -29,7 +29,7 @@ from tests.unit.core.trial.samples import (
 from trialboot.config import parse_config
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
-from trialboot.core.status_enums import BoardAnswer, FleetRefusal, KnownGoodComparison
+from trialboot.core.status_enums import BoardAnswer, KnownGoodComparison
 from trialboot.core.trial.checks_of_this_boot import (
     EVERY_CHECK,
     find_latest_time_of_suspect_packages,
@@ -246,10 +246,8 @@ def obstacles(trial, next_boot=NEXT_BOOT, **more):
 
 
 def test_broken_node_may_reboot_for_its_fix():
-    assert obstacles(WAITING, no_permission=FleetRefusal("n2 goes first"))
-    assert (
-        obstacles(replace(WAITING, broken="x"), no_permission=FleetRefusal("n2 goes first")) == ()
-    )
+    assert obstacles(WAITING, no_permission="n2 goes first")
+    assert obstacles(replace(WAITING, broken="x"), no_permission="n2 goes first") == ()
     assert obstacles(STRANDED)
     assert obstacles(replace(STRANDED, broken="x")) == ()
     assert obstacles(replace(STRANDED, broken="x", running=NEW))
@@ -260,8 +258,8 @@ def test_broken_peers_are_one_reason_against_a_reboot():
     full = LastBoardAnswer(at="", permission=Permission(answer=BoardAnswer.GO, why=""))
     full = replace(full, reboot_waits="full")
     assert obstacles(WAITING, asked=full) == ("full",)
-    assert obstacles(WAITING, no_permission=FleetRefusal("full"), asked=full) == ("full",)
-    other = FleetRefusal("paused")
+    assert obstacles(WAITING, no_permission="full", asked=full) == ("full",)
+    other = "paused"
     assert obstacles(WAITING, no_permission=other, asked=full) == ("paused", "full")
 
 

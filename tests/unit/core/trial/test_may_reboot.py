@@ -16,7 +16,6 @@ from trialboot.core.status_enums import (
     NOT_LOOKED_AT,
     ChangeArea,
     ChangeRisk,
-    FleetRefusal,
     Outcome,
     Phase,
 )
@@ -125,14 +124,14 @@ FIRST = "worker-1 tries it first"
 @pytest.mark.parametrize(
     ("made", "no_permission", "why"),
     [
-        (flat_trial(phase=Phase.ARMED, candidate=NEW), FleetRefusal(FIRST), FIRST),
+        (flat_trial(phase=Phase.ARMED, candidate=NEW), FIRST, FIRST),
         (Trial(hold=Hold(at="", why="holidays")), None, "the operator holds it (holidays)"),
         (Trial(refused=REFUSED), None, "a pre-check refuses 6.1-new"),
         (FAILED, None, "6.1-new has failed here and is not booted again"),
     ],
 )
 def test_held_back_change_gives_exactly_one_reboot_obstacle(
-    made: Trial, no_permission: FleetRefusal | None, why: str
+    made: Trial, no_permission: str, why: str
 ) -> None:
     pinned = flat_replace(made, pinned=True, known_good=GOOD.boot_set)
     lacking = replace(NEXT_BOOT, wanted=LACKING, changes=(ELSEWHERE,))
@@ -170,7 +169,7 @@ CHANGED = replace(NEXT_BOOT, changes=(NOTED,))
 def test_option_without_change_allows_reboot_only_for_held_or_failed_change(
     trial: Trial, next_boot: NextBoot, *, is_waived: bool
 ) -> None:
-    waits = FleetRefusal(FIRST) if trial.phase is Phase.ARMED else None
+    waits = FIRST if trial.phase is Phase.ARMED else None
     (why,) = reasons(trial, next_boot, no_permission=waits)
     found = reasons(trial, next_boot, no_permission=waits, without_change=True)
     assert found == (() if is_waived else (why,))

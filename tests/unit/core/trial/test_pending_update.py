@@ -24,7 +24,6 @@ from tests.unit.core.trial.samples import (
     WAITING,
     condemned,
 )
-from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.trial.queries.pending_update import (
     PendingUpdate,
     PendingUpdateReason,
@@ -79,9 +78,7 @@ def test_newer_update_or_reason_keeps_the_clock(
     trial: Trial, reason: PendingUpdateReason, why: str
 ) -> None:
     next_boot = replace(NEXT_BOOT, running=trial.running)
-    behind = track_pending_update(
-        OLDER, trial, next_boot, no_permission=FleetRefusal("not its turn")
-    )
+    behind = track_pending_update(OLDER, trial, next_boot, no_permission="not its turn")
     assert behind == PendingUpdate(since=OLDER.since, release="6.1-new", reason=reason, why=why)
 
 

@@ -21,7 +21,7 @@ from tests.unit.core.trial.samples import (
     condemned,
 )
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea, FleetRefusal
+from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea
 from trialboot.core.trial.queries.next_reboot import (
     why_change_held_back,
     will_next_boot_set_differ,
@@ -123,15 +123,13 @@ def test_next_boot_is_unknown_without_next_boot_or_wanted_boot_set() -> None:
 
 def test_armed_candidate_without_permission_is_held_back() -> None:
     first = "worker-1 tries it first"
-    assert why_change_held_back(WAITING, NEXT_BOOT, no_permission=FleetRefusal(first)) == first
-    assert (
-        will_next_boot_set_differ(WAITING, NEXT_BOOT, no_permission=FleetRefusal(first)) is False
-    )
+    assert why_change_held_back(WAITING, NEXT_BOOT, no_permission=first) == first
+    assert will_next_boot_set_differ(WAITING, NEXT_BOOT, no_permission=first) is False
     newer = replace(NEXT_BOOT, wanted=OTHER)
-    told = why_change_held_back(WAITING, newer, no_permission=FleetRefusal(first))
+    told = why_change_held_back(WAITING, newer, no_permission=first)
     assert told == "it is not armed yet", "the answer is about what was armed before"
     picked = replace(WAITING, running=OTHER)
-    assert will_next_boot_set_differ(picked, NEXT_BOOT, no_permission=FleetRefusal(first)) is True
+    assert will_next_boot_set_differ(picked, NEXT_BOOT, no_permission=first) is True
 
 
 def test_new_change_is_held_back_until_known_good_is_sound_after_rollback() -> None:

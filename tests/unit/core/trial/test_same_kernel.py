@@ -26,7 +26,7 @@ from tests.unit.core.trial.samples import (
     seen,
     with_other_firmware,
 )
-from trialboot.core.status_enums import KNOWN_GOOD, FleetRefusal, Phase
+from trialboot.core.status_enums import KNOWN_GOOD, Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.queries.next_reboot import (
@@ -120,10 +120,7 @@ def test_inconclusive_failure_about_a_kernel_does_not_use_up_the_trials_of_its_n
 )
 def test_other_firmware_is_held_back_for_a_reason_of_its_own(trial, wanted, why):
     next_boot = replace(NEXT_BOOT, wanted=wanted, next_entry=KNOWN_GOOD)
-    assert (
-        why_change_held_back(trial, next_boot, no_permission=FleetRefusal("wait"), is_current=True)
-        == why
-    )
+    assert why_change_held_back(trial, next_boot, no_permission="wait", is_current=True) == why
 
 
 def test_reboot_out_of_a_trial_of_firmware_changes_what_runs():

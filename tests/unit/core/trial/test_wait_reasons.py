@@ -19,7 +19,7 @@ from tests.unit.core.trial.samples import (
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS, classify_reasons_against_reboot
-from trialboot.core.status_enums import FleetRefusal, RebootRefusal
+from trialboot.core.status_enums import RebootRefusal
 from trialboot.core.trial.queries.next_reboot import find_held_back_reason, why_change_held_back
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason, track_pending_update
 from trialboot.core.trial.queries.wait_reasons import (
@@ -116,7 +116,7 @@ def test_each_kind_has_a_sentence(kind):
 
 def test_armed_candidate_waits_for_the_fleet_even_if_the_next_boot_is_unknown():
     next_boot = replace(NEXT_BOOT, wanted=Unknown("no menu"))
-    reason = find_held_back_reason(WAITING, next_boot, no_permission=FleetRefusal("b goes first"))
+    reason = find_held_back_reason(WAITING, next_boot, no_permission="b goes first")
     assert reason == WaitReason(WaitKind.FLEET, "b goes first")
 
 

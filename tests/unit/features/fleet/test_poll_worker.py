@@ -100,7 +100,7 @@ def test_node_needs_no_permission_if_board_rbac_was_never_applied(
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
     membership = fleet_records.load_fleet_membership(host)
     assert (membership.seen, membership.looked_at) == (False, asked(host).at)
-    assert read_fleet_refusal(host, WAITING) is None
+    assert read_fleet_refusal(host, WAITING) == ""
 
 
 def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
@@ -144,14 +144,14 @@ def test_unreachable_api_server_denies_permission_once_board_was_seen(
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert read_fleet_refusal(host, WAITING) is None
+    assert read_fleet_refusal(host, WAITING) == ""
     server.accept_connections()
     poll_worker.work(host)
     looked_at = fleet_records.load_fleet_membership(host).looked_at
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert "did not answer" in read_fleet_refusal(host, WAITING).why
+    assert "did not answer" in read_fleet_refusal(host, WAITING)
     assert fleet_records.load_fleet_membership(host).looked_at == looked_at
 
 
@@ -163,7 +163,7 @@ def test_lost_read_access_denies_permission_and_raises_error(
     with pytest.raises(RefusedError, match="no right to read"):
         poll_worker.work(host)
     assert fleet_records.load_fleet_membership(host).seen
-    assert "no right to read" in read_fleet_refusal(host, WAITING).why
+    assert "no right to read" in read_fleet_refusal(host, WAITING)
 
 
 def test_disabling_node_integration_ends_membership_without_requests(
@@ -209,7 +209,7 @@ def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_ent
     server.add_node("worker-1")
     poll_worker.work(host)
     assert sent(server) == ["GET", "GET"]
-    assert read_fleet_refusal(host, WAITING).why.startswith("worker-1 is not reporting")
+    assert read_fleet_refusal(host, WAITING).startswith("worker-1 is not reporting")
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 
@@ -220,7 +220,7 @@ def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
         replace(NEXT_BOOT, wanted=trials.OTHER, parts=NEW.parts),
     )
     poll_worker.work(host)
-    assert "was not read since it was armed" in read_fleet_refusal(host, WAITING).why
+    assert "was not read since it was armed" in read_fleet_refusal(host, WAITING)
 
 
 @pytest.mark.parametrize(

@@ -157,7 +157,7 @@ def test_disabled_node_integration_prevents_polling(desk: FleetDesk) -> None:
     desk.config = Config(node=NodeConfig(enabled=False))
     desk.arms()
     assert desk.later(3 * DAY) == []
-    assert desk.fleet.refusal is None
+    assert desk.fleet.refusal == ""
 
 
 def test_disabling_node_integration_triggers_one_final_poll(desk: FleetDesk) -> None:
@@ -210,7 +210,7 @@ def test_fleetlock_slot_is_released_once_per_boot(desk: FleetDesk) -> None:
     desk.decision = Decision(trial=BLESSED)
     assert desk.later(3 * DAY) == [10]
     desk.arms()
-    assert (desk.fleet.last_answer, desk.fleet.refusal) == (None, None)
+    assert (desk.fleet.last_answer, desk.fleet.refusal) == (None, "")
 
 
 def test_overdue_candidate_waits_until_fleetlock_server_grants_slot(
@@ -218,13 +218,13 @@ def test_overdue_candidate_waits_until_fleetlock_server_grants_slot(
 ) -> None:
     desk.config = Config(fleet=FleetConfig(lock="http://127.0.0.1:1"))
     desk.decision = Decision(trial=flat_replace(trials.WAITING, armed_at=at(0)))
-    assert "has not been asked yet" in desk.fleet.refusal.why
+    assert "has not been asked yet" in desk.fleet.refusal
     assert desk.later(20) == [10]
-    assert desk.fleet.refusal.why == NO.permission.why
+    assert desk.fleet.refusal == NO.permission.why
     desk.permission = GO.permission
     desk.fleet.due.mark()  # as may-reboot does
     assert desk.later(20) == [10]
-    assert desk.fleet.refusal is None
+    assert desk.fleet.refusal == ""
     assert desk.later(DAY) == []
 
 
@@ -235,10 +235,10 @@ def test_denial_reason_is_exposed_until_permission_is_given(desk: FleetDesk) -> 
     assert desk.fleet.last_answer is None
     desk.arms()
     desk.later(20)
-    assert desk.fleet.refusal.why == "worker-1 tries it first"
+    assert desk.fleet.refusal == "worker-1 tries it first"
     desk.permission = GO.permission
     desk.later(SOON)
-    assert desk.fleet.refusal is None
+    assert desk.fleet.refusal == ""
 
 
 def test_node_sets_reboot_required_flag_only_while_it_has_its_turn(desk: FleetDesk) -> None:

@@ -8,7 +8,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.status_enums import KNOWN_GOOD, FleetRefusal, Phase
+from trialboot.core.status_enums import KNOWN_GOOD, Phase
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.wait_reasons import (
     WaitKind,
@@ -24,15 +24,11 @@ _NOT_ARMED: Final = WaitReason(WaitKind.NOT_ARMED)
 
 
 def find_held_back_reason(
-    trial: Trial,
-    next_boot: NextBoot | None,
-    *,
-    no_permission: FleetRefusal | None = None,
-    is_current: bool = False,
+    trial: Trial, next_boot: NextBoot | None, *, no_permission: str = "", is_current: bool = False
 ) -> WaitReason | None:
     """Return why the next boot is the known-good instead of the wanted boot set; or None.
 
-    `no_permission` is why the fleet makes an armed candidate wait; None if it may be tried.
+    `no_permission` is why the fleet makes an armed candidate wait; empty if it may be tried.
     `is_current` says that the next-boot summary is up to date, so its change should have been
     armed by now.
     """
@@ -54,11 +50,7 @@ def find_held_back_reason(
 
 
 def why_change_held_back(
-    trial: Trial,
-    next_boot: NextBoot | None,
-    *,
-    no_permission: FleetRefusal | None = None,
-    is_current: bool = False,
+    trial: Trial, next_boot: NextBoot | None, *, no_permission: str = "", is_current: bool = False
 ) -> str:
     """Return the result of `find_held_back_reason` as a sentence; empty without one."""
     reason = find_held_back_reason(
@@ -108,11 +100,7 @@ def _is_arming_overdue(trial: Trial, next_boot: NextBoot, good: BootSet) -> bool
 
 
 def will_next_boot_set_differ(
-    trial: Trial,
-    next_boot: NextBoot | None,
-    *,
-    no_permission: FleetRefusal | None = None,
-    is_current: bool = False,
+    trial: Trial, next_boot: NextBoot | None, *, no_permission: str = "", is_current: bool = False
 ) -> bool | None:
     """Return whether the next boot loads a different boot set than this one; None if not known."""
     if next_boot is None:

@@ -6,7 +6,6 @@ from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.status_enums import FleetRefusal
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.wait_reasons import WaitKind, list_reasons_why_update_waits
@@ -74,7 +73,7 @@ def track_pending_update(
     trial: Trial,
     next_boot: NextBoot,
     *,
-    no_permission: FleetRefusal | None = None,
+    no_permission: str = "",
     clock_is_right: bool = True,
 ) -> PendingUpdate | None:
     """Return the record after a snapshot or a decision; None if the node is up to date."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.status_enums import FleetRefusal, Phase
+from trialboot.core.status_enums import Phase
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.state_types import BootSetWithEntry, Failure, Hold
@@ -84,7 +84,7 @@ def sort_wait_reasons(reasons: Iterable[WaitReason]) -> tuple[WaitReason, ...]:
 
 
 def list_reasons_why_update_waits(
-    trial: Trial, wanted: BootSetWithEntry | Unknown, no_permission: FleetRefusal | None = None
+    trial: Trial, wanted: BootSetWithEntry | Unknown, no_permission: str = ""
 ) -> tuple[WaitReason, ...]:
     """Return what keeps a node from its update, starting with what must end first.
 
@@ -94,7 +94,7 @@ def list_reasons_why_update_waits(
     if trial.pinned:
         # A reboot tries an armed candidate, even if the next snapshot is going to disarm it.
         reasons += () if trial.phase is Phase.ARMED else _list_own_waits(trial, wanted)
-        reasons += [WaitReason(WaitKind.FLEET, no_permission.why)] if no_permission else []
+        reasons += [WaitReason(WaitKind.FLEET, no_permission)] if no_permission else []
     return sort_wait_reasons(reasons)
 
 

@@ -128,7 +128,7 @@ def decide_entry_and_permission(
     package = find_wait_of_reboot(board, this, now)
     why = storage or (package.why if package else "")
     if why:  # it asks for nothing, because the node that it waits for may need the turn
-        this = replace(this, must_call=False, leaves=False, reserved=NEVER, is_undrainable=True)
+        this = replace(this, must_call=False, reserved=NEVER, is_undrainable=True)
     result = _decide_candidate_permission(board, this, now)
     turn, report = decide_non_trial_reboot_permission(
         _with_own_failures(board, this, result.entry),
@@ -227,16 +227,16 @@ def _with_quorum_turn(
     result: PollDecision, board: Board, this: OwnNodeFacts, now: Timestamp
 ) -> PollDecision:
     """Add the control plane's turn to the entry of a node that takes or keeps it."""
-    why = why_control_plane_node_must_wait(board, this.node)
+    result = replace(result, quorum_waits=why_control_plane_node_must_wait(board, this.node))
     returns = result.return_turn is not None and result.return_turn.is_granted
     is_due = ((result.calls or returns) and not this.is_undrainable) or bool(this.reserved)
     turn = (
         new_control_plane_turn(this.node, this.trial, now)
-        if this.leaves and not why
+        if this.leaves and not any(list_cluster_holds(this.trial, result))
         else keep_control_plane_turn(board, this.node, this.trial, now, is_due=is_due)
     )
     entry = _with_report_replaced(result.entry, turn, is_control_plane_turn)
-    return replace(result, entry=entry, quorum_waits=why)
+    return replace(result, entry=entry)
 
 
 def _decide_candidate_permission(board: Board, this: OwnNodeFacts, now: Timestamp) -> PollDecision:

@@ -19,7 +19,7 @@ from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.rollout.package_results import MAX_VERSIONS, PackageFacts
 from trialboot.core.safe_text import shorten_text
 from trialboot.core.secret_masking import mask_json
-from trialboot.core.status_enums import FleetRefusal, Phase, phase_display_name, short_fingerprint
+from trialboot.core.status_enums import Phase, phase_display_name, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -135,8 +135,7 @@ def build_node_summary(
     if trial.phase not in AT_REST:
         return summary
     is_exempt = is_exempt_from_permission(trial)
-    refusal = FleetRefusal(in_vain) if in_vain and not is_exempt else None
-    held = why_change_held_back(trial, next_boot, no_permission=refusal)
+    held = why_change_held_back(trial, next_boot, no_permission="" if is_exempt else in_vain)
     # The plugin adds the holds that follow from the board alone, which would be outdated here.
     holds = list_reboot_holds(
         RebootFacts(at=NEVER, mode="armed", trial=trial, next_boot=next_boot)

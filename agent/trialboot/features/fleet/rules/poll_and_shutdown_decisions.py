@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 
 from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
 from trialboot.core.rollout.board_entries import Entry, Passed
@@ -175,9 +176,7 @@ def decide_poll(
         this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
         found = decide_entry_and_permission(board, this, now=now)
     settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
-    is_free = this.is_control_plane and not (
-        found.quorum_waits or found.storage_waits or found.package_wait
-    )
+    is_free = this.is_control_plane and not any(list_cluster_holds(trial, found))
     has_turn = renews and (is_free or found.reserved_at)
     recall = (
         find_recall_of_known_good(board.rules, trial, this.claim)
@@ -185,24 +184,19 @@ def decide_poll(
         or why_bad_soak_rolls_back(settled, this.node, trial, now, second_trial=this.second_trial)
         or why_idle_node_rolls_back_too(settled, this.node, trial, this.observed, now)
     )
-    asked = LastBoardAnswer(
+    asked = replace(
+        convert_dataclass(found, LastBoardAnswer),
         at=clock,
-        permission=found.permission,
         fingerprint=armed.boot_set.fingerprint if armed else None,
         candidate=subject,
         entries=reports_for_change_parts(settled, subject.parts) if subject else (),
         soak=board.rules.soak,
         mistakes=board.unread,
         recall=recall,
-        return_turn=found.return_turn,
         reserved_at=clock if has_turn else this.reserved,
         control_plane=bool(this.is_control_plane),
-        quorum_waits=found.quorum_waits,
-        reboot_waits=found.reboot_waits,
-        storage_waits=found.storage_waits,
         storage_unknown=this.volumes.why if isinstance(this.volumes, Unknown) else "",
         has_replicas=this.has_replicas,
-        package_wait=found.package_wait,
         upgrade_wait=upgrade_wait,
         upgrade_asked_at=packages.request.at if packages.request else NEVER,
     )

@@ -22,7 +22,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.rollout.board import Board, BoardSettings, LastBoardAnswer, Permission
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.status_enums import BoardAnswer, BoardReportKind, FleetRefusal
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_poll import (
@@ -226,7 +226,7 @@ NOT_YET = "the board has not been asked yet whether it may be tried"
 def test_armed_candidate_needs_explicit_permission_once_board_was_seen(
     trial: Trial, asked: LastBoardAnswer | None, *, seen: bool, why: str
 ) -> None:
-    assert find_fleet_refusal(trial, asked, seen=seen) == (FleetRefusal(why) if why else None)
+    assert find_fleet_refusal(trial, asked, seen=seen) == why
 
 
 @pytest.mark.parametrize(

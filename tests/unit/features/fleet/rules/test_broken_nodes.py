@@ -24,7 +24,7 @@ from trialboot.core.rollout.board_entries import (
     Failed,
     Rebooting,
 )
-from trialboot.core.status_enums import BoardAnswer, BoardReportKind, FleetRefusal
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_poll import (
@@ -147,8 +147,7 @@ def test_poll_holds_only_the_voluntary_reboots_of_healthy_nodes(node, why):
 def test_broken_nodes_hold_a_trial_and_a_rollback_with_the_same_words():
     trial = decide_entry_and_permission(FULL, this(WAITING, wanted=NEW), now=at(20))
     rollback = decide_entry_and_permission(FULL, this(RECALLED), now=at(20))
-    expected = FleetRefusal(WHY)
-    assert (trial.permission.refusal, rollback.return_turn.refusal) == (expected, expected)
+    assert (trial.permission.refusal, rollback.return_turn.refusal) == (WHY, WHY)
 
 
 def test_nodes_are_listed_only_if_one_may_be_broken():

@@ -133,7 +133,7 @@ def test_may_reboot_command_refuses_until_recalled_node_has_its_turn() -> None:
         RECALLED, NEXT_BOOT, package_run="", unfinished=False, stale=False, no_permission=why
     )
     assert "a is to be rebooted first" in reasons
-    assert "not been asked" in find_fleet_refusal(RECALLED, None, seen=True).why
+    assert "not been asked" in find_fleet_refusal(RECALLED, None, seen=True)
     assert not find_fleet_refusal(RECALLED, asked_of(poll("b")), seen=True)
     assert not find_fleet_refusal(RECALLED, None, seen=False)
 
