@@ -420,6 +420,22 @@ groups:
             other metrics of this node are stale. Its network is not judged, and a trial cannot end.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootdaemondead
 
+      # A package run that waits at a prompt is no error, but the node can never reboot.
+      - alert: TrialbootTrouble
+        expr: |
+          (trialboot_reboot_hold{hold=~"busy|drill"} == 1)
+          unless on (cluster, job, instance) trialboot_trouble > 0
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A package run or a drill does not end on {{ $labels.instance }}"
+          description: >-
+            For six hours {{ $labels.instance }} has not been allowed to reboot.
+            'trialboot may-reboot --no-reserve' on that node says what it waits for.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialboottrouble
+
       - alert: TrialbootTrouble
         expr: |
           (

@@ -34,7 +34,7 @@ REBOOT_HOLDS: Final = (
     RebootHold("half_installed", _UNSAFE, (Kind.HALF_INSTALLED,), "A package run has failed.",
         "finishing that run", "TrialbootPackageRunFailed", "nothing"),
     RebootHold("drill", _UNSAFE, (Kind.DRILL_RUNS, Kind.DRILL_WAITS), "A drill is under way.",
-        "its rollback", "TrialbootTrialOverdue", "`trialboot drill --call-off`"),
+        "its rollback", "TrialbootTrouble", "`trialboot drill --call-off`"),
     RebootHold("trial", _UNSAFE, (Kind.TRIAL, Kind.ROLLBACK), "A trial or rollback is under way.",
         "its verdict", "TrialbootTrialOverdue", "`trialboot bless`"),
     RebootHold("stranded", _UNSAFE, (Kind.STRANDED, Kind.STRANDED_OFF_KNOWN_GOOD),
