@@ -99,6 +99,4 @@ def decide_if_kured_should_reboot(state: StateJson, *, is_requested: bool) -> St
     )
     if will_come or state["hold"] or not (is_requested and is_reboot_safe_but_not_a_trial(state)):
         return state
-    if fleet and not fleet["control_plane"]:  # there is no trial to reserve
-        state = {**state, "fleet": {**fleet, "must_reserve": False}}
     return with_reasons_against_reboot(state)

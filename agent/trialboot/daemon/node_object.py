@@ -11,6 +11,7 @@ from typing import Final
 
 from trialboot.core.drain_blockers import LOOK_LATER, LOOK_SOON
 from trialboot.core.errors import StoreError
+from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.desired_node_state import (
     DesiredNodeState,
@@ -97,9 +98,11 @@ class NodeReconciler:
         self.worker.due.mark()
 
     def update_labels_if_outdated(self, trial: Trial, next_boot: NextBoot | None) -> None:
-        """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
+        """Start the worker if the Node's labels or summary may be outdated."""
         change = next_boot and (next_boot.parts, next_boot.like)
-        present = (replace(trial, judged=None, passed=(), story=()), change)
+        facts = RebootFacts(at=NEVER, mode="armed", trial=trial, next_boot=next_boot)
+        holds = list_reboot_holds(facts) if trial.candidate else ()
+        present = (replace(trial, judged=None, passed=(), story=()), change, holds)
         if present != self._labelled:
             self.update_labels()
         self._labelled = present

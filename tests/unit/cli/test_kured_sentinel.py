@@ -57,7 +57,6 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
         asked = LastBoardAnswer(
             at=shell.host.timestamp(),
             permission=Permission(answer=answer, why="no"),
-            must_reserve=True,
         )
         armed = trial(Phase.ARMED, candidate=NEW)
         shell.daemon = state(armed, asked=asked, no_permission="no", against_reboot=("no",))

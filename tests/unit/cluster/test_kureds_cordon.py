@@ -159,3 +159,18 @@ def test_cordon_is_attributed_to_kured_only_without_another_owner(managers, sinc
     entries = [{"manager": name, "time": LONG_AGO, "fieldsV1": owned} for name in managers]
     other = {"manager": "kubelet", "time": LONG_AGO, "fieldsV1": {"f:status": {}}}
     assert find_start_of_kured_cordon({"metadata": {"managedFields": [other, *entries]}}) == since
+
+
+@pytest.mark.parametrize("half", [{"mode": "observe"}, {"pinned": False}])
+def test_node_that_is_being_armed_or_disarmed_holds_kured(host, half) -> None:
+    assert wait(host, {**UNJUDGED, **half}, PROVEN) == ["Status", "Status"]
+
+
+@pytest.mark.parametrize("shown", [state("armed", "sound"), {**PROVEN, "running": None}])
+def test_kured_starts_beside_a_waiting_update_or_an_unidentified_boot(host, shown) -> None:
+    assert wait(host, shown) == ["Status"]
+
+
+def test_stranded_node_holds_kured_although_it_may_reboot_for_its_fix(host, capsys) -> None:
+    wait(host, {**state("stranded", "worse"), "meaning": "it needs a human"}, PROVEN)
+    assert "waiting: it needs a human" in capsys.readouterr().err

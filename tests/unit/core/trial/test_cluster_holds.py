@@ -89,3 +89,8 @@ def test_hold_of_the_cluster_also_keeps_back_a_reboot_for_libc(waits):
     """kured would reboot for it if only the update were held back."""
     found = list_cluster_holds(STEADY, replace(GO, **waits))
     assert classify_reasons_against_reboot(found) is RebootRefusal.TURN
+
+
+def test_refusal_without_a_reason_still_holds():
+    silent = replace(GO, permission=Permission(answer=BoardAnswer.WAIT, why=""))
+    assert holds(WAITING, asked=silent) == [("rollout", "no reason is known")]

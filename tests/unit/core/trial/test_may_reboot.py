@@ -169,7 +169,7 @@ CHANGED = replace(NEXT_BOOT, changes=(NOTED,))
 def test_option_without_change_allows_reboot_only_for_held_or_failed_change(
     trial: Trial, next_boot: NextBoot, *, is_waived: bool
 ) -> None:
-    waits = FIRST if trial.phase is Phase.ARMED else None
+    waits = FIRST if trial.phase is Phase.ARMED else ""
     (why,) = reasons(trial, next_boot, no_permission=waits)
     found = reasons(trial, next_boot, no_permission=waits, without_change=True)
     assert found == (() if is_waived else (why,))

@@ -232,7 +232,7 @@ def _with_quorum_turn(
     is_due = ((result.calls or returns) and not this.is_undrainable) or bool(this.reserved)
     turn = (
         new_control_plane_turn(this.node, this.trial, now)
-        if this.leaves and not any(list_cluster_holds(this.trial, result))
+        if this.leaves and _may_reboot_follow(result, this.trial)
         else keep_control_plane_turn(board, this.node, this.trial, now, is_due=is_due)
     )
     entry = _with_report_replaced(result.entry, turn, is_control_plane_turn)

@@ -176,8 +176,6 @@ def decide_poll(
         this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
         found = decide_entry_and_permission(board, this, now=now)
     settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
-    is_free = this.is_control_plane and not any(list_cluster_holds(trial, found))
-    has_turn = renews and (is_free or found.reserved_at)
     recall = (
         find_recall_of_known_good(board.rules, trial, this.claim)
         or interrupted
@@ -193,7 +191,7 @@ def decide_poll(
         soak=board.rules.soak,
         mistakes=board.unread,
         recall=recall,
-        reserved_at=clock if has_turn else this.reserved,
+        reserved_at=clock if found.reserved_at else this.reserved,
         control_plane=bool(this.is_control_plane),
         storage_unknown=this.volumes.why if isinstance(this.volumes, Unknown) else "",
         has_replicas=this.has_replicas,

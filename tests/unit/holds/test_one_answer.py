@@ -14,7 +14,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from tests.unit.report.states import state
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
 from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
@@ -55,6 +55,8 @@ ANSWERS = st.builds(
     return_turn=PERMISSIONS,
     reboot_waits=st.sampled_from(["", "w1 is broken"]),
     quorum_waits=st.sampled_from(["", "s2 is away"]),
+    storage_waits=st.sampled_from(["", "", "the last replica"]),
+    package_wait=st.sampled_from([None, None, PackageWait("it has failed", "systemd")]),
 )
 RARELY = st.sampled_from([False, False, False, True])
 FACTS = st.fixed_dictionaries(
@@ -98,4 +100,5 @@ def test_command_sentinel_metrics_and_screens_agree(trial, facts):
 
     advice = choose_most_urgent_status(made)
     assert is_yes or (advice.word != READY and advice.command != "systemctl reboot")
-    assert all(holds.get(name, "") in screen for name in ("control_plane", "board_away"))
+    of_cluster = ("broken_nodes", "control_plane", "board_away", "storage", "packages")
+    assert all(holds.get(name, "") in screen for name in of_cluster)

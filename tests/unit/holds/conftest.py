@@ -1,0 +1,5 @@
+"""Gives the tests here an API server."""
+
+from tests.unit.cluster.fixtures import server
+
+__all__ = ["server"]
