@@ -43,6 +43,9 @@ def mixed_cluster() -> Iterator[Cluster]:
             shutil.copy(_RELEASE.package(), peer.place / "srv/released.deb")
             peer.machine.run(("dpkg", "--install", "/srv/released.deb"), timeout=300)
             nodes.hasten(peer)
+            # A release cannot read the records of a newer one, and only reports until this.
+            cluster.wait(f"{_PEER} begins anew", lambda: peer.ask("retry")[0] == 0)
+            cluster.wait(f"{_PEER} has a known-good", lambda: peer.state().get("pinned", False))
             cluster.wait_until_settled()
             for node in cluster.nodes.values():
                 usage.start_accounting(node)
