@@ -76,6 +76,11 @@ def test_reboot_does_not_hide_the_fault_of_an_upgrade():
     assert play_package_world(1320060).laws == []
 
 
+@pytest.mark.parametrize("seed", [1335157, 2300104], ids=["trial", "soak"])
+def test_bad_package_does_not_stop_a_good_kernel(seed):
+    assert play_package_world(seed).laws == []
+
+
 def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path):
     result = PackageWorld(replace(LAYOUT, nodes=20, fault=None, has_libc=False), tmp_path).play()
     (hours,) = result.figures.values()

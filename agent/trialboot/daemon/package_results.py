@@ -10,6 +10,7 @@ from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.package_results import (
     PackageResults,
     has_turn_brought_loss,
+    weaken_if_packages_explain,
     with_accepted_losses,
     with_package_runs,
     with_package_verdict,
@@ -61,7 +62,9 @@ class PackageResultTracker:
         if turn and self._results.sound_since:
             self._verify.mark(turn.sound_for)
         return replace(
-            judgement, had_turn=has_turn_brought_loss(self._results, turn, judgement.verdict)
+            judgement,
+            verdict=weaken_if_packages_explain(self._results, judgement.verdict),
+            had_turn=has_turn_brought_loss(self._results, turn, judgement.verdict),
         )
 
     def _store(self, results: PackageResults) -> None:

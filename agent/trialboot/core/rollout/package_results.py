@@ -163,6 +163,13 @@ def has_turn_brought_loss(
     return not list_losses(verdict).issubset(turn.losses)
 
 
+def weaken_if_packages_explain(results: PackageResults, verdict: Verdict) -> Verdict:
+    """Return a verdict as inconclusive for a trial or soak, if its losses came with packages."""
+    explained = {loss for each in results.failures for loss in each.losses}
+    new = list_losses(verdict).difference(results.old_losses)
+    return replace(verdict, in_doubt=True) if new and new <= explained else verdict
+
+
 def with_package_runs(results: PackageResults, journal: Journal, boot: str) -> PackageResults:
     """Return the results with the journal's latest runs."""
     last = journal[-1].time if journal else NEVER

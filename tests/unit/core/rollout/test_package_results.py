@@ -17,6 +17,7 @@ from trialboot.core.rollout.package_results import (
     has_turn_brought_loss,
     list_losses,
     name_version,
+    weaken_if_packages_explain,
     with_accepted_losses,
     with_package_runs,
     with_package_verdict,
@@ -209,6 +210,24 @@ def test_node_that_its_upgrade_has_cut_off_blames_only_what_the_repair_shows(
     node.install(**repair)
     node.judge(then)
     assert node.failures == failures
+
+
+@pytest.mark.parametrize(
+    ("verdict", "in_doubt"),
+    [
+        (NO_ROUTES, True),
+        (lost("routes", "raids"), True),
+        (lost("routes", "links"), False),
+        (NO_RAID, False),
+        (SOUND, False),
+    ],
+)
+def test_loss_that_came_with_packages_is_no_conclusive_failure_of_a_kernel(verdict, in_doubt):
+    node = Node()
+    node.judge(NO_RAID)
+    node.install(systemd=(1, 2))
+    node.judge(lost("routes", "raids"))
+    assert weaken_if_packages_explain(node.results, verdict).in_doubt is in_doubt
 
 
 def test_only_the_last_failures_are_kept():
