@@ -424,6 +424,7 @@ groups:
       - alert: TrialbootTrouble
         expr: |
           (trialboot_reboot_hold{hold=~"busy|drill"} == 1)
+          * on (cluster, job, instance) group_left (running) trialboot_info
           unless on (cluster, job, instance) trialboot_trouble > 0
           unless on (cluster) cluster:trialboot_alerts_pause_kured
         for: 6h
@@ -432,8 +433,8 @@ groups:
         annotations:
           summary: "A package run or a drill does not end on {{ $labels.instance }}"
           description: >-
-            For six hours {{ $labels.instance }} has not been allowed to reboot.
-            'trialboot may-reboot --no-reserve' on that node says what it waits for.
+            For six hours {{ $labels.instance }} (kernel {{ $labels.running }}) has not been allowed
+            to reboot. 'trialboot may-reboot --no-reserve' on that node says what it waits for.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialboottrouble
 
       - alert: TrialbootTrouble

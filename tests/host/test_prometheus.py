@@ -55,8 +55,9 @@ WAITING: Final = {
     "package-stopped": waiting(upgrade_wait=PackageWait("w", "systemd", is_stopped=True)),
     "package-waits": waiting(package_wait=PackageWait("w", "systemd")),
     "storage": waiting(storage_waits="w"),
+    "busy": node(package_run="apt"),
 }
-"""Healthy nodes that wait for others."""
+"""Healthy nodes that wait."""
 NODES: Final = {
     **WAITING,
     "healthy": HEALTHY,

@@ -21,6 +21,7 @@ from trialboot.daemon.process import Daemon
 from trialboot.host.idle_lock import is_daemon_idle
 from trialboot.records import fleet_records, node_object_records, package_records, trial_records
 from trialboot.report.state_file import read_state
+from trialboot.writers.reboot_required_file import FLAG
 
 STEADY = flat_trial(known_good=GOOD.boot_set, pinned=True, boot=BOOT, running=GOOD)
 SAME = replace(NEXT_BOOT, wanted=GOOD, next_entry=GOOD.entry, changes=())
@@ -238,3 +239,22 @@ def test_plugin_hears_when_the_nodes_own_hold_ends(start_daemon, trial, verdict,
     take_request_for_node_worker(daemon)
     follow(trial, UPDATED)
     assert take_request_for_node_worker(daemon) is is_news
+
+
+@pytest.mark.parametrize(
+    ("boot", "answer", "is_set"),
+    [(BOOT, BoardAnswer.GO, True), (BOOT, BoardAnswer.WAIT, False), ("x", BoardAnswer.GO, False)],
+)
+def test_rollback_asks_other_tools_for_its_reboot_only_in_its_turn(
+    start_daemon, boot, answer, is_set
+):
+    trial = flat_replace(STEADY, wants_reboot="recalled", boot=boot)
+    daemon = start_daemon(trial, return_turn=Permission(answer=answer, why="it says so"))
+    daemon._fleet._on_worker_ended("done")
+    assert daemon._host.exists(FLAG) is is_set
+
+
+def test_first_trial_without_a_board_asks_for_no_reboot(start_daemon):
+    daemon = start_daemon(flat_replace(WAITING, armed_at="2099-01-01T00:00:00Z"), is_member=False)
+    daemon._fleet._on_worker_ended("done")
+    assert not daemon._host.exists(FLAG)

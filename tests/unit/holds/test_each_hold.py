@@ -245,3 +245,18 @@ def test_state_keeps_each_wait_of_the_board_under_its_own_key():
     fleet = state(**FREE | waits)["fleet"]
     assert [fleet[f"{x}_waits"] for x in ("reboot", "quorum", "return")] == ["w1", "s2", WAIT.why]
     assert [(x["what"], x["why"]) for x in fleet["package_waits"]] == [("reboot", RUNC.why)]
+
+
+@pytest.mark.parametrize(("phase", "names"), [(Phase.STRANDED, []), (Phase.CONDEMNED, ["trial"])])
+def test_broken_node_reboots_for_its_fix_only_once_its_rollback_is_over(phase, names):
+    assert list_hold_names(node(phase=phase, broken="no runc")) == names
+
+
+def test_sentinel_names_the_hold_rather_than_the_futile_drain(tmp_path):
+    shell = Shell(tmp_path, daemon=state(**FREE, package_run="apt", delivered=BLOCKED))
+    assert (shell.run("kured", "sentinel"), "package run" in shell.out) == (1, True)
+
+
+def test_yes_comes_without_a_warning_on_a_node_without_longhorn(tmp_path):
+    shell = Shell(tmp_path, daemon=state(**FREE))
+    assert (shell.run("may-reboot"), shell.err) == (0, "")

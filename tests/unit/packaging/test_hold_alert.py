@@ -17,4 +17,7 @@ from tests.unit.packaging.alert_rules import assert_alert_counts
 )
 def test_alert_fires_for_a_hold_that_should_have_ended_by_itself(tmp_path, hold, beside, count):
     samples = {f'trialboot_reboot_hold{{instance="n1",hold="{hold}"}}': "1x90", **beside}
-    assert_alert_counts(tmp_path, 'alertname="TrialbootTrouble"', samples, {350: 0, 370: count})
+    samples['trialboot_info{instance="n1"}'] = "1x90"
+    assert_alert_counts(
+        tmp_path, 'alertname="TrialbootTrouble",hold!=""', samples, {350: 0, 370: count}
+    )

@@ -9,14 +9,27 @@ from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WAITING
 from tests.unit.features.fleet.rules.nodes import CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
-from trialboot.core.rollout.board import BoardSettings, Budget, Gate, NodeObjectFacts
-from trialboot.core.rollout.board_entries import REBOOT, Broken, Failed
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardSettings,
+    Budget,
+    Gate,
+    NodeObjectFacts,
+    PackageWait,
+    Permission,
+)
+from trialboot.core.rollout.board_entries import REBOOT, Broken, Failed, Proven
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
     must_reserve_turn,
+)
+from trialboot.features.fleet.rules.poll_times import (
+    SOON,
+    LocalFleetState,
+    seconds_until_next_poll,
 )
 
 HEALTHY = replace(STEADY, judged=SOUND)
@@ -90,3 +103,33 @@ def test_hold_does_not_hide_that_the_update_has_failed():
 def test_shutdown_heeds_the_holds_of_the_cluster(on, is_server, is_granted, writes):
     permission, entry = decide_shutdown(on, node(WAITING, is_control_plane=is_server), CLAIM)
     assert (permission.is_granted, entry is not None) == (is_granted, writes)
+
+
+def test_node_that_has_passed_its_trial_keeps_its_replica():
+    whole = replace(DEGRADED[0], replicas=(Replica(node="a"), Replica(node="b")))
+    passed = FREE.with_entry("b", Proven(node="b", at=at(0), candidate=NEW))
+    assert not poll(passed, node(HEALTHY, volumes=(whole,))).asked.storage_waits
+
+
+@pytest.mark.parametrize(
+    "hold",
+    [
+        {},
+        {"reboot_waits": "w1 is broken"},
+        {"quorum_waits": "s2 is away"},
+        {"storage_waits": "the last replica"},
+        {"package_wait": PackageWait("it has failed", "systemd")},
+        {"permission": Permission(answer=BoardAnswer.AWAY, why="no route")},
+    ],
+)
+def test_held_node_polls_again_soon(hold):
+    found = poll(FREE, node(HEALTHY), renews=False)
+    known = LocalFleetState(
+        trial=HEALTHY,
+        wanted=None,
+        membership=BoardMembership(seen=True, looked_at=at(2)),
+        asked=replace(found.asked, **hold),
+        last=found.looked,
+        share=0,
+    )
+    assert (seconds_until_next_poll(known, now=at(2)) == SOON) is bool(hold)
