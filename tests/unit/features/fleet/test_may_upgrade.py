@@ -177,7 +177,8 @@ def test_absent_api_server_is_a_no_and_an_absent_daemon_an_error(node):
 def test_unreadable_results_are_set_aside(node):
     node.host.path(RESULTS).write_text("{")
     PackageResultTracker(node.host, node.runs, node.verify, lambda: None)
-    assert RESULTS.load(node.host) is None
+    (kept,) = node.host.path(RESULTS).parent.glob("package-results.json.unreadable-*")
+    assert (RESULTS.load(node.host), kept.read_text()) == (None, "{")
 
 
 def test_daemon_that_goes_away_during_the_wait_does_not_let_a_failed_version_through(node):

@@ -6,7 +6,8 @@ import pytest
 
 from tests.fakes.kube_longhorn import run_longhorn_on
 from tests.unit.cli.shell import Shell
-from tests.unit.features.fleet.member_host import armed_host
+from tests.unit.core.trial import samples
+from tests.unit.features.fleet.member_host import armed_host, remembers
 from tests.unit.report.states import state, trial, unchanged
 from trialboot.core.status_enums import Phase
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
@@ -37,6 +38,22 @@ def test_last_good_replica_holds_the_reboot_until_the_rebuild(tmp_path, host, se
     assert (code, "the last good replica of Longhorn's volume db" in said) == (3, True)
     server.cluster.longhorn.set_volume("db", "node-a", "n1")
     assert may_reboot(tmp_path, host) == (0, "yes: nothing speaks against a reboot\n")
+
+
+@pytest.mark.parametrize(
+    ("name", "waits"),
+    [
+        ("STEADY", True),
+        ("RECOVERED", True),
+        ("STRANDED", True),
+        ("TRYING", False),
+        ("BACK", False),
+    ],
+)
+def test_volumes_are_read_in_each_phase_in_which_a_reboot_may_get_a_yes(host, name, waits):
+    remembers(host, getattr(samples, name))
+    poll_worker.work(host)
+    assert bool(read_last_fleet_answer(host).storage_waits) is waits
 
 
 def test_node_without_the_right_keeps_its_answer_and_says_so(tmp_path, host, server):
