@@ -53,6 +53,12 @@ SUBJECTS: Final = (
         "rules probation cut-candidate-starts cut-on-trial cut-known-good-starts"
         " cut-known-good-is-verified",
     ),
+    _subject(
+        "cluster workers/node.py core/trial/checks_of_this_boot.py"
+        " core/trial/state_machine/verdict_outside_trial.py",
+        "",
+        "cluster-plain-boots",
+    ),
     _subject("daemon core/trial/execution", "", "interleavings"),
     _subject(
         "verification core/checks core/baseline core/sample"
