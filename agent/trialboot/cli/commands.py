@@ -172,7 +172,7 @@ GROUPS: Final = {
     "Test": (
         Subcommand(
             "cli.may_reboot.may_reboot_command",
-            "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 the update waits",
+            "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 wait",
             "trialboot may-reboot --wait 1h && systemctl reboot",
             JSON,
             _WAIT,
