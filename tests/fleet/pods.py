@@ -37,6 +37,8 @@ class App:
     database: App | None = None
     """It fails while that has no working pod."""
     revision: int = 1
+    serving: int = 1
+    """The last revision that works."""
     trouble: str = ""
     breaks_from: float = inf
     """Each pod that starts after this time has `trouble`."""
@@ -152,6 +154,7 @@ class Scheduler:
     def release(self, app: App) -> None:
         """Replace the pods of an application with those of a new revision that works."""
         app.revision, app.breaks_from = app.revision + 1, inf
+        app.serving = app.revision
         for pod in app.pods:
             pod.revision = app.revision
             self.evict(pod)
@@ -180,7 +183,7 @@ class Scheduler:
         while len(app.pods) > replicas:
             self.delete(app.pods.pop())
         while len(app.pods) < replicas:
-            app.pods.append(Pod(app, app.revision))
+            app.pods.append(Pod(app, app.serving))
             self._pending.append(app.pods[-1])
         self.place()
 

@@ -134,6 +134,7 @@ class Storage:
             volume.last = serving[0]
         if volume.last in serving:
             volume.replicas[volume.last], volume.last = (GOOD, 0.0), None
+            self._site.agenda.after(0, self._publish)  # a salvage begins by emptying `failedAt`
 
     def _rebuild(self, volume: Volume, serving: list[Host]) -> None:
         """Rebuild one replica at a time: a failed one in its place, or else on a spare node."""
