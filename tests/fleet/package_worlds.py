@@ -421,10 +421,12 @@ class PackageWorld(TrueSite):
     def _check_service(self, host: Host) -> None:
         """Check every few hours that a node whose work has stopped is out of service.
 
-        A node works without its GPU, and one without an uplink is not Ready.
+        A node works without its GPU, and one without an uplink is not Ready. A single node has no
+        routes to other nodes that it could lose.
         """
         layout = self.layout
         is_exempt = layout.fault in {Fault.GPU, Fault.NO_UPLINK} or not layout.takes_turns
+        is_exempt |= layout.fault is Fault.NO_ROUTES and layout.nodes == 1
         if is_exempt or layout.fault not in host.faults:
             return
         is_due = (
