@@ -16,6 +16,8 @@ from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.rollout.board_answer_age import FRESH
 from trialboot.core.rollout.may_reboot_polls import (
+    LONGEST_GAP,
+    LONGEST_GAP_OF_WORKER,
     MayRebootPolls,
     count_may_reboot_poll,
     is_may_reboot_polled,
@@ -83,15 +85,20 @@ def _ask(host: Host, *, reserve: bool) -> StateJson:
     read = partial(query_daemon_status, host)
     state = read_state_after_board_poll(host, read)
     boots_another = state["next"] and state["next"]["boots_another"]
-    if not (reserve and state["fleet"]) or boots_another:
+    fleet = state["fleet"]
+    needs_turn = fleet and (fleet["control_plane"] or fleet["was_missed"])
+    if not (reserve and fleet) or (boots_another and needs_turn):
         return confirm_and_reserve_turn(host, state, read, reserve=reserve)
-    # Idle nodes whose sentinel is this command would hold their turn for ever.
+    # A node that is polled with this command would hold its turn for ever.
+    gap = LONGEST_GAP if needs_turn else LONGEST_GAP_OF_WORKER
     stored = QUESTIONS.load(host)
     before = stored if isinstance(stored, MayRebootPolls) else MayRebootPolls()
     state = confirm_and_reserve_turn(
-        host, state, read, reserve=not is_may_reboot_polled(before, host.timestamp())
+        host, state, read, reserve=not is_may_reboot_polled(before, host.timestamp(), gap=gap)
     )
-    after = count_may_reboot_poll(before, host.timestamp(), is_yes=state["may_reboot"]["answer"])
+    after = count_may_reboot_poll(
+        before, host.timestamp(), is_yes=state["may_reboot"]["answer"], gap=gap
+    )
     if (fleet := state["fleet"]) and fleet["must_reserve"]:
         with suppress(StoreError):
             QUESTIONS.save(host, after)

@@ -189,7 +189,8 @@ class IdleServer(Shell):
     """The daemon of a control plane node at rest. It has not polled in this boot."""
 
     waits = ""
-    has_change = False
+    has_change = was_missed = False
+    is_server = True
     trial = trial(Phase.STEADY)
     answer: LastBoardAnswer | None = None
 
@@ -199,7 +200,8 @@ class IdleServer(Shell):
             self.answer = LastBoardAnswer(
                 at=now,
                 permission=TURN,
-                control_plane=True,
+                control_plane=self.is_server,
+                was_missed=self.was_missed,
                 must_reserve=True,
                 reserved_at=now if takes else "",
                 quorum_waits=self.waits,
@@ -233,6 +235,19 @@ def test_idle_server_stops_taking_the_turn_while_it_is_polled(tmp_path: Path) ->
         assert daemon.run("may-reboot") == 0
         taken.append(bool(daemon.answer and daemon.answer.reserved_at))
     assert taken == [True, True, True, False, False, True]
+
+
+@pytest.mark.parametrize(
+    ("has_change", "was_missed"), [(False, False), (True, False), (True, True)]
+)
+def test_polled_worker_reserves_once_unless_its_trial_needs_that(tmp_path, has_change, was_missed):
+    daemon, taken = IdleServer(tmp_path), []
+    daemon.is_server, daemon.has_change, daemon.was_missed = False, has_change, was_missed
+    for pause in (0, 300, 3600, 86400):
+        daemon.clock.sleep(pause)
+        assert daemon.run("may-reboot") == 0
+        taken.append(bool(daemon.answer.reserved_at))
+    assert taken == [True, was_missed, was_missed, True]
 
 
 def test_server_reads_the_board_anew_after_ten_seconds(tmp_path: Path) -> None:

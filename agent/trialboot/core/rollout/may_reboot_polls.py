@@ -7,6 +7,8 @@ from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
 LONGEST_GAP: Final = 150.0
 """Seconds without a question that end a series. kured asks each minute."""
+LONGEST_GAP_OF_WORKER: Final = 6 * 3600.0
+"""The same where a reboot can do without a reservation. It is far longer than one lasts."""
 POLLED_AFTER: Final = 300.0
 """Seconds from the first yes of a series after which no reboot is expected any more."""
 
@@ -22,16 +24,18 @@ class MayRebootPolls:
 
 
 def count_may_reboot_poll(
-    before: MayRebootPolls, now: Timestamp, *, is_yes: bool
+    before: MayRebootPolls, now: Timestamp, *, is_yes: bool, gap: float = LONGEST_GAP
 ) -> MayRebootPolls:
     """Return the series after one more question."""
-    first_yes = before.first_yes if seconds_between(before.last, now) < LONGEST_GAP else NEVER
+    first_yes = before.first_yes if seconds_between(before.last, now) < gap else NEVER
     return MayRebootPolls(first_yes=first_yes or (now if is_yes else NEVER), last=now)
 
 
-def is_may_reboot_polled(before: MayRebootPolls, now: Timestamp) -> bool:
+def is_may_reboot_polled(
+    before: MayRebootPolls, now: Timestamp, *, gap: float = LONGEST_GAP
+) -> bool:
     """Return whether the caller has kept asking for a long time after a yes."""
     return (
-        seconds_between(count_may_reboot_poll(before, now, is_yes=True).first_yes, now)
+        seconds_between(count_may_reboot_poll(before, now, is_yes=True, gap=gap).first_yes, now)
         >= POLLED_AFTER
     )
