@@ -356,7 +356,7 @@ class Member(Node):
         found = decide(renews=False)
         is_yes = (found.asked.return_turn or found.asked.permission).is_granted
         needs_turn = must_reserve_turn(
-            self._api.board, this, held, was_missed=was_missed, is_armed=True
+            self._api.board, this, held, was_missed=was_missed, is_armed=True, now=now
         )
         if reserve and needs_turn and (is_yes or was_yes):
             found = decide(renews=True)

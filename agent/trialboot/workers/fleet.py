@@ -271,7 +271,7 @@ def _update_entry_and_reservation(
             member, must_call=not reboot_required_file.is_reboot_requested_by_others(host)
         )
     must_reserve = must_reserve_turn(
-        board, member, held, was_missed=was_missed, is_armed=is_armed(host) is True
+        board, member, held, was_missed=was_missed, is_armed=is_armed(host) is True, now=now
     )
     renews, boot = must_reserve and _consume_reservation_request(host), empty.looked.boot
 

@@ -175,7 +175,7 @@ def _with_reboot_announced(
         return result
     settled = board.with_entry(this.node, result.entry)
     is_told = any(isinstance(e, Trying) and is_leaving(e) for e in settled.reports_by(this.node))
-    if not is_told and (this.has_replicas or must_reserve_for_packages(board, this)):
+    if not is_told and (this.has_replicas or must_reserve_for_packages(board, this, now)):
         result = replace(
             result, entry=build_entry_for_plain_reboot(settled, this.node, this.trial, now)
         )

@@ -22,7 +22,7 @@ from trialboot.core.rollout.package_results import (
     may_try_again,
     replaces_suspect,
 )
-from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.budget import (
@@ -40,6 +40,7 @@ from trialboot.features.fleet.rules.package_reports import (
     list_package_failures,
 )
 from trialboot.features.fleet.rules.storage import is_reboot_a_repair
+from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 ASKER_WAITS: Final = 120.0
@@ -59,16 +60,25 @@ def find_wait_of_reboot(board: Board, this: OwnNodeFacts, now: Timestamp) -> Pac
         # The reboot might cure a fault before anybody has seen it.
         return PackageWait("its upgrade has no verdict yet", get_source(versions[0]))
     # The turn for a trial has its own place in the budget.
-    needs_room = versions and board.rules.budget and not candidate_if_armed(this.trial)
+    needs_room = versions and board.rules.budget and not _awaits_trial(board, this, now)
     why = _why_budget_is_full(board, this.node, now) if needs_room else ""
     return PackageWait(why, get_source(versions[0])) if why else None
 
 
-def must_reserve_for_packages(board: Board, this: OwnNodeFacts) -> bool:
+def must_reserve_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether other nodes must see a reboot coming, because it boots new packages."""
     versions = _list_versions_at_stake(board, this)
-    is_plain = bool(versions and board.rules.budget) and not candidate_if_armed(this.trial)
+    is_plain = bool(versions and board.rules.budget) and not _awaits_trial(board, this, now)
     return is_plain or bool(find_failures_by_version(board, versions))
+
+
+def _awaits_trial(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a node's next reboot needs a turn for a trial. A failed update gets none."""
+    if not candidate_if_armed(this.trial) or isinstance(this.wanted, Unknown):
+        return False
+    return (
+        decide_permission(board, this.node, this.wanted, now=now).answer is not BoardAnswer.FAILED
+    )
 
 
 def _list_versions_at_stake(board: Board, this: OwnNodeFacts) -> tuple[str, ...]:

@@ -110,10 +110,13 @@ def must_reserve_turn(
     *,
     was_missed: bool,
     is_armed: bool,
+    now: Timestamp,
 ) -> bool:
     """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
     is_scarce = (
-        bool(this.is_control_plane) or this.has_replicas or must_reserve_for_packages(board, this)
+        bool(this.is_control_plane)
+        or this.has_replicas
+        or must_reserve_for_packages(board, this, now)
     )
     if candidate_if_armed(this.trial):
         return is_scarce or bool(held or was_missed)

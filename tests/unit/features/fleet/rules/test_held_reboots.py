@@ -80,7 +80,7 @@ def test_hold_ends_a_reservation():
 
 def test_node_that_has_reserved_its_trial_must_renew_that():
     held = poll(FREE, node(WAITING)).reservation
-    assert must_reserve_turn(FREE, node(WAITING), held, was_missed=False, is_armed=True)
+    assert must_reserve_turn(FREE, node(WAITING), held, was_missed=False, is_armed=True, now=at(1))
 
 
 def test_hold_does_not_hide_that_the_update_has_failed():

@@ -21,6 +21,7 @@ from trialboot.core.rollout.board_entries import (
     REBOOT,
     UPGRADE,
     Broken,
+    Failed,
     PackagesFailed,
     Proven,
     Rebooting,
@@ -295,17 +296,22 @@ def test_trial_keeps_the_nodes_reports_on_packages():
     [
         (fleet(), HEALTHY, True),
         (fleet(), WAITING, False),
+        (fleet(Failed(node="c", at=at(0), candidate=NEW)), WAITING, True),
         (fleet(failed("a", 1)), WAITING, True),
         (fleet(rules=BoardSettings()), HEALTHY, False),
     ],
 )
 def test_which_reboots_with_new_packages_are_reserved(on, trial, must):
-    assert must_reserve_turn(on, this(HAS, trial), None, was_missed=False, is_armed=True) is must
+    assert (
+        must_reserve_turn(on, this(HAS, trial), None, was_missed=False, is_armed=True, now=NOW)
+        is must
+    )
 
 
 def test_trials_and_boards_without_a_budget_keep_their_pace():
     busy = [Rebooting(node=name, at=NOW, candidate=REBOOT, boot="b") for name in "ab"]
     assert wait(fleet(*busy), HAS, WAITING) is None
+    assert wait(fleet(*busy, Failed(node="c", at=at(0), candidate=NEW)), HAS, WAITING)
     assert wait(fleet(*busy, rules=BoardSettings()), HAS) is None
     assert wait(fleet(rules=BoardSettings(budget=Budget(0))), HAS) is None
 

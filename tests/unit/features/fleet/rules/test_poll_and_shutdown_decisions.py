@@ -57,7 +57,9 @@ def test_missed_candidate_needs_a_request_and_a_reservation():
     for missed in (False, True):
         assert must_request_reboot(waiting_node(), None, was_missed=missed) is missed
         assert (
-            must_reserve_turn(board(), waiting_node(), None, was_missed=missed, is_armed=True)
+            must_reserve_turn(
+                board(), waiting_node(), None, was_missed=missed, is_armed=True, now=at(1)
+            )
             is missed
         )
 
@@ -66,7 +68,9 @@ def test_server_without_a_change_reserves_only_if_armed():
     server = this_node(BLESSED, is_control_plane=True)
     for is_armed in (False, True):
         assert (
-            must_reserve_turn(board(), server, None, was_missed=False, is_armed=is_armed)
+            must_reserve_turn(
+                board(), server, None, was_missed=False, is_armed=is_armed, now=at(1)
+            )
             is is_armed
         )
 

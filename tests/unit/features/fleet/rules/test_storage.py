@@ -128,7 +128,10 @@ def test_only_a_worker_with_replicas_reserves_each_reboot(trial):
     this = OwnNodeFacts(node="a", trial=trial, claim=None)
     for volumes, must in (((WHOLE,), True), ((), False), (Unknown("no right"), False)):
         found = replace(this, volumes=volumes)
-        assert must_reserve_turn(EMPTY, found, None, was_missed=False, is_armed=True) is must
+        assert (
+            must_reserve_turn(EMPTY, found, None, was_missed=False, is_armed=True, now=at(1))
+            is must
+        )
 
 
 @pytest.mark.parametrize("trial", [WAITING, RECALLED])
