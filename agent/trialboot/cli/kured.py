@@ -58,7 +58,8 @@ def kured_command(
         )
         # If kured's reboot command reserves nothing, reboots could miss the change without end.
         fleet = state["fleet"]
-        is_needed = not no_reserve and bool(fleet and fleet["was_missed"])
+        has_turn = fleet and (fleet["control_plane"] or fleet["answer"] != BoardAnswer.FAILED)
+        is_needed = not no_reserve and bool(fleet and fleet["was_missed"] and has_turn)
         return confirm_and_reserve_turn(host, state, read, reserve=step == "reserve" or is_needed)
 
     state = wait_until_reboot_is_safe(host, RESERVE_WAIT if step == "reserve" else 0, ask)

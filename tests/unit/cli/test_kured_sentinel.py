@@ -57,6 +57,8 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
         asked = LastBoardAnswer(
             at=shell.host.timestamp(),
             permission=Permission(answer=answer, why="no"),
+            must_reserve=True,
+            was_missed=True,
         )
         armed = trial(Phase.ARMED, candidate=NEW)
         shell.daemon = state(armed, asked=asked, no_permission="no", against_reboot=("no",))
@@ -67,6 +69,8 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
         shell.write("/run/reboot-required.pkgs", packages)
     assert shell.run("kured", "sentinel") == 1
     assert shell.run("kured", "sentinel", "--reboot-required") == code
+    if answer:  # only the reboot's own command needs a reservation
+        shell.daemon["fleet"]["reserved_at"] = shell.host.timestamp()
     assert shell.run("kured", "reserve", "--reboot-required") == code
 
 
