@@ -120,9 +120,18 @@ def test_old_reservation_is_renewed(tmp_path, age, polls):
     assert member.list_polls_of(ASK) == polls
 
 
-@pytest.mark.parametrize(("trial", "polls"), [(STEADY, ""), (WAITING, "reserve")])
-def test_repeated_question_reserves_only_for_an_update(tmp_path, trial, polls):
-    member = Member(tmp_path, trial, 0, **SCARCE)
+@pytest.mark.parametrize(
+    ("trial", "answer", "polls"),
+    [
+        (STEADY, SCARCE, ""),
+        (STEADY, {**SCARCE, **SERVER}, ""),
+        (WAITING, SCARCE, ""),
+        (WAITING, {**SCARCE, **SERVER}, "reserve"),
+        (WAITING, MISSED, "reserve"),
+    ],
+)
+def test_repeated_question_reserves_only_if_a_trial_needs_that(tmp_path, trial, answer, polls):
+    member = Member(tmp_path, trial, 0, **answer)
     series = MayRebootPolls(first_yes=member.ago(POLLED_AFTER), last=member.ago(60))
     QUESTIONS.save(member.host, series)
     assert member.list_polls_of(ASK) == polls
