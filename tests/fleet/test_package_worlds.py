@@ -81,6 +81,10 @@ def test_bad_package_does_not_stop_a_good_kernel(seed):
     assert play_package_world(seed).laws == []
 
 
+def test_soft_lockup_after_an_upgrade_stops_a_good_package_only_for_a_while():
+    assert play_package_world(2320087, is_good=True).laws == []
+
+
 def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path):
     result = PackageWorld(replace(LAYOUT, nodes=20, fault=None, has_libc=False), tmp_path).play()
     (hours,) = result.figures.values()

@@ -16,6 +16,7 @@ from typing import Any, Final, TypeAlias
 
 from tests.fakes.folder import Clock, folder_host, write
 from tests.fleet import faults, true_node
+from tests.fleet.agenda import DAY
 from tests.fleet.faults import LONG_AGO, Fault, Scene
 from tests.fleet.true_node import TrueScene
 from tests.unit.core.trial.flat import flat_trial
@@ -212,7 +213,10 @@ class _Verification:
             if pod not in self._pods or not pod.is_ready:
                 self._start_container(pid, pod)
         self._pods = pods
-        return (true_node if isinstance(self._scene, TrueScene) else faults).observe(self._scene)
+        if not isinstance(self._scene, TrueScene):
+            return faults.observe(self._scene)
+        seen = true_node.observe(self._scene)
+        return replace(seen, host=replace(seen.host, is_up_for_a_day=course.uptime >= DAY))
 
     def _ping(self) -> ProofResult:
         scene, host = self._scene, self._host
