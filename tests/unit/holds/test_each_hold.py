@@ -221,7 +221,7 @@ def test_hold_is_described_by_its_first_reason():
 
 @for_each(OF_CLUSTER_AT_REST)
 @pytest.mark.parametrize("verdict", [SOUND, UNSURE])
-def test_status_tells_once_of_each_hold_of_the_cluster(case, verdict):
+def test_status_shows_each_hold_of_the_cluster_once(case, verdict):
     made = state(**FREE | case[2] | node(judged=verdict))
     assert " ".join(status(made)).count(made["may_reboot"]["holds"][case[1]]) == 1
 
