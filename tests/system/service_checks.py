@@ -12,10 +12,14 @@ def nothing_failed(machine: Machine) -> None:
 
 def runs(machine: Machine, command: str = "trialboot") -> None:
     """Make sure that the daemon is up, has a state, and that nothing of ours has failed."""
+    is_steady(machine, command)
+    nothing_failed(machine)
+
+
+def is_steady(machine: Machine, command: str = "trialboot") -> None:
     machine.wait_for(("systemctl", "is-active", "trialbootd.service"), "active")
     machine.wait_for((command, "status", "--json"), '"phase"')
     # The daemon's first snapshot, and what else it does at once.
     machine.wait_for(("ls", "/var/lib/trialboot"), "snapshot.json")
     state = json.loads(machine.run((command, "status", "--json")))
     assert (state["mode"], state["phase"]) == ("observe", "steady")
-    nothing_failed(machine)

@@ -11,7 +11,7 @@ from tests.system import roots, toys
 from tests.system.conftest import OLDER, PACKAGE
 from tests.system.nspawn import Machine
 from tests.system.packages import SPOOL, Installed, apt
-from tests.system.service_checks import nothing_failed, runs
+from tests.system.service_checks import is_steady, nothing_failed, runs
 from trialboot import __version__
 
 STATUS = ("trialboot", "status", "--json")
@@ -154,7 +154,7 @@ LOG = ("journalctl", "--no-pager", "--unit=trialbootd")
 
 
 def make_a_mistake(machine: Machine) -> Path:
-    """Install the package, and give it a drop-in that it refuses."""
+    """Install the package, and give it a drop-in that it refuses. A worker may then fail on it."""
     machine.run(apt("install", PACKAGE))
     runs(machine)
     return write(machine.place, SITE, 'mode = "ARMED"\n')
@@ -164,7 +164,7 @@ def test_reload_rejects_invalid_drop_in_and_applies_valid_drop_in(machine: Machi
     drop_in = make_a_mistake(machine)
     assert "ended with 1" in machine.run(RELOAD)
     machine.wait_for(LOG, '50-site.toml:1: mode must be "observe" or "armed", not "ARMED"')
-    runs(machine)
+    is_steady(machine)
     drop_in.write_text('mode = "armed"\n')
     assert "ended with 0" in machine.run(RELOAD)
     machine.wait_for(STATUS, '"mode": "armed"')
@@ -179,7 +179,7 @@ def test_daemon_starts_after_config_fix_despite_repeated_failures(machine: Machi
         machine.wait_for(("systemctl", "is-active", "trialbootd"), "failed")
     drop_in.unlink()
     machine.run(("systemctl", "start", "trialbootd"))
-    runs(machine)
+    is_steady(machine)
     # Nobody has to know that a worker is written in Python.
     names = machine.run(("journalctl", "--no-pager", "--output=short", "--unit=trialboot*"))
     assert "trialboot" in names

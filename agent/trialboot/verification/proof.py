@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from trialboot.config import Config, read_config
+from trialboot.config import Config, read_config_ignoring_errors
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
     DefaultGateway,
@@ -94,8 +94,11 @@ def clear_reached_targets(host: Host) -> None:
 
 
 def run_proof_and_store_result(host: Host) -> None:
-    """Try the targets and store the result. Raises `HostError`, `ConfigError`, `StoreError`."""
-    PROOF.save(host, run_active_proof(host, read_config(host)))
+    """Try the targets and store the result. Raises `HostError`, `StoreError`.
+
+    A mistake in the configuration must not hide a loss of the network. The caller reports it.
+    """
+    PROOF.save(host, run_active_proof(host, read_config_ignoring_errors(host)))
 
 
 def run_active_proof(host: Host, config: Config) -> ProofResult:

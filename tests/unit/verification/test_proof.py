@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.fakes.folder import write
 from trialboot.config import Config, ProveConfig
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
@@ -17,6 +18,7 @@ from trialboot.core.checks.network.ping_plan import PingRequest
 from trialboot.core.errors import HostError
 from trialboot.core.verdict import CheckAnswer
 from trialboot.host.host import Host
+from trialboot.records import ping_records
 from trialboot.records.cluster_view_records import REACHED
 from trialboot.verification import proof as proving
 
@@ -87,3 +89,11 @@ def test_corrupt_record_of_reached_targets_is_moved_aside_and_rewritten(
     assert proving.load_reached_targets(host) == ("gateway",)
     (aside,) = record.parent.glob("reached.json.unreadable-*")
     assert aside.read_text() == content
+
+
+def test_proof_runs_with_the_valid_settings_of_a_faulty_configuration(tmp_path: Path) -> None:
+    write(tmp_path, "/etc/trialboot/trialboot.toml", 'mode = "ARMED"\n[prove]\npings = false\n')
+    (tmp_path / "proc").mkdir()
+    host = Host(root=tmp_path)
+    proving.run_proof_and_store_result(host)
+    assert ping_records.PROOF.load(host) == ProofResult(pods=())
