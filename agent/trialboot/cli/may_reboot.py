@@ -21,6 +21,7 @@ from trialboot.core.rollout.may_reboot_polls import (
     MayRebootPolls,
     count_may_reboot_poll,
     is_may_reboot_polled,
+    is_worker_polled,
 )
 from trialboot.core.status_enums import Phase, RebootRefusal
 from trialboot.core.timestamp import Timestamp, seconds_between
@@ -93,9 +94,9 @@ def _ask(host: Host, *, reserve: bool) -> StateJson:
     gap = LONGEST_GAP if needs_turn else LONGEST_GAP_OF_WORKER
     stored = QUESTIONS.load(host)
     before = stored if isinstance(stored, MayRebootPolls) else MayRebootPolls()
-    state = confirm_and_reserve_turn(
-        host, state, read, reserve=not is_may_reboot_polled(before, host.timestamp(), gap=gap)
-    )
+    now = host.timestamp()
+    is_polled = is_may_reboot_polled(before, now) if needs_turn else is_worker_polled(before, now)
+    state = confirm_and_reserve_turn(host, state, read, reserve=not is_polled)
     after = count_may_reboot_poll(
         before, host.timestamp(), is_yes=state["may_reboot"]["answer"], gap=gap
     )

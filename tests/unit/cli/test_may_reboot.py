@@ -240,14 +240,16 @@ def test_idle_server_stops_taking_the_turn_while_it_is_polled(tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("has_change", "was_missed"), [(False, False), (True, False), (True, True)]
 )
-def test_polled_worker_reserves_once_unless_its_trial_needs_that(tmp_path, has_change, was_missed):
+def test_polled_worker_reserves_twice_unless_its_trial_needs_more(
+    tmp_path, has_change, was_missed
+):
     daemon, taken = IdleServer(tmp_path), []
     daemon.is_server, daemon.has_change, daemon.was_missed = False, has_change, was_missed
     for pause in (0, 300, 3600, 86400):
         daemon.clock.sleep(pause)
         assert daemon.run("may-reboot") == 0
         taken.append(bool(daemon.answer.reserved_at))
-    assert taken == [True, was_missed, was_missed, True]
+    assert taken == [True, True, was_missed, True]
 
 
 def test_server_reads_the_board_anew_after_ten_seconds(tmp_path: Path) -> None:

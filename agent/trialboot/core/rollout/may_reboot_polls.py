@@ -39,3 +39,13 @@ def is_may_reboot_polled(
         seconds_between(count_may_reboot_poll(before, now, is_yes=True, gap=gap).first_yes, now)
         >= POLLED_AFTER
     )
+
+
+def is_worker_polled(before: MayRebootPolls, now: Timestamp) -> bool:
+    """Return whether a worker is polled, and already was at the question before.
+
+    One question by hand in the evening must not cost the timer's reboot its reservation.
+    """
+    return all(
+        is_may_reboot_polled(before, at, gap=LONGEST_GAP_OF_WORKER) for at in (before.last, now)
+    )
