@@ -77,9 +77,9 @@ from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     finalize_success_report,
     find_resumed_success,
-    is_success_still_checked,
+    is_success_watched,
     reset_success_age_after_crash,
-    watch_resumed_success,
+    watch_without_rollback,
 )
 from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
 from trialboot.features.fleet.rules.trial_report import (
@@ -217,8 +217,8 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     )
     kept = list(select_still_valid_reports(said, new, board, trial, now))
     resumed = find_resumed_success(said, trial, this.claim)
-    if resumed and is_success_still_checked(resumed, board.rules, now):
-        watched = watch_resumed_success(resumed, this.observed)
+    if resumed and is_success_watched(board, resumed, now):
+        watched = watch_without_rollback(resumed, this.observed)
         kept = [watched if each == finalize_success_report(resumed) else each for each in kept]
     return merge_reports_into_entry(*new, *kept, *filter(None, reboots))
 
@@ -248,7 +248,7 @@ def is_soaking(board: Board, node: str, claim: LastTakenTurn | None, now: Timest
     return any(
         isinstance(each, Passed)
         and (
-            is_success_still_checked(each, board.rules, now)
+            is_success_watched(board, each, now)
             or not is_confirmed_success(each, board.rules, now)
         )
         for each in own

@@ -3,7 +3,8 @@
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
 have been created or deleted in the meantime. For a week after a trial it polls each hour, because
 the change may be recalled. A node that has rolled back does so for as long as others may watch the
-change, because it is their control. In a large cluster `poll_spacing.py` stretches these pauses.
+change, because it is their control. If the change has broken applications, both go on until their
+next one. In a large cluster `poll_spacing.py` stretches these pauses.
 """
 
 from collections.abc import Iterator
@@ -53,7 +54,11 @@ from trialboot.features.fleet.rules.poll_state import (
     PollState,
     has_own_entry_changed,
 )
-from trialboot.features.fleet.rules.soak import WATCH_LASTS, is_success_still_checked
+from trialboot.features.fleet.rules.soak import (
+    WATCH_LASTS,
+    can_success_still_fail,
+    has_broken_applications,
+)
 from trialboot.features.fleet.rules.turn_reservation import (
     TurnReservation,
     reservation_time_if_still_valid,
@@ -148,7 +153,7 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot or known.packages.turn:
         yield SOON
-    if known.asked and known.asked.upgrade_wait:
+    if known.asked and (known.asked.upgrade_wait or has_broken_applications(known.asked.entries)):
         yield max(spacing, RARELY)
     if known.asked and any(list_cluster_holds(trial, known.asked)):
         yield max(spacing, SOON)
@@ -217,7 +222,7 @@ def _is_watching(
     return (
         isinstance(report, Proven)
         and is_current
-        and is_success_still_checked(report, BoardSettings(soak=last.soak), now)
+        and can_success_still_fail(report, BoardSettings(soak=last.soak), now)
     )
 
 

@@ -10,7 +10,7 @@ from hashlib import sha256
 from typing import Final, TypeVar
 
 from trialboot.core.rollout.board import Board, BoardSettings, LastTakenTurn
-from trialboot.core.rollout.board_entries import Entry, Passed, Proven, Soaking, Stalled
+from trialboot.core.rollout.board_entries import Entry, Failed, Passed, Proven, Soaking, Stalled
 from trialboot.core.status_enums import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.how_boots_ended import BootEnd
@@ -21,6 +21,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     RECENT_DAYS,
     find_next_trial_of_other_node,
     is_soak_waiting_for_load,
+    reports_for_change_parts,
 )
 
 WATCH_LASTS: Final = 15 * DAY
@@ -141,10 +142,10 @@ def find_resumed_success(
     return next((each for each in successes if digits and each.boot_set == digits), None)
 
 
-def watch_resumed_success(report: Proven, seen: SoakObservation | None) -> Proven:
-    """Return a success after one more poll of a node that has returned to it.
+def watch_without_rollback(report: Proven, seen: SoakObservation | None) -> Proven:
+    """Return a success after a poll in which failing applications only make the node unhealthy.
 
-    Failing applications make the node unhealthy. It does not roll back a second time in a row.
+    A node does not roll back twice in a row, nor from an update that it has run for weeks.
     """
     if seen is None:
         return report
@@ -157,10 +158,27 @@ def reset_success_age_after_crash(report: Passed, reset: BootEnd | None) -> Pass
     return replace(report, since=reset.at, days=0) if reset and is_older else report
 
 
-def is_success_still_checked(report: Passed, rules: BoardSettings, now: Timestamp) -> bool:
-    """Return whether a node still checks its work for a success that it has confirmed."""
+def can_success_still_fail(report: Passed, rules: BoardSettings, now: Timestamp) -> bool:
+    """Return whether trouble would still take back a success that a node has confirmed."""
     is_recent = seconds_between(report.at, now) < WATCH_LASTS
     return bool(rules.soak and report.boot) and is_recent
+
+
+def is_success_watched(board: Board, report: Passed, now: Timestamp) -> bool:
+    """Return whether a node still reads its pods for a success.
+
+    An update that has failed a soak leaves nodes behind on it, and any drain can send them the
+    application that it breaks. So their watch has no end.
+    """
+    return can_success_still_fail(report, board.rules, now) or (
+        bool(board.rules.soak)
+        and has_broken_applications(reports_for_change_parts(board, report.candidate.parts))
+    )
+
+
+def has_broken_applications(reports: Iterable[Entry]) -> bool:
+    """Return whether applications have failed a soak, according to the reports on an update."""
+    return any(isinstance(each, Failed) and each.blamed for each in reports)
 
 
 def recheck_success(
@@ -172,10 +190,13 @@ def recheck_success(
     Either way it keeps its age.
     """
     days = min(MAX_DAYS, int(seconds_between(max(report.at, report.since), now) / DAY))
-    if not is_success_still_checked(report, board.rules, now):
-        is_counting = report.since > report.at and not _why_change_not_running(trial)
-        return finalize_success_report(replace(report, days=days) if is_counting else report)
-    if seen is None or _why_change_not_running(trial):
+    runs = not _why_change_not_running(trial)
+    if not can_success_still_fail(report, board.rules, now):
+        report = replace(report, days=days) if runs and report.since > report.at else report
+        if runs and is_success_watched(board, report, now):
+            return watch_without_rollback(replace(report, rechecked=report.idle), seen)
+        return finalize_success_report(report)
+    if seen is None or not runs:
         return report
     report, since = _with_failing_applications(report, seen), report.since or report.at
     if seen.trouble:

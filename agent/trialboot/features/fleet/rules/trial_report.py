@@ -45,7 +45,7 @@ from trialboot.features.fleet.rules.reported_suspects import limit_report_to_sus
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
-    is_success_still_checked,
+    can_success_still_fail,
     recheck_success,
 )
 
@@ -240,7 +240,7 @@ def _build_soak_report(
     is_idle = (
         isinstance(success, Proven)
         and success.lacks_usual_work
-        and is_success_still_checked(success, rules, now)
+        and can_success_still_fail(success, rules, now)
     )
     is_open = is_idle or isinstance(success, Soaking)
     if verdict and verdict.outcome is Outcome.WORSE and (broke or is_fresh or is_open):

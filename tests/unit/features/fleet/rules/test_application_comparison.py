@@ -250,6 +250,11 @@ def test_that_watch_ends_with_time_or_retry_and_needs_a_verdict(change):
     assert not returned(returned(PASSED), **change).unwell
 
 
+def test_that_watch_has_no_end_if_the_update_has_broken_an_application():
+    failed = PASSED.as_kind(Failed, node="other", why="x", blamed=(DB,))
+    assert returned(PASSED, failed, now="2026-03-01T00:00:00Z").unwell
+
+
 def test_applications_pass_only_after_the_time_of_this_updates_soak():
     reports = (PASSED, SOAKING, replace(PASSED, boot=""), replace(PASSED, candidate=NEXT))
     found = [has_soaked(board(each), this_node(BLESSED), NOW) for each in reports]

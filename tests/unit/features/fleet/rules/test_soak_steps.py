@@ -10,6 +10,7 @@ from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, s
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, altered, at, board
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.rollout.board_entries import Failed
 from trialboot.features.fleet.rules.board_entry import build_own_entry, is_soaking
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
@@ -96,3 +97,29 @@ def test_fault_after_the_watch_is_not_blamed_on_an_idle_success():
 )
 def test_only_a_success_with_the_last_change_soaks(own):
     assert not is_soaking(board(own), "me", CLAIM, NOW)
+
+
+WEEKS_LATER = "2026-02-01T00:00:00Z"
+BLAMES = SOUND.as_kind(Failed, node="other", why="db fails", blamed=("0123abcd",))
+DB_FAILS = SoakObservation(trouble="db fails", risk="db fails")
+
+
+def test_node_left_on_an_update_that_breaks_applications_reports_them_without_rollback():
+    assert is_soaking(board(CONFIRMED, BLAMES), "me", CLAIM, WEEKS_LATER)
+    found = recheck_success(board(BLAMES), CONFIRMED, BLESSED, DB_FAILS, WEEKS_LATER)
+    assert found == replace(CONFIRMED, unwell=True, why="db fails")
+    assert recheck_success(board(BLAMES), found, BLESSED, WELL, WEEKS_LATER) == CONFIRMED
+
+
+@pytest.mark.parametrize(
+    ("others", "trial"),
+    [
+        (board(replace(BLAMES, blamed=())), BLESSED),
+        (board(replace(BLAMES, candidate=replace(NEW, parts=(FIRMWARE,)))), BLESSED),
+        (board(replace(CONFIRMED, blamed=BLAMES.blamed)), BLESSED),
+        (board(BLAMES, rules=BoardSettings(soak=0)), BLESSED),
+        (board(BLAMES), replace(REBOOTED, running=trials.GOOD)),
+    ],
+)
+def test_any_other_watch_has_ended_by_then(others, trial):
+    assert recheck_success(others, CONFIRMED, trial, DB_FAILS, WEEKS_LATER) == CONFIRMED
