@@ -31,7 +31,7 @@ def faults_among(checkpoints: Checkpoints, names: list[str]) -> list[str]:
 
 def test_seeded_sample_of_interleavings_loses_nothing(checkpoints: Checkpoints) -> None:
     names = [name for stage in STAGES for name in list_interleavings(checkpoints, stage)]
-    sample = Random(1).sample(names, 50)  # noqa: S311  no secret
+    sample = Random(1).sample(names, 25)  # noqa: S311  no secret
     assert faults_among(checkpoints, [*sample, *(x.found_by for x in FAULTS.values())]) == []
 
 

@@ -113,7 +113,9 @@ def test_disarm_leaves_no_trialboot_files_or_directories(
 
 @pytest.mark.deep
 @pytest.mark.parametrize("work", [arm, disarm])
-@pytest.mark.parametrize("make", [grub, boot_entries, systemd_boot])
+@pytest.mark.parametrize(
+    "make", [grub, pytest.param(boot_entries, marks=pytest.mark.long), systemd_boot]
+)
 def test_disarm_after_power_cut_leaves_no_trialboot_files(
     tmp_path: Path, make: Callable[[Path], Host], work: Callable[[Host], None]
 ) -> None:

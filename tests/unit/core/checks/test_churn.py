@@ -18,7 +18,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.sample.cni_profiles import classify_pod_link
 from trialboot.core.sample.network_facts import Link
 
-BOOTS = 300
+SEEDS = (range(60), pytest.param(range(60, 300), marks=pytest.mark.long))
 PARTS = ("links", "attachments", "routes", "rules", "neighbours", "tunnels", "sysctls")
 OF_ODD_CNI = re.compile(r"odd-[ab]\d")
 OTHER_NODES = (
@@ -166,8 +166,9 @@ def rebooted(node: Node, chance: Random) -> Node:
 
 @pytest.mark.deep
 @pytest.mark.parametrize("name", ALL)
-def test_healthy_reboot_is_sound_despite_pod_and_node_churn(name: str) -> None:
-    for seed in range(BOOTS):
+@pytest.mark.parametrize("seeds", SEEDS, ids=["sample", "rest"])
+def test_healthy_reboot_is_sound_despite_pod_and_node_churn(name: str, seeds: range) -> None:
+    for seed in seeds:
         shown = rebooted(ALL[name], Random(seed))  # noqa: S311  no secret
         found = told(same(ALL[name], shown))
         assert (seed, found.outcome, found.reasons) == (seed, SOUND, ())
