@@ -30,7 +30,7 @@ def list_rollbacks(world):
     return [name for _, name, text in world.log if text == "reboots into kernel 0"]
 
 
-@pytest.mark.parametrize("seed", [*range(10), 50, 137, 2201064, 2201082, 2201480])
+@pytest.mark.parametrize("seed", [*range(10), 50, 137, 2201064, 2201082, 2201480, 2400351])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 

@@ -5,7 +5,7 @@ from hashlib import sha256
 from typing import ClassVar
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,7 +73,7 @@ class UsualApplicationHealth:
     workloads: tuple[ReadyWorkload, ...] = ()
     """The DaemonSets' and static pods that were ready, except those that wait for trialboot."""
     agents: tuple[WorkingAgent, ...] = ()
-    """The node's agents that worked, or that may still come back from the last reboot."""
+    """The node's agents that worked, or that may still come back from a drain or a reboot."""
     remembered: tuple[tuple[str, Timestamp], ...] = ()
     """The digests that had a good result and have none now, each with the time when that ended."""
 
@@ -83,6 +83,7 @@ class KnownWorkloads:
     """What the verifications have seen of this node's pods."""
 
     STORED_AS: ClassVar[str] = "KnownWork"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"agents_awaited_until"})
 
     fingerprint: Fingerprint | None = None
     """The last boot set that was in service."""
@@ -90,6 +91,8 @@ class KnownWorkloads:
     earlier: UsualApplicationHealth | None = None
     """The work under the boot set before that one."""
     left_to_soak: tuple[str, ...] = ()
+    agents_awaited_until: Timestamp = NEVER
+    """When `usual` forgets its missing agents; empty if none is missing."""
 
     def before(self, fingerprint: Fingerprint) -> UsualApplicationHealth | None:
         """Return the work from before a boot set ran; None if it is not known."""

@@ -14,7 +14,7 @@ from trialboot.core.remembered_pods import (
     list_application_results,
 )
 from trialboot.core.sample.cluster_view import ClusterView, ContainerCrash, NodePod
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 
 START_SECONDS: Final = 300.0
 """How long a pod may take to start."""
@@ -23,8 +23,13 @@ _KEPT_SECONDS: Final = 30 * 24 * 3600
 _MEMORY_SECONDS: Final = 4 * 24 * 3600
 """How long a node remembers a crash, or an application that worked and left: a long weekend."""
 _MAX_REMEMBERED: Final = 512
-_AGENT_AWAITED: Final = 2 * 3600.0
-"""The uptime until which a missing agent is remembered, so that the next update is not excused."""
+_AGENT_AWAITED: Final = 1800.0
+"""Seconds in service for which a missing agent is remembered: any drain or reboot restarts it.
+
+One that stays away after a rollback too was removed on purpose, and must not fail a second trial.
+"""
+_AGENT_AWAITED_ON_UPDATE: Final = 2 * 3600.0
+"""The same on a new update. It outlasts the soak, so that the next update is not excused."""
 _LONGEST_RUN: Final = 3 * 3600.0
 """A crash after more seconds than these is too rare to say anything about an update."""
 _STEADY_RUN: Final = 8 * _LONGEST_RUN
@@ -44,13 +49,20 @@ def update_known_workloads(
     if known.fingerprint in given_up:  # what failed there must not be excused under the next one
         known = replace(known, usual=known.earlier)
     if view is None or view.is_cordoned or running in given_up:  # a drain begins with a cordon
-        return known
+        return replace(known, agents_awaited_until=NEVER)
     usual = learn_usual_application_health(view, now, known.usual, booted)
-    # An agent that stays away after a rollback too was removed on purpose.
-    if known.fingerprint not in given_up and 0 < seconds_between(booted, now) < _AGENT_AWAITED:
-        missing = list_missing_agents(known.usual, view, START_SECONDS, now)
-        usual = replace(usual, agents=(*usual.agents, *missing))
-    return replace(known, fingerprint=running, usual=usual, earlier=known.before(running))
+    until = known.agents_awaited_until
+    if running != known.fingerprint or not until:
+        is_update = known.fingerprint not in {running, *given_up}
+        until = add_seconds(now, _AGENT_AWAITED_ON_UPDATE if is_update else _AGENT_AWAITED)
+    awaited = list_missing_agents(known.usual, view, START_SECONDS, now) if now < until else []
+    return replace(
+        known,
+        fingerprint=running,
+        usual=replace(usual, agents=(*usual.agents, *awaited)),
+        earlier=known.before(running),
+        agents_awaited_until=until if awaited else NEVER,
+    )
 
 
 def learn_usual_application_health(

@@ -808,28 +808,48 @@ HAD_AGENT = update_known_workloads(KnownWorkloads(), with_agents(NODE_AGENT), "o
 
 
 @pytest.mark.parametrize(
-    ("agents", "uptime", "given_up", "names"),
+    ("agents", "names"),
     [
-        ((NODE_AGENT,), 60, (), ["ns/a"]),
-        ((), 7199, (), ["ns/a"]),
-        ((), 7200, (), []),
-        ((), 0, (), []),
-        ((), 60, ("new",), []),
-        ((replace(NODE_AGENT, name="ns/b"),), 60, (), ["ns/b"]),
-        ((replace(NODE_AGENT, name="ns/b", application="ns/x"),), 60, (), ["ns/b", "ns/a"]),
-        ((replace(NODE_AGENT, name="ns/b", bound_at=ago(299)),), 60, (), ["ns/a"]),
-        ((replace(NODE_AGENT, name="ns/b", bound_at=ago(300)),), 60, (), ["ns/b"]),
-        ((unready(NODE_AGENT),), 7200, (), []),
+        ((), ["ns/a"]),
+        ((NODE_AGENT,), ["ns/a"]),
+        ((unready(NODE_AGENT),), ["ns/a"]),
+        ((replace(NODE_AGENT, bound_at=ago(15)),), ["ns/a"]),
+        ((replace(NODE_AGENT, name="ns/b"),), ["ns/b"]),
+        ((replace(NODE_AGENT, name="ns/b", application="ns/x"),), ["ns/b", "ns/a"]),
+        ((replace(NODE_AGENT, name="ns/b", bound_at=ago(299)),), ["ns/a"]),
+        ((replace(NODE_AGENT, name="ns/b", bound_at=ago(300)),), ["ns/b"]),
     ],
 )
-def test_missing_agent_is_awaited_after_a_reboot_but_not_after_a_rollback(
-    agents, uptime, given_up, names
-) -> None:
-    known = replace(HAD_AGENT, fingerprint="new", earlier=HAD_AGENT.usual)
-    after = update_known_workloads(
-        known, with_agents(*agents), "next", given_up, NOW, booted=ago(uptime)
-    )
+def test_agent_is_awaited_unless_a_successor_works(agents, names) -> None:
+    after = update_known_workloads(HAD_AGENT, with_agents(*agents), "old", (), NOW)
     assert [one.name for one in after.usual.agents] == names
+
+
+@pytest.mark.parametrize(
+    ("running", "given_up", "seconds"),
+    [("new", (), 1800), ("old", ("new",), 1800), ("next", (), 7200)],
+    ids=["drain", "rollback", "update"],
+)
+def test_missing_agent_is_forgotten_after_a_time_in_service(running, given_up, seconds) -> None:
+    known, counts = replace(HAD_AGENT, fingerprint="new", earlier=HAD_AGENT.usual), []
+    for now in (ago(seconds), ago(1), NOW):
+        known = update_known_workloads(known, with_agents(), running, given_up, now)
+        counts.append(len(known.usual.agents))
+    assert counts == [1, 1, 0]
+
+
+@pytest.mark.parametrize(
+    ("seen", "running"),
+    [
+        (None, "old"),
+        (with_agents(replace(NODE_AGENT, bound_at=ago(600))), "old"),
+        (with_agents(), "new"),
+    ],
+)
+def test_wait_for_an_agent_begins_again_with_a_trial_its_return_or_an_update(seen, running):
+    known = update_known_workloads(HAD_AGENT, with_agents(), "old", (), ago(1800))
+    known = update_known_workloads(known, seen, running, (), ago(1))
+    assert update_known_workloads(known, with_agents(), running, (), NOW).usual.agents
 
 
 @pytest.mark.parametrize(("revision", "count"), [(SHOP.revision, 2), ("newer", 1)])
