@@ -76,7 +76,7 @@ def learn_usual_application_health(
         ReadyWorkload(name=pod.workload, revision=pod.revision)
         for pod in view.pods
         if pod.workload
-        and _is_working(pod, START_SECONDS, now)
+        and _is_working(pod, START_SECONDS, now, booted)
         and not any(one.is_gate for one in pod.containers)
     )
     # A pod that has just started shows nothing yet, so what is known of its crashes still holds.
@@ -179,7 +179,8 @@ def group_applications(
             name=name,
             revisions=(revision,),
             works=any(
-                _is_working(pod, patience, now) or _is_starting_again(pod, patience, now, booted)
+                _is_working(pod, patience, now, booted)
+                or _is_starting_again(pod, patience, now, booted)
                 for pod in own
             ),
             has_volumes=any(pod.has_volumes for pod in own),
@@ -221,21 +222,22 @@ def _is_steady(pods: Sequence[NodePod], now: Timestamp, booted: Timestamp) -> bo
     early = (one for one in crashes if one.after_seconds < _STEADY_RUN)
     if any(seconds_between(one.at, now) < _MEMORY_SECONDS for one in early):
         return False
-    working = (pod for pod in pods if _is_working(pod, START_SECONDS, now))
+    working = (pod for pod in pods if _is_working(pod, START_SECONDS, now, booted))
     ages = (seconds_between(max(pod.bound_at, booted), now) for pod in working)
     return True if any(age >= 2 * _LONGEST_RUN for age in ages) else None
 
 
-def _is_working(pod: NodePod, patience: float, now: Timestamp) -> bool:
+def _is_working(pod: NodePod, patience: float, now: Timestamp, booted: Timestamp) -> bool:
     """Return whether a pod is ready, and has not been restarted again in twice `patience`."""
-    return pod.is_ready and not _is_in_crash_loop(pod, patience, now)
+    return pod.is_ready and not _is_in_crash_loop(pod, patience, now, booted)
 
 
 def _is_starting_again(pod: NodePod, patience: float, now: Timestamp, booted: Timestamp) -> bool:
     """Return whether a pod has just had a proper run in this boot. Some end after each job."""
     has_just_run = pod.ran_until > booted and seconds_between(pod.ran_until, now) < patience
-    return has_just_run and not _is_in_crash_loop(pod, patience, now)
+    return has_just_run and not _is_in_crash_loop(pod, patience, now, booted)
 
 
-def _is_in_crash_loop(pod: NodePod, patience: float, now: Timestamp) -> bool:
-    return bool(pod.restarted_at) and seconds_between(pod.restarted_at, now) < 2 * patience
+def _is_in_crash_loop(pod: NodePod, patience: float, now: Timestamp, booted: Timestamp) -> bool:
+    """Return whether a short run has just ended. The shutdown after a short boot is no crash."""
+    return pod.restarted_at > booted and seconds_between(pod.restarted_at, now) < 2 * patience

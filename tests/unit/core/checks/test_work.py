@@ -866,3 +866,10 @@ def test_agent_that_an_older_release_stored_as_load_is_forgotten() -> None:
     stored = learn_usual_application_health(replace(view(), tasks=(NODE_AGENT, SHOP)), NOW)
     after = learn_usual_application_health(with_agents(NODE_AGENT), NOW, stored)
     assert [one.name for one in after.applications] == [SHOP.application]
+
+
+@pytest.mark.parametrize(("uptime", "works"), [(60, True), (61, False)])
+def test_run_that_the_shutdown_of_a_short_boot_has_ended_is_no_crash_loop(uptime, works) -> None:
+    restarted = view(replace(SHOP, restarted_at=ago(60)))
+    (found,) = learn_usual_application_health(restarted, NOW, booted=ago(uptime)).applications
+    assert found.works is works
