@@ -68,6 +68,8 @@ def _make() -> str:
         f"link add {_BRIDGE} address {MAC} type bridge",
         *(f"address add {address}/24 dev {_BRIDGE}" for address in (GATEWAY, SERVER)),
         f"link set {_BRIDGE} up",
+        # The server's local clients would use the gateway's address, and go down with it.
+        f"route replace local {SERVER} dev {_BRIDGE} src {SERVER} table local",
     ):
         command.output("ip", *words.split())
     return f"/proc/{os.getpid()}/task/{threading.get_native_id()}/ns/net"
