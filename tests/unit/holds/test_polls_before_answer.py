@@ -132,7 +132,7 @@ def test_old_reservation_is_renewed(tmp_path, age, polls):
 )
 def test_repeated_question_reserves_only_if_a_trial_needs_that(tmp_path, trial, answer, polls):
     member = Member(tmp_path, trial, 0, **answer)
-    series = MayRebootPolls(first_yes=member.ago(POLLED_AFTER), last=member.ago(60))
+    series = MayRebootPolls(first_yes=member.ago(POLLED_AFTER + 60), last=member.ago(60))
     QUESTIONS.save(member.host, series)
     assert member.list_polls_of(ASK) == polls
 
