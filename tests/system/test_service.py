@@ -11,7 +11,7 @@ from tests.system import roots, toys
 from tests.system.conftest import OLDER, PACKAGE
 from tests.system.nspawn import Machine
 from tests.system.packages import SPOOL, Installed, apt
-from tests.system.service_checks import is_steady, nothing_failed, runs
+from tests.system.service_checks import nothing_failed, runs, runs_after_a_mistake
 from trialboot import __version__
 
 STATUS = ("trialboot", "status", "--json")
@@ -164,7 +164,7 @@ def test_reload_rejects_invalid_drop_in_and_applies_valid_drop_in(machine: Machi
     drop_in = make_a_mistake(machine)
     assert "ended with 1" in machine.run(RELOAD)
     machine.wait_for(LOG, '50-site.toml:1: mode must be "observe" or "armed", not "ARMED"')
-    is_steady(machine)
+    runs_after_a_mistake(machine)
     drop_in.write_text('mode = "armed"\n')
     assert "ended with 0" in machine.run(RELOAD)
     machine.wait_for(STATUS, '"mode": "armed"')
@@ -179,7 +179,7 @@ def test_daemon_starts_after_config_fix_despite_repeated_failures(machine: Machi
         machine.wait_for(("systemctl", "is-active", "trialbootd"), "failed")
     drop_in.unlink()
     machine.run(("systemctl", "start", "trialbootd"))
-    is_steady(machine)
+    runs_after_a_mistake(machine)
     # Nobody has to know that a worker is written in Python.
     names = machine.run(("journalctl", "--no-pager", "--output=short", "--unit=trialboot*"))
     assert "trialboot" in names
