@@ -174,7 +174,9 @@ def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) 
 def _apt_undo_command(rows: Sequence[PackageChange]) -> str:
     if not rows[0].before:
         return f"apt-get remove {' '.join(row.name for row in rows)}"
-    return f"apt-get install --allow-downgrades {' '.join(f'{x.name}={x.before}' for x in rows)}"
+    # Without --no-remove, apt would offer to remove a later kernel that needs the new versions.
+    versions = " ".join(f"{row.name}={row.before}" for row in rows)
+    return f"apt-get install --allow-downgrades --no-remove {versions}"
 
 
 def _dnf_undo_command(rows: Sequence[PackageChange]) -> str:

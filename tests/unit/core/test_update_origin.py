@@ -126,12 +126,12 @@ def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageC
     [
         (
             [row("firmware-a", "1", "2"), row("firmware-b", "1", "")],
-            "apt-get install --allow-downgrades firmware-a=1 firmware-b=1",
+            "apt-get install --allow-downgrades --no-remove firmware-a=1 firmware-b=1",
             "apt-mark hold firmware-a",
         ),
         (
             [row(f"kmod-{name}", "1", "2") for name in "abcd"],
-            "apt-get install --allow-downgrades kmod-a=1 kmod-b=1 kmod-c=1 kmod-d=1",
+            "apt-get install --allow-downgrades --no-remove kmod-a=1 kmod-b=1 kmod-c=1 kmod-d=1",
             "apt-mark hold kmod-a kmod-b kmod-c kmod-d",
         ),
         ([row("zfs-dkms", "", "2")], "apt-get remove zfs-dkms", ""),

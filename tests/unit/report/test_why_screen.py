@@ -109,7 +109,7 @@ def test_changed_file_is_named_with_its_run_and_one_way_to_undo_it(*, in_doubt: 
     said = why_after(FIRMWARE, in_doubt=in_doubt)
     assert "changed firmware e100/d102e_ucode.bin.zst\ncame with apt" in said
     assert "kernel log oh" in said
-    assert said.count("apt-get install --allow-downgrades firmware-a=1") == 1
+    assert said.count("apt-get install --allow-downgrades --no-remove firmware-a=1") == 1
     assert ("tries it once more" in said) is in_doubt
 
 
