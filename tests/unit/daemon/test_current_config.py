@@ -23,7 +23,7 @@ def test_change_of_mode_is_logged_once(tmp_path: Path, caplog: pytest.LogCapture
     with caplog.at_level(logging.INFO, "trialboot"):
         for mode in ("observe", "armed", "armed", "observe"):
             write(tmp_path, PATH, f'mode = "{mode}"\n')
-            settings.read(Trial())
+            assert settings.read(Trial())
     assert caplog.messages == ["mode armed, was observe", "mode observe, was armed"]
 
 

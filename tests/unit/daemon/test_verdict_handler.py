@@ -8,6 +8,7 @@ from tests.fakes.folder import write
 from tests.unit.core.trial.samples import (
     GOOD,
     LATER,
+    LEAVING,
     NEW,
     SOUND,
     STEADY,
@@ -78,6 +79,21 @@ def test_node_is_verified_sooner_from_the_verdict_that_breaks_it_until_the_one_t
     end(rig, SOUND)
     rig.later()
     assert rig.starts_after(TIMES.repeat_seconds, "verify")
+
+
+def test_broken_node_that_rolls_back_is_not_verified_sooner(start) -> None:
+    rig = start(LEAVING)
+    verify(rig, WORSE)
+    rig.later()
+    assert rig.trial.broken
+    assert "verify" not in rig.later(WHILE_BROKEN)
+
+
+@pytest.mark.parametrize("later", [WORSE, UNSURE])
+def test_last_sound_verdict_stays_stored_after_another_outcome(start, later) -> None:
+    rig = resting(start)
+    verify(rig, later)
+    assert verdict_records.LAST_SOUND.load(rig.host) == judged(SOUND)
 
 
 def resting(start) -> Rig:
