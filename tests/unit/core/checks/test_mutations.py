@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from tests.mutation.mutants import Mutant, mutants_of
+from tests.unit.core import test_failure_cause
 from tests.unit.core.checks import (
     test_amendments,
     test_answers,
@@ -97,6 +98,11 @@ EQUIVALENT: dict[str, str] = {
         "not None and (one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and "
         "one.age < _LOOP_SECONDS"
     ): ("it is only called for pods that are up, whose lasting containers all have an age"),
+    (
+        "running_agents._judge_refusals: trouble and quotes and "
+        "(_highest_restart_count(processes) >= RESTARTS_THAT_PROVE) -> trouble and "
+        "_highest_restart_count(processes) >= RESTARTS_THAT_PROVE"
+    ): "a log without quotes has no lasting refusals either",
     "ebpf_programs.check_node_bpf_programs: ', ' -> ''": (
         "the state is compared with itself and not shown"
     ),
@@ -131,7 +137,7 @@ TABLES = (
     test_running_agents, test_verdict, test_answers, test_failed_earlier_in_boot, test_amendments,
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
-    test_failed_work,
+    test_failed_work, test_failure_cause,
 )  # fmt: skip
 
 

@@ -153,6 +153,7 @@ def test_static_route_is_no_route_to_a_peer(node, destination, gateway, is_stati
     lost = f"route: {destination} via {gateway} dev eth0 table 254"
     assert names_of_broken_items(compare(before, after)) == ({lost} if is_static else set())
     assert not names_of_broken_items(compare(before, before))
+    assert (lost in dict(baseline_lines_with_subjects(learned_from(before)))) is is_static
     assert learned_from(before).routes == learned_from(node).routes, (
         "older releases would miss them"
     )

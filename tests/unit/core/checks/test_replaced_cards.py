@@ -146,7 +146,9 @@ LOSSES = {
     "the new card has no carrier": (CALICO, moved(CALICO, carrier=False)),
     "the new card has another address": (
         CALICO,
-        replace(moved(CALICO), addresses=(ADDRESS, replace(ADDRESS, link="ens3", address="1/8"))),
+        replace(
+            moved(CALICO), addresses=(ADDRESS, replace(ADDRESS, link="ens3", address="10.0.0.6/8"))
+        ),
     ),
     "the new card has another gateway": (
         CALICO,

@@ -12,7 +12,13 @@ from trialboot.core.checks.verdict_from_samples import (
     judge_samples,
 )
 from trialboot.core.status_enums import Outcome
-from trialboot.core.verdict import Check, CheckAnswer, had_nothing_to_check
+from trialboot.core.verdict import (
+    Check,
+    CheckAnswer,
+    Verdict,
+    had_nothing_to_check,
+    is_verdict_without_api_server,
+)
 
 PATIENCE = VerdictTimeLimits(minimum_settle=60, settle=30, deadline=600)
 PASS = Check(name="roles", answer=CheckAnswer.PASS)
@@ -239,3 +245,21 @@ def test_check_is_idle_only_with_no_verdict_and_no_reasons() -> None:
     assert had_nothing_to_check(Check(name="pods", answer=none))
     assert not had_nothing_to_check(Check(name="pods", answer=none, reasons=why))
     assert not had_nothing_to_check(Check(name="pods", answer=CheckAnswer.PASS))
+
+
+@pytest.mark.parametrize(
+    ("name", "check", "expected"),
+    [
+        ("cluster", FAIL, True),
+        ("cluster", OPEN, True),
+        ("node", OPEN, True),
+        ("node", FAIL, False),
+        ("cluster", PASS, False),
+        ("cluster", replace(OPEN, reasons=()), False),
+        ("network", OPEN, False),
+    ],
+)
+def test_verdict_lacks_the_api_server_only_if_that_gave_no_answer(name, check, expected) -> None:
+    verdict = Verdict(outcome=Outcome.WORSE, reasons=(), checks=(FAIL, replace(check, name=name)))
+    assert is_verdict_without_api_server(verdict) is expected
+    assert not is_verdict_without_api_server(replace(verdict, outcome=Outcome.SOUND))
