@@ -11,6 +11,7 @@ TESTS = (
     "tests/unit/snapshot/test_linked_modules.py",
     "tests/unit/snapshot/test_second_initrd.py",
     "tests/unit/workers/test_failed_firmware.py",
+    "tests/unit/workers/test_unreadable_initrd.py",
     "tests/unit/writers/test_linked_modules.py",
     "tests/unit/writers/test_boot_store.py",
     "tests/unit/writers/test_boot_store_durability.py",

@@ -78,6 +78,11 @@ EQUIVALENT = {
     (
         "workers.take_turn._update_candidate_one_shot: turn.move is OneShotAction.STAY -> False"
     ): "it only saves a read",
+    "workers.pin.work: cache != loaded -> True": "it only saves writing the same hashes again",
+    (
+        "core.rollout.boot_loader_at_shutdown.must_restore_default: "
+        "without trial.known_good is not None"
+    ): "a pinned trial always has a known-good",
     "workers.drill.work: without not isinstance(trial, Trial)": _NARROWS,
     "workers.drill.work: without not trial.drill": _NARROWS,
     "workers.drill.work: without not isinstance(order, DrillOrder)": _NARROWS,

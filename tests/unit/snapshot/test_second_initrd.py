@@ -101,3 +101,12 @@ def test_uncompressed_firmware_cpio_is_accepted_if_aligned_or_loaded_by_grub(
     host = make(tmp_path)
     trial, _ = kept_by_an_older_version(host, size)
     assert damage(host, trial) == ()
+
+
+def test_repair_leaves_an_aligned_firmware_cpio_as_it_is(tmp_path: Path) -> None:
+    host = controlled_systemd_boot(tmp_path)
+    trial, second = kept_by_an_older_version(host, 4096)
+    plain = second.read_bytes()
+    trial_records.save_decision(host.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
+    pin.work(host.host)
+    assert second.read_bytes() == plain

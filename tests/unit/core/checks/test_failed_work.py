@@ -221,6 +221,7 @@ ONLY_DIFFERS = {
     "removed tunnel": (WELL.with_card(link("vx-dc2", "vxlan")), WELL),
     "no overlay": (WELL, WELL.without_link("flannel.1")),
     "IPv6 of no pod": (FORWARDS, FORWARDS.with_sysctl("net.ipv6.*.forwarding", "0")),
+    "still forwarding": (WELL, WELL.with_sysctl("net.ipv4.ip_forward", "2")),
     "no more dual stack": (DUAL_STACK, FORWARDS.with_sysctl("net.ipv6.*.forwarding", "0")),
     "agent becomes server": (with_kubelet("k3s-agent"), with_kubelet("k3s-server")),
     "no socket programs": (CILIUM, CILIUM.less("attachments", "* cil_sock4*")),

@@ -238,3 +238,9 @@ SUCCESSORS = {
 @pytest.mark.parametrize(("before", "after", "names"), SUCCESSORS.values(), ids=SUCCESSORS)
 def test_successor_does_the_same_job(before: Node, after: Node, names: dict[str, str]) -> None:
     assert dict(build_comparison_context(learned_from(before), after.network).renames) == names
+
+
+@pytest.mark.parametrize(("is_virtual", "listed"), [(True, (NEW.bus,)), (False, ())])
+def test_baseline_lists_the_cards_that_are_virtual_functions(is_virtual, listed) -> None:
+    device = replace(other_model("mlx5_core"), is_virtual_function=is_virtual)
+    assert learned_from(with_devices(moved(CALICO), device)).virtual_functions == listed

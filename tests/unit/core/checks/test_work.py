@@ -815,6 +815,7 @@ HAD_AGENT = update_known_workloads(KnownWorkloads(), with_agents(NODE_AGENT), "o
         ((unready(NODE_AGENT),), ["ns/a"]),
         ((replace(NODE_AGENT, bound_at=ago(15)),), ["ns/a"]),
         ((replace(NODE_AGENT, name="ns/b"),), ["ns/b"]),
+        ((unready(replace(NODE_AGENT, name="ns/b")),), ["ns/a"]),
         ((replace(NODE_AGENT, name="ns/b", application="ns/x"),), ["ns/b", "ns/a"]),
         ((replace(NODE_AGENT, name="ns/b", bound_at=ago(299)),), ["ns/a"]),
         ((replace(NODE_AGENT, name="ns/b", bound_at=ago(300)),), ["ns/b"]),
