@@ -2,7 +2,7 @@
 # Installs trialboot on nodes with apt or dnf, gives them the same settings and arms them in turn.
 # With arm=false, new nodes only observe. Nothing is rebooted. Run it again for new nodes and for
 # new settings. An armed node's automatic upgrades take turns, unless upgrades_take_turns=false.
-- name: Install trialboot and arm it
+- name: Install and set up trialboot
   hosts: "{{ nodes | default('nodes') }}"
   serial: "{{ at_once | default(1) }}"
   max_fail_percentage: 0

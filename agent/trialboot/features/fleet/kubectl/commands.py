@@ -72,10 +72,9 @@ def pause_rollout(kubectl: Kubectl) -> list[Block]:
     before = _read_board_or_raise(kubectl).board.rules.gate
     board = patch_board(kubectl, {"gate": Gate.CLOSED})
     was = "; the gate was open" if before is Gate.OPEN else ""
+    text = f"no trial or automatic upgrade gets a turn, and running ones go on{was}"
     return [
-        Headline(
-            TextColor.WARNING, "PAUSED", f"no node begins a trial, and running ones go on{was}"
-        ),
+        Headline(TextColor.WARNING, "PAUSED", text),
         Table(render_board_error_rows(board.unread)),
         "",
         SuggestedCommand("kubectl trialboot resume", "To go on:"),

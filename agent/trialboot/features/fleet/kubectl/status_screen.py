@@ -257,7 +257,7 @@ def _headlines_by_urgency(
             RolloutStage.RECALLED,
             *_WAITS,
         )
-        text = f"no node begins a trial{busy and f'; {busy}'}"
+        text = f"no trial or automatic upgrade gets a turn{busy and f'; {busy}'}"
         yield Headline(TextColor.WARNING, "PAUSED", text), "kubectl trialboot resume"
     yield from (
         (each, "") for each in (find_package_headlines(found, board, now) if board else ())
