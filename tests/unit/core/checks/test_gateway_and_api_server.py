@@ -32,13 +32,14 @@ from tests.unit.core.checks.samples import NETWORK, baseline, observation
 from tests.unit.core.checks.stories import Story, expected, same, told, unsure, worse
 from trialboot.core.baseline.host_items import HostMount
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.checks.network.active_proof import ProofResult, judge_each_traffic_kind
 from trialboot.core.checks.network.gateway_and_api_server import (
     check_api_server,
     excuse_control_plane_outage,
     mark_if_cause_may_be_external,
     mark_ping_loss_as_clear_failure,
 )
-from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
+from trialboot.core.checks.network.pings import FAMILIES, Ping, PingGroup, update_ping_baseline
 from trialboot.core.sample.network_facts import Gateway, Unit, UnitState
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
@@ -260,7 +261,15 @@ def test_unreachable_gateway_or_api_server_gets_expected_verdict(story: Story) -
 
 
 def test_api_outage_explains_the_loss_of_all_pings() -> None:
-    broken = tuple(baseline_names_of_ping_groups(*PingGroup))
+    pings = tuple(
+        Ping(group=group, family=family, names=(name,), answered=False)
+        for group in PingGroup
+        for family in FAMILIES
+        for name in ("one", "another")
+    )
+    before = update_ping_baseline([replace(ping, answered=True) for ping in pings], ())
+    broken = tuple(judge_each_traffic_kind(ProofResult(pods=(), pings=pings), before))
+    assert len(broken) == len(PingGroup) * len(FAMILIES)
     check = Check(name="proof", answer=CheckAnswer.FAIL, broken=broken)
     worse = Verdict(outcome=Outcome.WORSE, reasons=("silence",), checks=(check,))
     nothing = baseline(replace(NETWORK, links=(), routes=(), rules=(), attachments=(), sysctls=()))
