@@ -84,6 +84,11 @@ def read_what_to_undo(cluster: Cluster) -> str:
     return command
 
 
+def is_agent_running(cluster: Cluster, name: str) -> bool:
+    (pod,) = (x for x in cluster.pods(name) if x["metadata"]["name"].startswith("agent-"))
+    return all("running" in each["state"] for each in pod["status"]["containerStatuses"])
+
+
 def wait_until_all_have_rebooted(cluster: Cluster, kured: Kured) -> None:
     cluster.wait(
         "the others have rebooted, and are in service",
@@ -121,8 +126,10 @@ def test_package_that_breaks_the_runtime_costs_one_node_until_it_is_put_back(
     for name in reversed(TRYING):
         cluster.nodes[name].machine.run(("sh", "-c", f"yes | {command}"), timeout=120)
     cluster.wait("n1 is in service again", lambda: not cluster.is_cordoned("n1"), timeout=900)
-    assert (cluster.outcome("n1"), len(cluster.booted["n1"])) == ("sound", 3)
+    # The verdict may still be worse, because other pods wait out the kubelet's back-off.
+    assert is_agent_running(cluster, "n1"), "it was uncordoned before a container had started"
     wait_until_all_have_rebooted(cluster, kured)
+    assert len(cluster.booted["n1"]) == 3, "the repair has needed a reboot"
 
 
 def _entry(cluster: Cluster, name: str) -> str:
