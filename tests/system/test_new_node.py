@@ -21,7 +21,8 @@ def test_new_node_starts_no_trial_until_baseline_is_learned(
         with running(place, tmp_path, "n1", switch, 11) as node:
             node.machine.wait_for(("trialboot", "status"), f"known-good  {OLD}", timeout=120)
             node.install(f"linux-image-{NEW}")
-            assert "contract" in node.machine.wait_for(MAY_REBOOT, "code=3", timeout=120)
+            refusal = node.machine.wait_for(MAY_REBOOT, "code=3", timeout=120)
+            assert "waits for a baseline" in refusal
             node.shut_down()
             Installed(place).hasten("baseline", 5.0)
             node.boot()
