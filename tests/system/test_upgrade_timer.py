@@ -3,6 +3,7 @@
 A script answers for `may-upgrade`, and another one stands for the upgrade.
 """
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -16,7 +17,7 @@ from tests.system.packages import Installed, apt
 SERVICE: Final = "apt-daily-upgrade.service"
 ASKS, WAITS, DONE = (
     "may-upgrade --automatic",
-    "may-upgrade --automatic --wait 12h",
+    "may-upgrade --automatic --wait 690m",
     "may-upgrade --done",
 )
 _COMMAND: Final = "/usr/local/bin/trialboot"
@@ -90,7 +91,9 @@ def test_only_a_no_skips_the_upgrade(host: Installed, booted: Machine) -> None:
 def test_wait_delays_neither_apt_nor_a_stop_nor_a_reboot(host: Installed, booted: Machine) -> None:
     begin_wait(host, booted)
     limit = booted.run(("systemctl", "show", "--value", "--property=TimeoutStartUSec", SERVICE))
-    assert limit == "infinity\n"
+    assert limit in {"infinity\n", "12h\n"}
+    (minutes,) = re.findall(r"(?m)^timeout (\d+)m trialboot", booted.run(("ps", "-eo", "args")))
+    assert int(minutes) < 12 * 60, "systemd would fail the service first"
     booted.run(apt("install", "toy-a"))
     booted.run(("systemctl", "daemon-reexec"))
     assert "sleep 4321" in booted.run(("ps", "-eo", "args"))

@@ -42,10 +42,11 @@ _ASK_BEFORE_UPGRADE: Final = """\
 [Service]
 # Only exit code 3 skips the upgrade: it runs if trialboot is missing, crashes or hangs.
 # A wait during the boot would keep the system «starting», so then there is only one question.
+# Newer versions of apt fail their service if one of its commands takes 12 hours.
 # With KillMode=process, a stop signals only the shell.
 ExecCondition=/bin/sh -c '\\
-    [ "$$(systemctl is-system-running)" = starting ] || set -- --wait 12h; \\
-    timeout 13h trialboot may-upgrade --automatic "$$@" & \\
+    [ "$$(systemctl is-system-running)" = starting ] || set -- --wait 690m; \\
+    timeout 715m trialboot may-upgrade --automatic "$$@" & \\
     trap "kill $$!; wait; exit 0" TERM; \\
     wait $$!; [ $$? != 3 ]'
 ExecStopPost=-timeout 60 trialboot may-upgrade --done
