@@ -192,6 +192,14 @@ def test_upgrade_playbook_asks_before_it_upgrades(upgrade, tmp_path, answers, co
     assert (tmp_path / "asked").read_text().splitlines() == asked
 
 
+def test_upgrade_playbook_keeps_the_order_of_an_inventory_without_groups(upgrade, tmp_path):
+    slow = "{{ lookup('pipe', 'sleep 3; echo no') if inventory_hostname == 'b' else false }}"
+    options = ("--tags", "turn", "--extra-vars", f'{{"control_plane": "{slow}"}}')
+    done, _ = upgrade(options, b={"upgrade": "0\n"}, a={"upgrade": "0\n"})
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert (tmp_path / "asked").read_text().split()[::2] == ["b", "b", "a", "a"]
+
+
 # --- an installation, on nodes with a systemd ---------------------------------------------------
 
 NODES = ("n1", "n2")

@@ -22,11 +22,12 @@
     - name: Group the nodes by their role
       ansible.builtin.group_by:
         key: trialboot_{{ 'servers' if control_plane | default(found.stdout != '') | bool else 'workers' }}
+      # One at a time, so that the groups keep the inventory's order.
+      throttle: 1
       changed_when: false
       tags: always
 
 - name: Upgrade workers
-  # The group alone has the order in which the nodes answered, not that of the inventory.
   hosts: "{{ [nodes | default('nodes'), '&trialboot_workers'] | flatten }}"
   serial: "{{ batches | default(1) }}"
   max_fail_percentage: 0
