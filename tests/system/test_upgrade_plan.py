@@ -16,14 +16,18 @@ from tests.vm import command
 from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.packages.package_changes import diff_packages, group_by_source
 from trialboot.host import apt_simulation
+from trialboot.host.host import Host
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
-from trialboot.readers.upgrade_plan import read_upgrade_plan
+from trialboot.readers.upgrade_plan import read_automatic_reboot, read_upgrade_plan
+
+
+def host_of(root: Installed) -> Host:
+    return folder_host(root.place, run=lambda argv, **_: root.run("sh", "-c", _QUIET, *argv))
 
 
 def plan(root: Installed, *, automatic: bool) -> object:
-    host = folder_host(root.place, run=lambda argv, **_: root.run("sh", "-c", _QUIET, *argv))
-    return read_upgrade_plan(host, automatic=automatic)
+    return read_upgrade_plan(host_of(root), automatic=automatic)
 
 
 _QUIET: Final = '"$0" "$@" 2>/tmp/said || { cat /tmp/said; exit 1; }'
@@ -118,6 +122,20 @@ def test_plans_name_what_unattended_upgrades_and_then_apt_install(apt_root: Inst
     assert plan(root, automatic=False) == rest
     assert sources_changed_by(read, lambda: root.apt("dist-upgrade")) == rest
     assert plan(root, automatic=False) == ()
+
+
+def test_automatic_reboot_is_found_in_each_spelling_of_apt(tmp_path: Path) -> None:
+    with roots.copy(roots.root("bookworm"), tmp_path / "host") as place:
+        root = Installed(place)
+        root.write("/etc/apt/apt.conf.d/99test", _UNATTENDED)
+        assert read_automatic_reboot(host_of(root)) is None
+        for value in ("true", "Yes", "1", "on", "with", "enable", "false", "0", "2", "ture"):
+            root.write(
+                "/etc/apt/apt.conf.d/99zz",
+                f'unattended-upgrade {{ automatic-reboot "{value}"; }};',
+            )
+            is_off = value in {"false", "0", "2", "ture"}
+            assert (read_automatic_reboot(host_of(root)) is None) == is_off, value
 
 
 # --- dnf ----------------------------------------------------------------------------------------

@@ -14,6 +14,11 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
+from trialboot.core.packages.automatic_upgrades import (
+    AutomaticReboot,
+    DnfAutomaticSettings,
+    parse_dnf_automatic,
+)
 from trialboot.host import apt_simulation
 from trialboot.host.find_program import find_executable
 from trialboot.host.host import Host
@@ -21,8 +26,15 @@ from trialboot.host.host import Host
 _DPKG: Final = "/var/lib/dpkg/status"
 _UNATTENDED: Final = "/usr/bin/unattended-upgrade"
 _PERIODIC: Final = ("a", "APT::Periodic::Enable", "b", "APT::Periodic::Unattended-Upgrade")
-_DNF_SETTINGS: Final = ("/etc/dnf/dnf5-plugins/automatic.conf", "/etc/dnf/automatic.conf")
-"""The second file wins. Early versions of dnf 5 have only the first."""
+_APT_REBOOT: Final = AutomaticReboot(
+    program="unattended-upgrades", setting="Unattended-Upgrade::Automatic-Reboot", off="false"
+)
+_DNF_SETTINGS: Final = (
+    "/usr/share/dnf5/dnf5-plugins/automatic.conf",
+    "/etc/dnf/dnf5-plugins/automatic.conf",
+    "/etc/dnf/automatic.conf",
+)
+"""In the order in which dnf 5 reads them. dnf 4 reads only the last."""
 _SOURCE_RPM: Final = re.compile(r"(?m)^(\S+) (\S+)-([^\s-]+-[^\s-]+)\.(?:no)?src\.rpm$")
 _VERSION_LOCKS: Final = {
     "/etc/dnf/plugins/versionlock.list": r"(?m)^([^\s#!]\S*)-\d+:",
@@ -56,23 +68,47 @@ def has_automatic_upgrades(host: Host) -> bool | Unknown:
         return Unknown(str(error))
 
 
+def read_automatic_reboot(host: Host) -> AutomaticReboot | Unknown | None:
+    """Return the setting by which automatic upgrades reboot this host unasked, if they do."""
+    is_on = has_automatic_upgrades(host)
+    if is_on is not True:
+        return is_on or None
+    try:
+        if not host.exists(_DPKG):
+            return _read_dnf_automatic(host).reboot
+        as_boolean = f"{_APT_REBOOT.setting}/b"  # apt turns each of its spellings into one
+        return (
+            _APT_REBOOT if _read_apt_settings(host, "r", as_boolean).get("r") == "true" else None
+        )
+    except HostError as error:
+        return Unknown(str(error))
+
+
 def _has_timer(host: Host, name: str) -> bool:
     return host.path(f"/etc/systemd/system/timers.target.wants/{name}.timer").is_symlink()
 
 
 def _may_install_automatically(host: Host) -> bool:
     if not host.exists(_DPKG):
-        applies = _read_dnf_setting(host, "apply_updates") in {"1", "yes", "true", "on"}
+        applies = _read_dnf_automatic(host).applies_updates
         return applies or _has_timer(host, "dnf-automatic-install")
     if not host.exists(_UNATTENDED):
         return False
-    values = dict(re.findall(r"(?m)^(\w)='(.*)'$", host.run(("apt-config", "shell", *_PERIODIC))))
+    values = _read_apt_settings(host, *_PERIODIC)
     return "0" not in {values.get("a", "1"), values.get("b", "0")}
 
 
-def _read_dnf_setting(host: Host, key: str) -> str:
-    text = "\n".join(host.read_text(path) for path in _DNF_SETTINGS if host.exists(path))
-    return str(["", *re.findall(rf"(?m)^{key}[ \t]*=[ \t]*(\w+)", text)][-1]).lower()
+def _read_apt_settings(host: Host, *letters_and_keys: str) -> dict[str, str]:
+    said = host.run(("apt-config", "shell", *letters_and_keys))
+    return dict(re.findall(r"(?m)^(\w)='(.*)'$", said))
+
+
+def _read_dnf_automatic(host: Host) -> DnfAutomaticSettings:
+    paths = _DNF_SETTINGS if find_executable(host, "dnf5") else _DNF_SETTINGS[-1:]
+    settings = parse_dnf_automatic({x: host.read_text(x) for x in paths if host.exists(x)})
+    if isinstance(settings, Unknown):
+        raise HostError(settings.why)
+    return settings
 
 
 def _ask_apt(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
@@ -91,7 +127,7 @@ def _ask_dnf(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
         return _SOURCE_RPM.findall(host.run(argv, timeout=_SECONDS))
 
     newest = query("--refresh", "--latest-limit=1")
-    only_security = automatic and _read_dnf_setting(host, "upgrade_type") == "security"
+    only_security = automatic and _read_dnf_automatic(host).upgrade_type == "security"
     names = {name for name, _, _ in (query("--security") if only_security else newest)}
     for path, pattern in _VERSION_LOCKS.items():  # repoquery ignores them
         names -= set(re.findall(pattern, host.read_text(path) if host.exists(path) else ""))

@@ -8,8 +8,13 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
+from trialboot.core.packages.automatic_upgrades import AutomaticReboot
 from trialboot.host.host import Host
-from trialboot.readers.upgrade_plan import has_automatic_upgrades, read_upgrade_plan
+from trialboot.readers.upgrade_plan import (
+    has_automatic_upgrades,
+    read_automatic_reboot,
+    read_upgrade_plan,
+)
 
 
 def apt_host(root: Path, *, periodic: str = "b='1'\n", simulation: str | None = "") -> Host:
@@ -39,6 +44,7 @@ def test_failure_of_the_package_manager_is_not_an_empty_plan(tmp_path: Path) -> 
     enable(tmp_path, "apt-daily-upgrade")
     assert read_upgrade_plan(host, automatic=False) == Unknown("apt has failed")
     assert has_automatic_upgrades(host) == Unknown("apt has failed")
+    assert read_automatic_reboot(host) == Unknown("apt has failed")
 
 
 @pytest.mark.parametrize(
@@ -62,6 +68,7 @@ def test_apt_installs_by_itself_only_if_its_periodic_settings_say_so(
     [
         ("dnf-automatic", "# apply_updates = yes\napply_updates = no\n", False),
         ("dnf5-automatic", "apply_updates=True\n", True),
+        ("dnf-automatic", 'apply_updates = "yes"\n', True),
         ("dnf-automatic-install", "apply_updates = no\n", True),
         ("dnf-automatic-download", "apply_updates = yes\n", False),
     ],
@@ -72,6 +79,44 @@ def test_dnf_installs_by_itself_if_its_timer_or_its_settings_say_so(
     enable(tmp_path, timer)
     write(tmp_path, "/etc/dnf/automatic.conf", f"[commands]\n{settings}")
     assert has_automatic_upgrades(folder_host(tmp_path)) is is_on
+
+
+@pytest.mark.parametrize(
+    ("answers", "reboots"),
+    [("b='1'\nr='true'\n", True), ("b='1'\nr='false'\n", False), ("b='0'\nr='true'\n", False)],
+)
+def test_apt_reboots_only_if_its_upgrades_run(
+    tmp_path: Path, answers: str, *, reboots: bool
+) -> None:
+    host = apt_host(tmp_path, periodic=answers)
+    assert read_automatic_reboot(host) is None
+    enable(tmp_path, "apt-daily-upgrade")
+    setting = "Unattended-Upgrade::Automatic-Reboot"
+    found = AutomaticReboot(program="unattended-upgrades", setting=setting, off="false")
+    assert read_automatic_reboot(host) == (found if reboots else None)
+
+
+def test_only_dnf_5_reads_the_files_of_its_plugin(tmp_path: Path) -> None:
+    host, file = folder_host(tmp_path), "/etc/dnf/dnf5-plugins/automatic.conf"
+    enable(tmp_path, "dnf-automatic")
+    write(tmp_path, "/usr/share/dnf5/dnf5-plugins/automatic.conf", "[commands]\nreboot=never\n")
+    write(tmp_path, file, "[commands]\nreboot = when-needed\n")
+    write(tmp_path, "/etc/dnf/automatic.conf", "[commands]\napply_updates = yes\n")
+    assert read_automatic_reboot(host) is None
+    write(tmp_path, "/usr/bin/dnf5")
+    found = AutomaticReboot(program="dnf-automatic", setting="reboot", off="never", file=file)
+    assert read_automatic_reboot(host) == found
+    write(tmp_path, "/etc/dnf/automatic.conf", "[commands]\napply_updates = no\n")
+    assert read_automatic_reboot(host) is None
+
+
+def test_settings_that_dnf_refuses_are_not_an_empty_plan(tmp_path: Path) -> None:
+    host = folder_host(tmp_path)
+    enable(tmp_path, "dnf-automatic")
+    write(tmp_path, "/etc/dnf/automatic.conf", "apply_updates = yes\n")
+    unknown = Unknown("/etc/dnf/automatic.conf: line 1 is neither a section nor a setting in one")
+    assert read_upgrade_plan(host, automatic=True) == unknown
+    assert read_automatic_reboot(host) == unknown
 
 
 @pytest.mark.parametrize(
