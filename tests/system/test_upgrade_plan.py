@@ -19,7 +19,11 @@ from trialboot.host import apt_simulation
 from trialboot.host.host import Host
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
-from trialboot.readers.upgrade_plan import read_automatic_reboot, read_upgrade_plan
+from trialboot.readers.upgrade_plan import (
+    read_automatic_reboot,
+    read_plan_inputs,
+    read_upgrade_plan,
+)
 
 
 def host_of(root: Installed) -> Host:
@@ -32,6 +36,12 @@ def plan(root: Installed, *, automatic: bool) -> object:
 
 _QUIET: Final = '"$0" "$@" 2>/tmp/said || { cat /tmp/said; exit 1; }'
 """Leaves out standard error, as the real host does."""
+
+
+def changes_inputs(root: Installed, act: Callable[[], object]) -> bool:
+    before = read_plan_inputs(host_of(root))
+    act()
+    return read_plan_inputs(host_of(root)) != before
 
 
 def sources_changed_by(
@@ -124,6 +134,43 @@ def test_plans_name_what_unattended_upgrades_and_then_apt_install(apt_root: Inst
     assert plan(root, automatic=False) == ()
 
 
+_WITH_MIRROR: Final = """
+python3 -m http.server --bind 127.0.0.1 --directory /srv 8080 &
+until python3 -c 'import socket; socket.create_connection(("127.0.0.1", 8080))'; do :; done
+"$0" "$@"
+"""
+
+
+def test_inputs_change_only_if_apt_may_plan_otherwise(apt_root: Installed) -> None:
+    root = apt_root
+
+    def update() -> None:
+        root.run("sh", "-ec", _WITH_MIRROR, "apt-get", "--error-on=any", "update")
+
+    def download() -> None:
+        root.run("sh", "-ec", _WITH_MIRROR, "apt-get", "-y", "--download-only", "dist-upgrade")
+        root.run("unattended-upgrade", "--download-only")
+
+    def publish_less() -> None:
+        (root.place / "srv/updates/plain.deb").unlink()
+        toys.write_index(root.place / "srv/updates")
+        update()
+
+    root.write("/etc/apt/sources.list", "")  # unattended-upgrade creates it if it is missing
+    root.write("/etc/apt/apt.conf.d/99zz", 'Acquire::http::Proxy "DIRECT";')
+    source = "deb [trusted=yes] http://127.0.0.1:8080/updates ./"
+    assert changes_inputs(root, lambda: root.write("/etc/apt/sources.list.d/updates.list", source))
+    assert changes_inputs(root, update)
+    assert read_plan_inputs(host_of(root)).is_complete
+    assert not changes_inputs(root, update)
+    assert not changes_inputs(root, lambda: plan(root, automatic=True))
+    assert not changes_inputs(root, download)
+    assert changes_inputs(root, publish_less)
+    assert changes_inputs(root, lambda: root.run("apt-mark", "unhold", "held"))
+    assert changes_inputs(root, lambda: root.run("apt-mark", "auto", "held"))
+    assert changes_inputs(root, lambda: root.run("dpkg", "--remove", "plain"))
+
+
 def test_automatic_reboot_is_found_in_each_spelling_of_apt(tmp_path: Path) -> None:
     with roots.copy(roots.root("bookworm"), tmp_path / "host") as place:
         root = Installed(place)
@@ -210,8 +257,11 @@ def test_plans_name_what_dnf_automatic_and_then_dnf_install(suite: str, tmp_path
         assert plan(root, automatic=True) == ()
         root.write("/etc/dnf/automatic.conf", _AUTOMATIC_SETTINGS)
         expected = (("open-ssl", "3-1.fc42"),)
+        inputs = read_plan_inputs(host_of(root))
         assert plan(root, automatic=True) == expected
+        assert read_plan_inputs(host_of(root)) == inputs
         assert sources_changed_by(read, lambda: root.run(*_AUTOMATIC[suite])) == expected
+        assert read_plan_inputs(host_of(root)) != inputs
 
         rest = (("plain", "3-1.fc42"),)
         assert plan(root, automatic=False) == rest

@@ -1,5 +1,6 @@
 """Tests how answers and settings become the plan of an upgrade; tests/system asks apt and dnf."""
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from trialboot.host.host import Host
 from trialboot.readers.upgrade_plan import (
     has_automatic_upgrades,
     read_automatic_reboot,
+    read_plan_inputs,
     read_upgrade_plan,
 )
 
@@ -134,3 +136,54 @@ def test_version_lock_of_dnf_is_a_hold(
     write(tmp_path, f"/etc/dnf/{path}", text)
     host = folder_host(tmp_path, run=lambda *_, **__: "kernel-core kernel-6.14-2.el10.src.rpm\n\n")
     assert read_upgrade_plan(host, automatic=False) == (("kernel", "6.14-2.el10"),) * (not is_held)
+
+
+LIST = "/var/lib/apt/lists/mirror_Packages"
+
+
+@pytest.mark.parametrize(
+    ("has_apt", "path", "matters"),
+    [
+        (True, LIST, True),
+        (True, "/var/lib/dpkg/status", True),
+        (True, "/var/lib/dpkg/arch", True),
+        (True, "/etc/apt/preferences", True),
+        (True, "/etc/apt/apt.conf.d/50unattended-upgrades", True),
+        (True, "/var/lib/apt/lists/lock", False),
+        (True, "/var/lib/apt/lists/partial/mirror_Packages", False),
+        (False, "/etc/dnf/automatic.conf", True),
+        (False, "/etc/dnf/plugins/versionlock.list", True),
+        (False, "/etc/yum.repos.d/a.repo", True),
+        (False, "/var/lib/rpm/rpmdb.sqlite", True),
+        (False, "/var/lib/rpm/rpmdb.sqlite-shm", False),
+    ],
+)
+def test_inputs_change_with_each_file_that_a_plan_reads(
+    tmp_path: Path, path: str, *, has_apt: bool, matters: bool
+) -> None:
+    host = apt_host(tmp_path) if has_apt else folder_host(tmp_path)
+    write(tmp_path, LIST)
+    before = read_plan_inputs(host)
+    write(tmp_path, path, "new")
+    assert (read_plan_inputs(host) != before, before.is_complete) == (matters, has_apt)
+
+
+def test_inputs_change_with_a_list_of_the_same_size(tmp_path: Path) -> None:
+    host, old, new = apt_host(tmp_path), write(tmp_path, LIST, "1"), write(tmp_path, "/new", "2")
+    seen = {read_plan_inputs(host)}
+    for file in (old, new):  # apt gives a list the time that the server names
+        os.utime(file, (0, 0))
+    seen.add(read_plan_inputs(host))
+    new.replace(old)
+    assert len({*seen, read_plan_inputs(host)}) == 3
+
+
+def test_inputs_are_incomplete_if_apts_lists_or_settings_cannot_be_seen(tmp_path: Path) -> None:
+    host = apt_host(tmp_path)
+    assert not read_plan_inputs(host).is_complete
+    write(tmp_path, "/var/lib/apt/lists/lock")
+    assert not read_plan_inputs(host).is_complete
+    write(tmp_path, LIST)
+    assert read_plan_inputs(host).is_complete
+    (tmp_path / "etc").symlink_to("etc")
+    assert not read_plan_inputs(host).is_complete
