@@ -604,6 +604,25 @@ groups:
             'kubectl trialboot status' names the nodes that use the budget.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootpackagewaits
 
+      # A stopped version has its own alert, which names the package.
+      - alert: TrialbootUpgradeSkipped
+        expr: |
+          count by (cluster) (
+            trialboot_upgrade_skipped == 1
+            unless on (cluster, job, instance) trialboot_package_wait{what="upgrade", reason="failed"}
+          )
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Nodes have skipped their automatic upgrade"
+          description: >-
+            {{ $value }} nodes got no turn, or could not ask for one, so they have no new security
+            updates. The metric trialboot_upgrade_skipped names them, and 'trialboot status' on one of
+            them says why.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootupgradeskipped
+
       # The rebuild of a large volume takes hours. A rollout that goes on has one after each reboot.
       - alert: TrialbootRebootWaitsForStorage
         expr: |

@@ -176,6 +176,11 @@ if [ -e /var/lib/trialboot/10-upgrade.toml ] && [ ! -e %{old_answer} ]; then
     mkdir -p /etc/trialboot/trialboot.d && mv /var/lib/trialboot/10-upgrade.toml %{old_answer}
 fi
 systemd-tmpfiles --create trialboot.conf >/dev/null 2>&1 || :
+# The drop-ins that 0.9.0 wrote for dnf-automatic start the upgrade after a signal.
+if [ -e /etc/systemd/system/dnf-automatic.service.d/50-trialboot-take-turns.conf ]; then
+    timeout 60 %{interpreter} -I -B -m trialboot.workers.renew_drop_in ||
+        echo "trialboot: run 'trialboot doctor --set upgrades' again" >&2
+fi
 if [ "$1" -eq 1 ]; then
     systemctl --no-reload preset %{services} >/dev/null 2>&1 || :
 fi

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from tests.fakes.folder import folder_host, write
 from tests.fleet.commands import CommandMember
 from tests.fleet.traffic import board_bytes, table_bytes
-from trialboot.cli import may_upgrade
+from trialboot.cli import upgrade_question
 from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
@@ -35,7 +35,7 @@ class UpgradingMember(CommandMember):
 
     verify_after: Callable[[float], None]
     """Makes a verification due after so many seconds."""
-    upgrade_pause = may_upgrade.PAUSE
+    upgrade_pause = upgrade_question.PAUSE
     """Seconds after a no until «may-upgrade» asks again, which are more in a large cluster."""
     _turn: UpgradeTurn | None = None
     _request: UpgradeRequest | None = None
@@ -154,4 +154,4 @@ class UpgradingMember(CommandMember):
             nodes=nodes,
             received=board_bytes(len(board.entries)) + table_bytes(nodes),
         )
-        return max(may_upgrade.PAUSE, spacing)
+        return max(upgrade_question.PAUSE, spacing)

@@ -442,7 +442,7 @@ def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
         "TrialbootRebootWaitsForStorage",
         "TrialbootStorageGateBlind",
     }
-    others |= {"TrialbootPackageStopped", "TrialbootPackageWaits"}
+    others |= {"TrialbootPackageStopped", "TrialbootPackageWaits", "TrialbootUpgradeSkipped"}
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}
     assert set(rules()) == {*TROUBLES, *others}
     headings = re.findall(r"(?m)^### (\w+)$", RUNBOOK.read_text(encoding="utf-8"))

@@ -35,6 +35,7 @@ from tests.unit.packaging.fleet import (
     returning,
 )
 from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
+from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 
@@ -54,6 +55,7 @@ def waiting(**waits: Any) -> dict[str, Any]:
 WAITING: Final = {
     "package-stopped": waiting(upgrade_wait=PackageWait("w", "systemd", is_stopped=True)),
     "package-waits": waiting(package_wait=PackageWait("w", "systemd")),
+    "skipped": node(skipped_upgrade=SkippedUpgrade(at=NOON, why="w", taker=""), is_member=True),
     "storage": waiting(storage_waits="w"),
     "busy": node(package_run="apt"),
 }
@@ -267,6 +269,7 @@ def test_every_dashboard_filter_has_label_values(prometheus: Prometheus) -> None
 WITHOUT_KERNEL = {
     "TrialbootPackageStopped",
     "TrialbootPackageWaits",
+    "TrialbootUpgradeSkipped",
     "TrialbootRebootWaitsForStorage",
     "TrialbootGone",
     "TrialbootNoBudget",

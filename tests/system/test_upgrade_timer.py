@@ -10,9 +10,11 @@ from typing import Final
 
 import pytest
 
-from tests.system.conftest import on_each_suite
+from tests.system.conftest import PACKAGE, on_each_suite
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed, apt
+from tests.unit.features.doctor.old_drop_in import DROP_IN_OF_0_9_0
+from trialboot.core.daemon_paths import UPGRADE_STOPS
 
 SERVICE: Final = "apt-daily-upgrade.service"
 ASKS, WAITS, DONE = (
@@ -20,6 +22,7 @@ ASKS, WAITS, DONE = (
     "may-upgrade --automatic --wait 690m",
     "may-upgrade --done",
 )
+_DROP_IN: Final = f"/etc/systemd/system/{SERVICE}.d/50-trialboot-take-turns.conf"
 _COMMAND: Final = "/usr/local/bin/trialboot"
 _ANSWER: Final = """\
 #!/bin/sh
@@ -70,11 +73,20 @@ def begin_wait(host: Installed, machine: Machine) -> None:
 
 
 @on_each_suite
-def test_only_a_no_skips_the_upgrade(host: Installed, booted: Machine) -> None:
-    assert run_service(host, booted, "exit 3") == [WAITS, DONE]
-    assert SERVICE not in booted.run(("systemctl", "--failed"))
-    for answer in ("exit 0", "exit 1", "exit 2", "exit 74", "kill -9 $$"):
+def test_crash_starts_the_upgrade_only_if_the_node_has_heard_of_no_stop(
+    host: Installed, booted: Machine
+) -> None:
+    starts, crashes = ("exit 0", "exit 74"), ("exit 1", "exit 70", "exit 124")
+    for answer in ("exit 3", "kill -9 $$", "kill $$", "exit 130"):
+        assert run_service(host, booted, answer) == [WAITS, DONE], answer
+        assert SERVICE not in booted.run(("systemctl", "--failed"))
+    for answer in (*starts, *crashes):
         assert run_service(host, booted, answer) == [WAITS, "upgrade", DONE], answer
+    host.write(UPGRADE_STOPS, "")
+    for answer in (*starts, *crashes):
+        assert ("upgrade" in run_service(host, booted, answer)) is (answer in starts), answer
+    booted.wait_for(("journalctl", "--unit", SERVICE), "has ended with status 70")
+    booted.run(("rm", UPGRADE_STOPS))
 
     booted.run(("trialboot", "doctor", "--unset", "upgrades"))
     assert run_service(host, booted, "exit 3") == ["upgrade"]
@@ -105,6 +117,38 @@ def test_wait_delays_neither_apt_nor_a_stop_nor_a_reboot(host: Installed, booted
     begin_wait(host, booted)
     booted.reboot()
     assert take_log(host) == [WAITS, DONE]
+
+
+def end_wait(host: Installed, machine: Machine, *how: str) -> list[str]:
+    machine.run(how)
+    machine.wait_for(("sh", "-c", f"systemctl list-jobs {SERVICE}"), "No jobs")
+    machine.try_run(("pkill", "-f", "^sleep 4321"))
+    machine.run(("systemctl", "reset-failed"))
+    return take_log(host)
+
+
+@on_each_suite
+def test_no_signal_starts_the_upgrade(host: Installed, booted: Machine) -> None:
+    for signal in ("TERM", "INT", "HUP", "KILL", "USR1"):
+        for whom in ("all", "control"):
+            begin_wait(host, booted)
+            kill = ("systemctl", "kill", f"--signal={signal}", f"--kill-who={whom}", SERVICE)
+            assert end_wait(host, booted, *kill) == [WAITS, DONE], (signal, whom)
+
+
+@on_each_suite
+def test_upgrade_of_the_package_renews_the_drop_in_of_0_9_0(
+    host: Installed, booted: Machine
+) -> None:
+    present = host.read(_DROP_IN)
+    host.write(_DROP_IN, DROP_IN_OF_0_9_0)
+    booted.run(("systemctl", "daemon-reload"))
+    begin_wait(host, booted)
+    booted.run(apt("install", "--reinstall", PACKAGE), timeout=120)
+    assert (host.read(_DROP_IN), host.read("/srv/log")) == (present, f"{WAITS}\n")
+    assert end_wait(host, booted, "systemctl", "stop", SERVICE) == [WAITS, DONE]
+    begin_wait(host, booted)
+    assert end_wait(host, booted, "systemctl", "kill", SERVICE) == [WAITS, DONE]
 
 
 @on_each_suite

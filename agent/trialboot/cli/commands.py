@@ -340,8 +340,9 @@ def main(argv: Sequence[str] | None = None, host: Host | None = None) -> int:
     if "reason" in options:
         options["reason"] = sanitize_user_reason(" ".join(options["reason"]))
     module, _, name = options.pop("function").rpartition(".")
+    # Outside the «try»: a module that cannot be read is a fault, and 74 is an answer for apt.
+    carry_out = getattr(import_module(f"trialboot.{module}"), name)
     try:
-        carry_out = getattr(import_module(f"trialboot.{module}"), name)
         return int(carry_out(host or Host(), **options))
     except TrialbootError as error:
         print_message_to_stderr(f"trialboot: {error}")

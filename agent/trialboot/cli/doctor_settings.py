@@ -33,6 +33,7 @@ from trialboot.readers.boot_time_settings import (
     find_systemd_drop_in_that_sets,
     read_networkd_cleanup_settings,
 )
+from trialboot.records.upgrade_refusal_records import forget_skipped_upgrade
 from trialboot.writers import doctor_setting_files
 from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting, list_drop_in_paths
 
@@ -111,6 +112,7 @@ def remove_setting(host: Host, setting: DoctorSetting) -> int:
             _restart_metrics_socket(host)
         if setting is DoctorSetting.UPGRADES:
             _reload_units(host)
+            forget_skipped_upgrade(host)
     except TrialbootError:
         doctor_setting_files.write_drop_in(host, setting)
         raise

@@ -10,6 +10,7 @@ from typing import Final
 from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_and_confirm
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
+from trialboot.features.doctor.renew_drop_in import renew_drop_in
 from trialboot.features.install import install_system_files
 from trialboot.features.install.install_system_files import PythonEnvironment
 from trialboot.features.install.python_environment import current_python_environment
@@ -65,6 +66,7 @@ def install_command(
     if names := [unit for unit in units if b"\n[Install]\n" in wanted[f"{_UNITS}{unit}"]]:
         host.run(("systemctl", "--no-reload", "enable", *names))
     _update_selinux_labels(host, "add")
+    renew_drop_in(host)
     if systemd.is_booted_with_systemd(host):
         _reload_systemd_and_start_units(host, is_first=is_first)
     install_system_files.mark_install_complete(host, changes, wanted)

@@ -1,138 +1,166 @@
-"""Implements `trialboot may-upgrade`: takes this node's turn for an upgrade, or waits for it."""
+"""Implements `trialboot may-upgrade`: takes this node's turn for an upgrade, or waits for it.
+
+An error is a no. It ends the command with its own exit code only if nothing stands against the
+upgrade. For an automatic upgrade the daemon must also be dead, because that code starts it.
+"""
 
 from contextlib import suppress
-from math import inf
-from typing import Final, NamedTuple
+from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon, require_root
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
-from trialboot.config import Mode, read_config
+from trialboot.cli.upgrade_question import (
+    SHORTEST_PAUSE,
+    Answer,
+    DaemonAwayError,
+    Plan,
+    ask_board,
+    give_turn_back,
+    is_plan_outdated,
+    make_plan,
+)
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.errors import HostError
-from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.rollout.package_results import UpgradeRequest, get_source, name_version
-from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.errors import TrialbootError
+from trialboot.core.rollout.upgrade_refusals import find_remembered_stop
+from trialboot.features.fleet.upgrade_turns import takes_upgrade_turns
+from trialboot.host.file_locks import is_file_locked
 from trialboot.host.host import Host
-from trialboot.readers.package_hook_notes import read_package_hook_notes
-from trialboot.readers.upgrade_plan import read_upgrade_plan
-from trialboot.records.fleet_records import LAST_ANSWER, load_fleet_membership
-from trialboot.records.package_result_records import DONE, REQUEST
+from trialboot.host.service_run import read_service_run
+from trialboot.records import upgrade_refusal_records as refusals
+from trialboot.records.package_result_records import REQUEST
+from trialboot.writers.doctor_setting_files import DoctorSetting, drop_in_exists
 
 WAITS: Final = 3
-"""The exit code for a no. Only this one makes an automatic upgrade wait."""
-SHORTEST_PAUSE, PAUSE = 10.0, 120.0
-"""Seconds between two questions: the board's soak, within these limits."""
-POLL_PATIENCE: Final = 90.0
-PLAN_LASTS: Final = 600.0
-"""Seconds for which the package manager is not asked again."""
-
-
-class _Answer(NamedTuple):
-    why: str
-    is_yes: bool = False
-    is_stopped: bool = False
-    pause: float = PAUSE
+"""The exit code for a no."""
+LISTS_PATIENCE: Final = 300.0
+"""Seconds after which a fetch of apt's lists counts as stuck."""
+_LISTS_LOCK: Final = "/var/lib/apt/lists/lock"
+_ERRORS: Final = (TrialbootError, OSError)
 
 
 def may_upgrade_command(
     host: Host, *, as_json: bool, wait: float, automatic: bool, done: bool
 ) -> int:
-    """Print whether an upgrade may begin, and return 0 or `WAITS`. Raises `HostError`."""
+    """Print whether an upgrade may begin, and return 0 or `WAITS`. Raises `TrialbootError`."""
     require_root()
     if done:
-        # Until the daemon has taken a run's notes, the turn would look unused.
-        if not read_package_hook_notes(host).notes:
-            DONE.save(host, host.timestamp())
-        _request_poll_if_member(host)
+        _report_end_of_upgrade(host)
         return 0
-    answer = _wait_for_turn(host, wait, automatic=automatic)
-    if answer.is_yes and host.exists(REQUEST):
-        REQUEST.remove(host)
-        _request_poll_if_member(host)  # the last answer may still say that it waits
-    print_text_or_json(
-        [f"{'yes' if answer.is_yes else 'no'}: {answer.why}"],
-        {"answer": answer.is_yes, "reason": answer.why, "stopped": answer.is_stopped},
-        for_tools=as_json,
-    )
+    taker = read_service_run().id
+    answer = _Asker(host, taker, automatic=automatic).wait_for_turn(wait)
+    with suppress(*_ERRORS):  # another exit code would be another answer
+        print_text_or_json(
+            [f"{'yes' if answer.is_yes else 'no'}: {answer.why}"],
+            {"answer": answer.is_yes, "reason": answer.why, "stopped": answer.is_stopped},
+            for_tools=as_json,
+        )
+    with suppress(*_ERRORS):
+        if answer.is_yes:
+            _forget_wait(host)
+        elif automatic:
+            refusals.save_skipped_upgrade(host, answer.why, taker)
+            _request_poll_if_member(host)
     return 0 if answer.is_yes else WAITS
 
 
-def _wait_for_turn(host: Host, seconds: float, *, automatic: bool) -> _Answer:
-    """Ask until the answer is yes or the time is over. Raises `HostError` without any answer."""
-    began, planned_at, last_why = host.monotonic(), -inf, ""
-    answer: _Answer | None = None
-    plan: tuple[str, ...] | Unknown = ()
-    while _takes_turns(host):
-        if host.monotonic() - planned_at >= PLAN_LASTS:
-            plan, planned_at = _read_plan(host, automatic=automatic), host.monotonic()
-        if not plan:
-            return _Answer("there is nothing to install", is_yes=True)
+class _Asker:
+    """Asks for one upgrade, again and again."""
+
+    def __init__(self, host: Host, taker: str, *, automatic: bool) -> None:
+        self._host, self._taker, self._automatic = host, taker, automatic
+        self._plan: Plan | None = None
+        self._had_drop_in = False
+        self._last_no = ""
+
+    def wait_for_turn(self, seconds: float) -> Answer:
+        """Ask until the answer is yes or the time is over."""
+        end = self._host.monotonic() + seconds
+        while True:
+            answer = self._ask_despite_errors()
+            left = end - self._host.monotonic()
+            if answer.is_yes or left <= 0:
+                return answer
+            if answer.why != self._last_no:
+                print_message_to_stderr(f"waiting: {answer.why}")
+            self._last_no = answer.why
+            self._host.sleep(min(answer.pause, left))
+
+    def _ask_despite_errors(self) -> Answer:
         try:
-            answer = _ask_board(host, plan)
-        except HostError:
-            if answer is None:
-                raise
-        left = began + seconds - host.monotonic()
-        if answer.is_yes or left <= 0:
-            return answer
-        if answer.why != last_why:
-            print_message_to_stderr(f"waiting: {answer.why}")
-        last_why = answer.why
-        host.sleep(min(answer.pause, left))
-    return _Answer("this node only observes, or has no rollout board", is_yes=True)
+            return self._ask()
+        except _ERRORS as error:
+            versions = self._plan.versions if self._plan else Unknown("no plan was made")
+            stop = find_remembered_stop(refusals.STOPS.load(self._host), versions)
+            why = f"the rollout board cannot be asked: {error}"
+            if stop:
+                return Answer(f"{stop.why}, and {why}", is_stopped=stop.is_stopped)
+            if self._last_no or (self._automatic and not isinstance(error, DaemonAwayError)):
+                return Answer(why)
+            raise
+
+    def _ask(self) -> Answer:
+        host = self._host
+        has_drop_in = self._automatic and drop_in_exists(host, DoctorSetting.UPGRADES)
+        if self._had_drop_in and not has_drop_in:
+            return Answer("automatic upgrades no longer take turns", is_yes=True)
+        self._had_drop_in = has_drop_in
+        if not takes_upgrade_turns(host):
+            return Answer("this node only observes, or has no rollout board", is_yes=True)
+        began, plan = host.monotonic(), self._renew_plan_if_outdated()
+        while (answer := self._ask_about(plan)).is_yes:
+            # The lists may have changed during the poll, and those of dnf at any time.
+            _wait_for_lists(host)
+            is_blind = not plan.inputs.is_complete and plan.made_at < began
+            granted, plan = plan, self._renew_plan_if_outdated(is_blind=is_blind)
+            if plan.versions == granted.versions:
+                break
+            give_turn_back(host, self._taker)
+        return answer
+
+    def _renew_plan_if_outdated(self, *, is_blind: bool = False) -> Plan:
+        host, plan = self._host, self._plan
+        if plan is None or is_blind or is_plan_outdated(host, plan):
+            plan = self._plan = make_plan(host, automatic=self._automatic)
+        return plan
+
+    def _ask_about(self, plan: Plan) -> Answer:
+        if not plan.versions:
+            return Answer("there is nothing to install", is_yes=True)
+        return ask_board(self._host, plan.versions, self._taker)
 
 
-def _takes_turns(host: Host) -> bool:
-    config = read_config(host)
-    uses_board = config.node.enabled and not config.fleet.lock
-    return config.mode is Mode.ARMED and uses_board and load_fleet_membership(host).seen
+def _wait_for_lists(host: Host) -> None:
+    """Wait while apt fetches its lists: the upgrade would wait too, and install from the new."""
+    end = host.monotonic() + LISTS_PATIENCE
+    while is_file_locked(host.path(_LISTS_LOCK)) and host.monotonic() < end:
+        host.sleep(SHORTEST_PAUSE)
+
+
+def _forget_wait(host: Host) -> None:
+    """Delete the records that say that an upgrade waits, and let the daemon publish that."""
+    if refusals.forget_skipped_upgrade(host) | host.exists(REQUEST):
+        REQUEST.remove(host)
+        _request_poll_if_member(host)
+
+
+def _report_end_of_upgrade(host: Host) -> None:
+    """Give an unused turn back. At the end of a service, also store whether it has upgraded."""
+    run = read_service_run()
+    if run.has_ended and run.has_run_main_command:
+        refusals.forget_skipped_upgrade(host)
+    elif run.has_ended and takes_upgrade_turns(host):
+        skipped = refusals.load_skipped_upgrade(host)
+        if skipped is None or skipped.taker != run.id:
+            why = "its service was stopped, or its question was interrupted"
+            refusals.save_skipped_upgrade(host, why, run.id)
+            print_message_to_stderr(f"the upgrade was skipped: {why}")
+    try:
+        give_turn_back(host, run.id)
+    finally:
+        _request_poll_if_member(host)
 
 
 def _request_poll_if_member(host: Host) -> None:
-    with suppress(HostError):
-        if _takes_turns(host):
+    with suppress(TrialbootError):
+        if takes_upgrade_turns(host):
             call_daemon(host, "LookAtBoard")
-
-
-def _request_poll_patiently(host: Host) -> None:
-    """Start a poll. The daemon may be starting, or being upgraded. Raises `HostError`."""
-    end = host.monotonic() + POLL_PATIENCE
-    while host.monotonic() < end:
-        with suppress(HostError):
-            call_daemon(host, "LookAtBoard")
-            return
-        host.sleep(SHORTEST_PAUSE)
-    call_daemon(host, "LookAtBoard")
-
-
-def _read_plan(host: Host, *, automatic: bool) -> tuple[str, ...] | Unknown:
-    """Return the versions that the upgrade would install, those that have waited longest first."""
-    plan, before = read_upgrade_plan(host, automatic=automatic), REQUEST.load(host)
-    if isinstance(plan, Unknown):
-        return plan
-    earlier = before.plan if isinstance(before, UpgradeRequest) else ()
-    places = {
-        get_source(x): n for n, x in enumerate(() if isinstance(earlier, Unknown) else earlier)
-    }
-    return tuple(name_version(*x) for x in sorted(plan, key=lambda x: places.get(x[0], inf)))
-
-
-def _ask_board(host: Host, plan: tuple[str, ...] | Unknown) -> _Answer:
-    """Store the question, and return the answer of the poll that the daemon starts for it."""
-    request, before = UpgradeRequest(at=host.timestamp(), plan=plan), LAST_ANSWER.load(host)
-    REQUEST.save(host, request)
-    _request_poll_patiently(host)
-    end = host.monotonic() + POLL_PATIENCE
-    while host.monotonic() < end:
-        host.sleep(1.0)
-        asked = LAST_ANSWER.load(host)
-        if not isinstance(asked, LastBoardAnswer) or asked == before:
-            continue
-        if asked.upgrade_asked_at == request.at or asked.permission.answer is BoardAnswer.OFF:
-            if (wait := asked.upgrade_wait) is None:
-                return _Answer("it is this node's turn", is_yes=True)
-            pause = max(SHORTEST_PAUSE, min(PAUSE, asked.soak), asked.spacing)
-            return _Answer(wait.why, is_stopped=wait.is_stopped, pause=pause)
-        if asked.permission.answer is BoardAnswer.AWAY:
-            return _Answer(f"the rollout board is not reached: {asked.permission.why}")
-    return _Answer("the rollout board was not read in time")

@@ -14,8 +14,10 @@ from trialboot.cli.terminal import (
 from trialboot.core.daemon_paths import STATE_FILE
 from trialboot.core.errors import HostError
 from trialboot.host.host import Host
+from trialboot.records.upgrade_refusal_records import load_skipped_upgrade
 from trialboot.report import daemon_down, state_file
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, StatusWithAdvice
+from trialboot.report.board_answer_json import skipped_upgrade_to_json
 from trialboot.report.common_screen_rows import boot_set_if_last_trial_failed
 from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.monitoring_summary import (
@@ -77,7 +79,9 @@ def status_command(
 
 def _render_status_screen(host: Host, state: StateJson, *, verbose: bool) -> list[Block]:
     stale = _explain_why_state_is_stale(host, state)
-    state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
+    if stale:  # a dead daemon finds no verdict, and publishes no upgrade that its death has cost
+        skipped = skipped_upgrade_to_json(load_skipped_upgrade(host))
+        state = {**state, "verifying": False, "skipped_upgrade": skipped}
     return build_status_screen(
         state, read_verification_progress(host, state), verbose=verbose
     ).to_blocks(stale)

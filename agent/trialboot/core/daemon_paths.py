@@ -10,3 +10,5 @@ KURED_NOTE: Final = f"{RUN}/kured.json"
 """`records.kured_alert_note` writes it."""
 MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 """The daemon's name, object and interface on the bus."""
+UPGRADE_STOPS: Final = f"{STATE}/upgrade-stops.json"
+"""It exists only while the board stops upgrades. The drop-in of apt or dnf looks for it."""

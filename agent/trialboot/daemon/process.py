@@ -49,6 +49,7 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failures
+from trialboot.records.upgrade_refusal_records import load_skipped_upgrade
 from trialboot.report.accepted_losses_json import losses_to_json
 from trialboot.report.state_json import StateFileInputs
 
@@ -315,6 +316,7 @@ class Daemon:
                 accepted_loss_records.load_accepted_losses(self._host),
             ),
             second_trial_at=runner.second_trial_at,
+            skipped_upgrade=load_skipped_upgrade(self._host),
             asked=self._fleet.last_answer,
             is_member=self._fleet.is_member,
             needs_slot=self._fleet.needs_fleetlock_slot,

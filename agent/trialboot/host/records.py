@@ -24,7 +24,7 @@ COPIED: Final = frozenset(
     f"{daemon_paths.STATE}/{name}.json"
     for name in (
         *("decision", "contracts", "reached", "objects", "rehearsal"),
-        *("wish", "delivered", "fleet", "package-results", "upgrade-turn"),
+        *("wish", "delivered", "fleet", "package-results", "upgrade-turn", "upgrade-stops"),
     )
 )
 """The records that have a copy."""
@@ -149,8 +149,10 @@ def write_backup_copy(host: Host, path: str, content: bytes) -> None:
 
 
 def remove(host: Host, path: str) -> None:
-    """Delete a record durably, if there is one. Raises `StoreError`."""
+    """Delete a record durably, and first the copy that would revive it. Raises `StoreError`."""
     with reraise_oserror_as(StoreError, f"{path} cannot be deleted"):
+        if path in COPIED:
+            remove_durably(host.path(backup_copy_path(path)))
         remove_durably(host.path(path))
 
 

@@ -25,7 +25,7 @@ TURN: Final = Record(f"{STATE}/upgrade-turn.json", UpgradeTurn)
 REQUEST: Final = Record(f"{STATE}/upgrade-request.json", UpgradeRequest)
 """That of `may-upgrade`."""
 DONE: Final = Record(f"{RUN}/upgrade-done.json", Timestamp)
-"""When `may-upgrade --done` last ran."""
+"""The time of the last turn that `may-upgrade` has given back."""
 
 
 def load_package_facts(host: Host, trial: Trial) -> PackageFacts:
@@ -33,7 +33,8 @@ def load_package_facts(host: Host, trial: Trial) -> PackageFacts:
     results, turn, request, done = (each.load(host) for each in (RESULTS, TURN, REQUEST, DONE))
     results = results if isinstance(results, PackageResults) else PackageResults()
     open_turn = None
-    if isinstance(turn, UpgradeTurn):
+    # 0.9.0 named no takers, and left the copy of a turn that it had deleted.
+    if isinstance(turn, UpgradeTurn) and (turn.takers or host.exists(TURN)):
         done_at = Timestamp(done) if isinstance(done, str) else NEVER
         open_turn = find_open_turn(turn, results, trial, done_at, host.timestamp())
     return PackageFacts(

@@ -131,7 +131,11 @@ def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
         text = f"the {wait['what']} waits, because {wait['package']} has failed on a node"
         todo = "wait for a newer version, or see what «kubectl trialboot status» advises"
         yield StatusWithAdvice(ATTENTION, text, todo)
-    yield _BY_PHASE[Phase(state["phase"])](state)
+    by_phase = _BY_PHASE[Phase(state["phase"])](state)
+    if state["skipped_upgrade"] and by_phase.word == OK:
+        todo = "remove the cause, unless you intend it; the timer's next run asks again"
+        yield StatusWithAdvice(ATTENTION, "the last automatic upgrade was skipped", todo)
+    yield by_phase
 
 
 def _broken_node_situations(state: StateJson) -> Iterator[StatusWithAdvice]:

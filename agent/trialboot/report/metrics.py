@@ -396,6 +396,11 @@ METRICS: Final = (
         ("what", "reason", "package"),
     ),
     Metric(
+        "trialboot_upgrade_skipped",
+        "1 if the last automatic upgrade was skipped",
+        lambda state: state["skipped_upgrade"] is not None,
+    ),
+    Metric(
         "trialboot_fleet_budget_missing",
         "1 if the rollout board had no budget at the last poll",
         lambda state: fleet["lacks_budget"] if (fleet := _answered_fleet(state)) else None,

@@ -46,6 +46,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "retried_with": "",
         "returns_after_reset": False,
         "second_trial": None,
+        "skipped_upgrade": None,
         "verifying": False,
         "wants_reboot": "",
     },

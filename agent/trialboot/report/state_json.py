@@ -25,6 +25,7 @@ from trialboot.core.rollout.may_reboot import (
     list_reboot_holds,
 )
 from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot, find_hold
+from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
 from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -63,7 +64,7 @@ from trialboot.core.update.next_boot_change import Change
 from trialboot.core.verdict import CheckAnswer, Verdict, had_nothing_to_check
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.blocked_drain_json import blocked_drain_to_json
-from trialboot.report.board_answer_json import fleet_answer_to_json
+from trialboot.report.board_answer_json import fleet_answer_to_json, skipped_upgrade_to_json
 from trialboot.report.changed_packages_json import changed_packages_to_json
 from trialboot.report.failure_json import failure_to_json
 from trialboot.report.probation_and_crashes_json import (
@@ -153,11 +154,13 @@ class StateFileInputs(RebootFacts):
     observed: ObservedBoots | None = None
     second_trial_at: Timestamp = NEVER
     """When the last failed boot set is armed again; empty if its failure is final."""
+    skipped_upgrade: SkippedUpgrade | None = None
 
 
 def build_state_json(view: StateFileInputs) -> StateJson:
     """Return the whole state as plain JSON values."""
     trial = view.trial
+    skipped = view.skipped_upgrade if view.is_member and view.mode == "armed" else None
     drain = view.delivered.drain_in_boot(trial.boot) if view.delivered else None
     return {
         "format": FORMAT,
@@ -234,6 +237,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
             is_member=view.is_member,
             is_exempt=is_exempt_from_permission(trial) or bool(trial.wants_reboot),
         ),
+        "skipped_upgrade": skipped_upgrade_to_json(skipped),
         "counters": dict(view.counters),
     }
 

@@ -430,6 +430,13 @@ class FleetJson(TypedDict):
     spacing: float
 
 
+class SkippedUpgradeJson(TypedDict):
+    """The last automatic upgrade, which did not run."""
+
+    at: Timestamp
+    why: str
+
+
 class StateJson(BlameJson):
     """The whole state."""
 
@@ -482,4 +489,5 @@ class StateJson(BlameJson):
     story: list[TimelineEntryJson]
     cluster: ClusterJson
     fleet: FleetJson | None
+    skipped_upgrade: SkippedUpgradeJson | None
     counters: dict[str, int]

@@ -88,6 +88,7 @@ def build_status_screen(
         *_cluster_rows(state, verbose=verbose),
         *labeled_rows("no reboot", [why for why in holds if why != situation.text]),
         *labeled_rows("no upgrade", [x["why"] for x in waits if x["what"] == "upgrade"]),
+        *_skipped_upgrade_rows(state),
         *labeled_rows("drain", [*map(describe_blocker, read_blockers(state))]),
         *(_mode_and_protection_rows(state, verbose=verbose) if is_full else ()),
         *trouble_rows(state, verbose=verbose),
@@ -98,6 +99,12 @@ def build_status_screen(
         Table([*_check_result_rows(state, live, verbose=verbose)]),
     ]
     return Screen(situation.headline, body, [*situation.advice_blocks("trialboot status")])
+
+
+def _skipped_upgrade_rows(state: StateJson) -> Iterator[Row]:
+    if skipped := state["skipped_upgrade"]:
+        at = format_month_day_time(skipped["at"])
+        yield "skipped", f"the automatic upgrade, at {at}: {skipped['why']}"
 
 
 def _boot_set_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:

@@ -19,6 +19,7 @@ from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_an
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.package_results import UpgradeTurn
+from trialboot.core.rollout.upgrade_refusals import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
@@ -39,6 +40,7 @@ from trialboot.features.fleet.read_other_nodes import read_node_facts
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.board_poll import without_stale_running_boot_set
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     collect_own_node_facts,
     decide_poll,
@@ -71,6 +73,7 @@ from trialboot.features.fleet.stored_board_answers import (
     read_reservation,
     was_control_plane,
 )
+from trialboot.features.fleet.upgrade_turns import may_be_armed
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.host.record_repair import repair_record
@@ -83,6 +86,7 @@ from trialboot.records import (
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
 from trialboot.records.package_result_records import TURN
 from trialboot.records.request_records import REBOOT_INTENT
+from trialboot.records.upgrade_refusal_records import save_upgrade_stops
 from trialboot.verification.remember_pods import load_known_workloads
 from trialboot.workers import service
 from trialboot.writers import reboot_required_file
@@ -104,6 +108,7 @@ class _PollOutcome:
     looked: PollState
     has_policies: bool | None = None
     firmware: tuple[FirmwareFailure, ...] = ()
+    stops: UpgradeStops | None = None
 
 
 def work(host: Host) -> None:
@@ -111,6 +116,7 @@ def work(host: Host) -> None:
     config = read_config(host)
     if config.fleet.lock or not config.node.enabled:
         save_fleet_firmware_failures(host, ())
+        save_upgrade_stops(host, None)
     if config.fleet.lock:
         if not _reserve_slot_if_requested(host, config):
             _release_slot_if_allowed(host, config)
@@ -145,6 +151,7 @@ def _poll_board(host: Host, config: Config) -> None:
             raise
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
     _store_fleet_answer(host, result.asked)
+    save_upgrade_stops(host, result.stops if may_be_armed(host) else None)
     LOOKED.save(host, result.looked)
     save_fleet_firmware_failures(host, result.firmware)
     _update_fleet_membership_record(
@@ -308,6 +315,7 @@ def _update_entry_and_reservation(
         looked=result.looked,
         has_policies=_query_admission_policy_support(api) if should_ask else policies,
         firmware=list_firmware_failures(board, member.node, now),
+        stops=find_upgrade_stops(settled),
     )
 
 
@@ -330,7 +338,7 @@ def _store_reservation(
 
 
 def _store_upgrade_turn(host: Host, before: UpgradeTurn | None, after: UpgradeTurn | None) -> None:
-    if after is None and host.exists(TURN):
+    if after is None:
         TURN.remove(host)
     elif after and after != before:
         TURN.save(host, after)

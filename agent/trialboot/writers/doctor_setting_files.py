@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
+from trialboot.core.daemon_paths import UPGRADE_STOPS
 from trialboot.core.errors import HostError
 from trialboot.core.python_compat import TextEnum
 from trialboot.host.files import remove_durably, write_durably
@@ -38,17 +39,23 @@ class DropIn:
 
 
 _TAKES_TURNS: Final = "/etc/systemd/system/{}.service.d/50-trialboot-take-turns.conf"
-_ASK_BEFORE_UPGRADE: Final = """\
+_ASK_BEFORE_UPGRADE: Final = f"""\
 [Service]
-# Only exit code 3 skips the upgrade: it runs if trialboot is missing, crashes or hangs.
+# A yes (0) starts the upgrade, and so does a dead daemon while nothing stands against it (74).
+# A no (3) and a signal skip it. If trialboot is missing, crashes or hangs, the upgrade runs,
+# unless this node has heard of a pause or of a stopped version.
 # A wait during the boot would keep the system «starting», so then there is only one question.
 # Newer versions of apt fail their service if one of its commands takes 12 hours.
-# With KillMode=process, a stop signals only the shell.
+# With KillMode=process, a stop signals only the shell. Any status but 0 would then fail the unit.
 ExecCondition=/bin/sh -c '\\
     [ "$$(systemctl is-system-running)" = starting ] || set -- --wait 690m; \\
+    quit() {{ kill $$!; wait; [ "$$(systemctl is-active %n)" = deactivating ]; exit $$?; }}; \\
     timeout 715m trialboot may-upgrade --automatic "$$@" & \\
-    trap "kill $$!; wait; exit 0" TERM; \\
-    wait $$!; [ $$? != 3 ]'
+    trap quit HUP INT TERM; \\
+    wait $$!; code=$$?; \\
+    case $$code in 0 | 74) exit 0 ;; 3) exit 1 ;; esac; \\
+    [ $$code -lt 128 ] && [ ! -e {UPGRADE_STOPS} ] && exit 0; \\
+    echo "no: trialboot may-upgrade has ended with status $$code"; exit 1'
 ExecStopPost=-timeout 60 trialboot may-upgrade --done
 """
 

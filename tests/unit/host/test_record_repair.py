@@ -59,7 +59,7 @@ def test_critical_records_have_backup_copy() -> None:
             RECORD,
         ),
         *(node_object_records.DESIRED, node_object_records.DELIVERED, fleet_records.MEMBERSHIP),
-        *(package_result_records.RESULTS, package_result_records.TURN),
+        *(package_result_records.RESULTS, package_result_records.TURN, daemon_paths.UPGRADE_STOPS),
     } == records.COPIED
 
 

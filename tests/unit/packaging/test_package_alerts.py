@@ -27,3 +27,11 @@ def wait(node, what, reason):
 )
 def test_alert_names_the_package_once_for_the_cluster(tmp_path, alert, samples, firing):
     assert_alert_counts(tmp_path, f'alertname="{alert}",package="systemd"', samples, firing)
+
+
+@pytest.mark.parametrize(("reason", "alerts"), [("turn", 1), ("failed", 0)])
+def test_skipped_upgrade_alerts_unless_the_stopped_package_does(tmp_path, reason, alerts):
+    skipped = 'trialboot_upgrade_skipped{job="trialboot",instance="n1"}'
+    samples = {skipped: "1x20 0x20", wait("n1", "upgrade", reason): "1x20"}
+    firing = {20: 0, 40: alerts, 120: 0}
+    assert_alert_counts(tmp_path, 'alertname="TrialbootUpgradeSkipped"', samples, firing)

@@ -29,6 +29,8 @@ SOUND_FOR: Final = 300.0
 """Seconds for which a node must be sound after its upgrade, unless the board's soak is shorter."""
 UNUSED_TURN_LASTS: Final = 7200.0
 """Seconds from a yes to the package run, which include the download."""
+ASKER_WAITS: Final = 120.0
+"""Seconds for which `may-upgrade` may still be there to use a yes."""
 MAX_FAILURES: Final = 3
 MAX_VERSIONS: Final = 300
 
@@ -76,6 +78,8 @@ class UpgradeRequest:
     at: Timestamp
     plan: tuple[str, ...] | Unknown
     """What the upgrade would install. What has waited longest comes first."""
+    taker: str = ""
+    """The run of the service that asks; empty for a person, a script or a play."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,6 +91,8 @@ class UpgradeTurn:
     losses: tuple[str, ...] = ()
     """What the node lacked before."""
     sound_for: float = SOUND_FOR
+    takers: tuple[str, ...] = ()
+    """Who has had a yes in this turn, as in `UpgradeRequest`. 0.9.0 did not record that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -152,6 +158,16 @@ def find_open_turn(
         return None
     is_awaited = done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_TURN_LASTS
     return turn if is_awaited or results.last_run >= turn.at else None
+
+
+def find_turn_to_give_back(facts: PackageFacts, taker: str) -> Timestamp:
+    """Return the time of the turn that is this taker's alone; empty if there is none.
+
+    A poll may still grant the question of a taker that has gone, so that counts as a turn too.
+    """
+    if facts.turn:
+        return facts.turn.at if {taker}.issuperset(facts.turn.takers) else NEVER
+    return facts.request.at if facts.request and facts.request.taker == taker else NEVER
 
 
 def has_turn_brought_loss(

@@ -14,6 +14,7 @@ from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Board, Gate, PackageWait
 from trialboot.core.rollout.board_entries import ANY, PackagesFailed, Rebooting, Trying, Upgrading
 from trialboot.core.rollout.package_results import (
+    ASKER_WAITS,
     SOUND_FOR,
     PackageFacts,
     UpgradeTurn,
@@ -22,6 +23,7 @@ from trialboot.core.rollout.package_results import (
     may_try_again,
     replaces_suspect,
 )
+from trialboot.core.rollout.upgrade_refusals import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
@@ -43,12 +45,8 @@ from trialboot.features.fleet.rules.storage import is_reboot_a_repair
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
-ASKER_WAITS: Final = 120.0
-"""Seconds for which `may-upgrade` may still be there to use a yes."""
 REQUEST_LASTS: Final = 3 * DAY
 """Seconds after which a node that has not asked again no longer counts as waiting."""
-_BLIND_FOR: Final = 7 * DAY
-"""Seconds after a failure for which an upgrade whose plan is not known may bring its suspects."""
 
 
 def find_wait_of_reboot(board: Board, this: OwnNodeFacts, now: Timestamp) -> PackageWait | None:
@@ -98,30 +96,52 @@ def decide_upgrade(
     if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
         return facts, None
     plan = () if isinstance(request.plan, Unknown) else request.plan
-    recent = (x for x in list_package_failures(board) if seconds_between(x.at, now) < _BLIND_FOR)
-    feared = plan or [version for failure in recent for version in failure.suspects]
-    wait = _find_wait_for_suspects(board, this, feared, now)
-    if not wait and not facts.turn and (why := _why_upgrade_has_no_turn(board, this, now)):
+    wait = _find_wait_for_suspects(board, this, plan or _list_suspects(board), now)
+    if wait and isinstance(request.plan, Unknown):
+        blind = f"what the upgrade would install is not known: {request.plan.why}"
+        wait = replace(wait, why=f"{wait.why}; {blind}")
+    why = _why_paused(board) or ("" if facts.turn else _why_upgrade_has_no_turn(board, this, now))
+    if why and not wait:
         wait = PackageWait(why, get_source(plan[0]) if plan else "unknown")
-    if wait or facts.turn or age >= ASKER_WAITS:
+    if wait or age >= ASKER_WAITS:
         return facts, wait
-    turn = UpgradeTurn(
+    turn = facts.turn or UpgradeTurn(
         at=request.at,
-        plan=plan,
+        plan=(),
         losses=tuple(sorted(list_losses(this.trial.judged))),
         sound_for=min(SOUND_FOR, board.rules.soak),
+    )
+    turn = replace(
+        turn,
+        plan=tuple(dict.fromkeys((*plan, *turn.plan))),
+        takers=tuple(sorted({*turn.takers, request.taker})),
     )
     return replace(facts, turn=turn), None
 
 
-def _why_upgrade_has_no_turn(board: Board, this: OwnNodeFacts, now: Timestamp) -> str:
-    verdict, gate = this.trial.judged, board.rules.gate
+def find_upgrade_stops(board: Board) -> UpgradeStops | None:
+    """Return the pause and the stopped versions of a board; None if it has neither."""
+    found = find_failures_by_version(board, _list_suspects(board))
+    stopped = tuple(version for version, failures in found.items() if is_version_stopped(failures))
+    stops = UpgradeStops(pause=_why_paused(board), versions=stopped)
+    return None if stops == UpgradeStops() or board.rules.gate is Gate.OPEN else stops
+
+
+def _list_suspects(board: Board) -> list[str]:
+    return sorted({version for each in list_package_failures(board) for version in each.suspects})
+
+
+def _why_paused(board: Board) -> str:
+    gate = board.rules.gate
     if isinstance(gate, Unknown):
         return BoardWaitReason.GATE_UNKNOWN.describe(why=gate.why)
     if gate is Gate.CLOSED:
         return BoardWaitReason.GATE_CLOSED.describe()
-    if not budget_size(board):
-        return BoardWaitReason.ZERO_BUDGET.describe()
+    return "" if budget_size(board) else BoardWaitReason.ZERO_BUDGET.describe()
+
+
+def _why_upgrade_has_no_turn(board: Board, this: OwnNodeFacts, now: Timestamp) -> str:
+    verdict = this.trial.judged
     is_busy = this.trial.phase in {Phase.TRIAL, Phase.CONDEMNED} or this.trial.report_only
     if is_busy or verdict is None or verdict.outcome is Outcome.UNSURE:
         return "an upgrade could not be judged now: «trialboot status» says why"

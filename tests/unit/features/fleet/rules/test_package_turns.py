@@ -34,6 +34,7 @@ from trialboot.core.rollout.package_results import (
     UpgradeRequest,
     UpgradeTurn,
 )
+from trialboot.core.rollout.upgrade_refusals import UpgradeStops
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Check, CheckAnswer
@@ -43,6 +44,7 @@ from trialboot.features.fleet.rules.board_poll import must_list_nodes
 from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
 from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
@@ -61,7 +63,7 @@ HEALTHY = replace(STEADY, judged=SOUND)
 PLAN = ("tzdata@2", "systemd@2")
 ASKS = PackageFacts(request=UpgradeRequest(at=NOW, plan=PLAN))
 HAS = PackageFacts(results=PackageResults(unbooted=PLAN))
-TURN = UpgradeTurn(at=at(10), plan=PLAN)
+TURN = UpgradeTurn(at=at(10), plan=PLAN, takers=("",))
 FAILURE = PackageFailure(at=at(5), why="no routes", suspects=("systemd@2",))
 REPLACED = replace(FAILURE, suspects=("systemd@1", "tzdata@2"))
 BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])
@@ -107,7 +109,9 @@ def wait(on, facts, trial=HEALTHY, **more):
 def test_yes_is_on_the_board_and_remembers_what_the_node_lacked():
     lacking = replace(WORSE, checks=(Check(name="raids", answer=CheckAnswer.FAIL),))
     found = poll(fleet(rules=replace(TWO, soak=60)), ASKS, replace(STEADY, judged=lacking))
-    assert found.upgrade_turn == UpgradeTurn(at=NOW, plan=PLAN, losses=("raids",), sound_for=60)
+    assert found.upgrade_turn == UpgradeTurn(
+        at=NOW, plan=PLAN, losses=("raids",), sound_for=60, takers=("",)
+    )
     assert (found.entry, found.asked.upgrade_asked_at) == (upgrading("x", 20), NOW)
 
 
@@ -338,11 +342,35 @@ def test_old_question_takes_no_turn_and_waits_only_for_some_days():
     assert wait(fleet(failed("a")), ASKS, now=add_seconds(NOW, 3 * DAY)) is None
 
 
-@pytest.mark.parametrize(("days", "waits"), [(0, True), (8, False)])
-def test_unknown_plan_takes_a_turn_unless_something_has_just_failed(days, waits):
+def test_second_question_joins_an_open_turn_unless_the_rollout_is_paused():
+    request = UpgradeRequest(at=NOW, plan=("curl@2", "tzdata@2"), taker="timer")
+    facts = PackageFacts(request=request, turn=TURN)
+    joined = replace(TURN, plan=("curl@2", *PLAN), takers=("", "timer"))
+    assert poll(fleet(upgrading("a"), upgrading("b")), facts).upgrade_turn == joined
+    paused = poll(fleet(rules=replace(TWO, gate=Gate.CLOSED)), facts)
+    assert (paused.upgrade_turn, "paused" in paused.asked.upgrade_wait.why) == (facts.turn, True)
+
+
+@pytest.mark.parametrize(
+    ("on", "stops"),
+    [
+        (fleet(failed("a", 1), upgrading("b")), None),
+        (fleet(failed("a"), rules=replace(TWO, gate=Gate.OPEN)), None),
+        (fleet(failed("a"), failed("b", 1, "curl@2")), UpgradeStops(versions=("systemd@2",))),
+        (fleet(rules=replace(TWO, gate=Gate.CLOSED)), UpgradeStops(pause="the rollout is paused")),
+        (fleet(rules=BoardSettings(budget=Budget(0))), UpgradeStops(pause="the budget is 0")),
+    ],
+)
+def test_node_remembers_a_pause_and_stopped_versions(on, stops):
+    assert find_upgrade_stops(on) == stops
+
+
+@pytest.mark.parametrize("days", [0, 80])
+def test_unknown_plan_takes_a_turn_unless_a_version_is_stopped(days):
     now = add_seconds(NOW, days * DAY)
     blind = PackageFacts(request=UpgradeRequest(at=now, plan=Unknown("no python3-apt")))
-    assert (poll(fleet(failed("a")), blind, now=now).upgrade_turn is None) is waits
+    assert poll(fleet(), blind, now=now).upgrade_turn
+    assert wait(fleet(failed("a")), blind, now=now).why.endswith("is not known: no python3-apt")
     assert wait(fleet(upgrading("a"), upgrading("b")), blind, now=now).package == "unknown"
 
 
