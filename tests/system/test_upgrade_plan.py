@@ -2,7 +2,8 @@
 
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -14,9 +15,11 @@ from tests.system.packages import Installed
 from tests.system.rpms import RpmHost
 from tests.vm import command
 from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import diff_packages, group_by_source
-from trialboot.host import apt_simulation
+from trialboot.host import apt_simulation, dnf_simulation
 from trialboot.host.host import Host
+from trialboot.host.run_programs import ProgramResult
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
 from trialboot.readers.upgrade_plan import (
@@ -27,7 +30,17 @@ from trialboot.readers.upgrade_plan import (
 
 
 def host_of(root: Installed) -> Host:
-    return folder_host(root.place, run=lambda argv, **_: root.run("sh", "-c", _QUIET, *argv))
+    def run(argv: Sequence[str], **_: object) -> str:
+        code, said = root.try_run("sh", "-c", _QUIET, *argv)
+        if code:
+            raise HostError(said.splitlines()[-1])
+        return said
+
+    def run_check(argv: Sequence[str], **_: object) -> ProgramResult:
+        code, said = root.try_run(*argv)
+        return ProgramResult(code=code, output=said.encode(), seconds=0)
+
+    return folder_host(root.place, run=run, run_check=run_check)
 
 
 def plan(root: Installed, *, automatic: bool) -> object:
@@ -176,12 +189,12 @@ def test_automatic_reboot_is_found_in_each_spelling_of_apt(tmp_path: Path) -> No
         root = Installed(place)
         root.write("/etc/apt/apt.conf.d/99test", _UNATTENDED)
         assert read_automatic_reboot(host_of(root)) is None
-        for value in ("true", "Yes", "1", "on", "with", "enable", "false", "0", "2", "ture"):
+        for value in ("true", "Yes", "1", "on", "with", "enable", "false", "0", "2", "maybe"):
             root.write(
                 "/etc/apt/apt.conf.d/99zz",
                 f'unattended-upgrade {{ automatic-reboot "{value}"; }};',
             )
-            is_off = value in {"false", "0", "2", "ture"}
+            is_off = value in {"false", "0", "2", "maybe"}
             assert (read_automatic_reboot(host_of(root)) is None) == is_off, value
 
 
@@ -189,7 +202,7 @@ def test_automatic_reboot_is_found_in_each_spelling_of_apt(tmp_path: Path) -> No
 
 _SPEC: Final = """\
 Name: {name}
-Epoch: 2
+Epoch: {epoch}
 Version: {version}
 Release: 1.fc42
 Summary: a toy
@@ -198,9 +211,25 @@ BuildArch: noarch
 %description
 %package libs
 Summary: a toy
+{tags}
 %description libs
 %files libs
 """
+_LIBRARY: Final = "library-with-a-name-that-is-too-long-for-the-eighty-columns-of-a-terminal"
+_OLD_RPMS: Final = ("open-ssl", "grows", "held", "banned", "stuck", "skips", "replaced")
+_NEW_RPMS: Final = (
+    ("open-ssl", 3, ""),
+    ("open-ssl", 4, ""),
+    ("grows", 2, f"Requires: {_LIBRARY}-libs"),
+    (_LIBRARY, 7, ""),
+    ("held", 2, ""),
+    ("banned", 2, ""),
+    ("stuck", 2, ""),
+    ("stuck", 3, "Requires: missing"),
+    ("skips", 2, ""),
+    ("skips", 3, ""),
+    ("replaces", 2, "Obsoletes: replaced-libs"),
+)
 _ADVISORY: Final = """\
 <updates><update type="security" status="stable" from="n@x" version="1"><id>TOY-1</id>
 <title>t</title><pkglist><collection><package name="open-ssl-libs" epoch="2" version="3"
@@ -209,62 +238,108 @@ release="1.fc42" arch="noarch"><filename>f.rpm</filename></package></collection>
 """
 _AUTOMATIC_SETTINGS: Final = """\
 [commands]
-apply_updates = yes
-upgrade_type = security
+apply_updates = "yes"
+upgrade_type = {}
 network_online_timeout = 0
 [emitters]
 emit_via = stdio
+[main]
+exclude = grows*
+[base]
+mdpolicy = a key of yum
+best = False
+exclude = nothing
+  banned*
 """
+_LOCKS_PLUGIN: Final = """\
+import dnf
+class Locks(dnf.Plugin):
+    name = "locks"
+    def sack(self):
+        print("Plugins talk too.")
+        if self.cli.demands.resolving:
+            locked = ["held-libs-2-1.fc42.noarch", "skips-libs-3-1.fc42.noarch"]
+            self.base.sack.add_excludes(self.base.sack.query().filter(nevra=locked))
+"""
+"""Acts as dnf 4's plugin for version locks does, which the root lacks."""
 _AUTOMATIC: Final = {
     "bookworm": ("python3", "-c", "from dnf.automatic.main import main; exit(main([]))"),
     "sid": ("dnf5", "automatic"),
 }
 
 
-def publish_rpms(root: RpmHost, *versions: int) -> None:
+def publish_rpms(root: RpmHost, packages: Sequence[tuple[str, int, str]]) -> None:
     folder = root.place / "srv/a"
     with tempfile.TemporaryDirectory() as top:
         defines = ("--define", f"_topdir {top}", "--define", f"_rpmdir {folder}")
-        for name in ("open-ssl", "plain", "held"):
-            for version in versions:
-                spec = write(Path(top), "a.spec", _SPEC.format(name=name, version=version))
-                command.output("rpmbuild", "-bb", "--quiet", *defines, spec)
-        command.output("createrepo_c", "--quiet", folder)
-        advisory = write(Path(top), "updateinfo.xml", _ADVISORY)
-        command.output("modifyrepo_c", advisory, folder / "repodata")
+        specs = []
+        for name, version, tags in packages:
+            spec = _SPEC.format(
+                name=name, epoch=2 * (name == "open-ssl"), version=version, tags=tags
+            )
+            specs.append(write(Path(top), f"{name}-{version}.spec", spec))
+        command.output("rpmbuild", "-bb", "--quiet", "--nocheck", *defines, *specs)
+    command.output("createrepo_c", "--quiet", folder)
 
 
-@pytest.mark.parametrize("suite", list(rpms.DNF))
-def test_plans_name_what_dnf_automatic_and_then_dnf_install(suite: str, tmp_path: Path) -> None:
-    with roots.copy(roots.root(suite), tmp_path / "host") as place:
-        root = RpmHost(place, suite)
+@pytest.fixture(params=list(rpms.DNF))
+def dnf_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RpmHost]:
+    with roots.copy(roots.root(request.param), tmp_path / "host") as place:
+        root = RpmHost(place, request.param)
+        shutil.copy(dnf_simulation.__file__, write(place, dnf_simulation.__file__, ""))
         root.write("/etc/rpm/macros", "%_dbpath /usr/lib/sysimage/rpm\n")
-        root.write("/etc/dnf/dnf.conf", "[main]\nplugins=0\n")
+        root.write("/etc/dnf/dnf.conf", "[main]\nbest=1\nassumeyes=1\nskip_if_unavailable=1\n")
+        root.write("/etc/dnf/libdnf5-plugins/local.conf", "[main]\nname=local\nenabled=0\n")
         root.write("/etc/dnf/vars/releasever", "1\n")
         root.write("/etc/yum.repos.d/a.repo", "[a]\nname=a\nbaseurl=file:///srv/a\ngpgcheck=0\n")
-        publish_rpms(root, 1)
-        root.dnf("install", "open-ssl-libs", "plain-libs", "held-libs")
+        publish_rpms(root, [(name, 1, "") for name in _OLD_RPMS])
+        root.dnf("install", "*-libs")
         (place / "var/lib/dpkg/status").unlink()
-        if suite == "sid":
+        if root.suite == "sid":
             root.dnf("versionlock", "add", "held-libs")
-        else:  # the root lacks dnf 4's plugin
-            root.write("/etc/dnf/plugins/versionlock.list", "held-libs-2:1-1.fc42.*\n")
-        publish_rpms(root, 2, 3)
+        publish_rpms(root, _NEW_RPMS)
+        if root.suite == "sid":
+            root.dnf("--refresh", "versionlock", "exclude", "skips-libs-3-1.fc42")
+        else:
+            root.write("/usr/lib/python3/dist-packages/dnf-plugins/locks.py", _LOCKS_PLUGIN)
+        yield root
 
-        def read() -> tuple[Package, ...] | Unknown:
-            return read_rpm_packages(folder_host(place))
 
-        assert plan(root, automatic=True) == ()
-        root.write("/etc/dnf/automatic.conf", _AUTOMATIC_SETTINGS)
-        expected = (("open-ssl", "3-1.fc42"),)
+def test_plans_name_what_dnf_automatic_and_then_dnf_install(dnf_root: RpmHost) -> None:
+    root, automatic = dnf_root, _AUTOMATIC[dnf_root.suite]
+
+    def compare(upgrade: Sequence[str], **versions: str) -> None:
+        expected = tuple(sorted((name, x and f"{x}-1.fc42") for name, x in versions.items()))
         inputs = read_plan_inputs(host_of(root))
-        assert plan(root, automatic=True) == expected
+        assert plan(root, automatic=upgrade is automatic) == expected
         assert read_plan_inputs(host_of(root)) == inputs
-        assert sources_changed_by(read, lambda: root.run(*_AUTOMATIC[suite])) == expected
+        read = partial(read_rpm_packages, host_of(root))
+        assert sources_changed_by(read, lambda: root.run(*upgrade)) == expected
         assert read_plan_inputs(host_of(root)) != inputs
 
-        rest = (("plain", "3-1.fc42"),)
-        assert plan(root, automatic=False) == rest
-        unlocked = () if suite == "sid" else ("--exclude=held-libs",)
-        assert sources_changed_by(read, lambda: root.dnf("upgrade", *unlocked)) == rest
-        assert plan(root, automatic=False) == ()
+    assert plan(root, automatic=True) == ()
+    root.write("/etc/dnf/automatic.conf", _AUTOMATIC_SETTINGS.format("security"))
+    assert plan(root, automatic=True) == ()
+    advisory = write(root.place, "/srv/updateinfo.xml", _ADVISORY)
+    command.output("modifyrepo_c", advisory, root.place / "srv/a/repodata")
+    # dnf 4.14 takes the advisory's version now and the newest in the next step; dnf 5 the newest.
+    compare(automatic, **{"open-ssl": "4" if root.suite == "sid" else "3"})
+
+    root.write("/etc/dnf/automatic.conf", _AUTOMATIC_SETTINGS.format("default"))
+    more = {_LIBRARY: "7"} | ({} if root.suite == "sid" else {"open-ssl": "4"})
+    compare(automatic, grows="2", stuck="2", skips="2", replaced="", replaces="2", **more)
+    assert plan(root, automatic=True) == ()
+
+    # Only dnf-automatic is content with an older version.
+    assert "stuck-libs" in getattr(plan(root, automatic=False), "why", "")
+    root.write("/etc/dnf/dnf.conf", "[main]\nbest=0\nskip_if_unavailable=1\n")
+    compare(root.words("upgrade"), banned="2")
+
+    if root.suite == "sid":  # dnf 4 has no such type
+        (root.place / "srv/a/noarch/open-ssl-libs-4-1.fc42.noarch.rpm").unlink()
+        publish_rpms(root, _NEW_RPMS[:1])
+        root.write("/etc/dnf/automatic.conf", _AUTOMATIC_SETTINGS.format("distro-sync"))
+        compare(automatic, **{"open-ssl": "3"})
+
+    shutil.rmtree(root.place / "srv/a")
+    assert isinstance(plan(root, automatic=True), Unknown)

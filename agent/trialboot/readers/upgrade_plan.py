@@ -1,12 +1,9 @@
 """Reads what an upgrade would install now, by source package, and whether a timer starts one.
 
-It runs no hook, and writes only the package manager's caches. apt takes no lock; dnf locks its
-metadata while it fetches them. These cases are not exact:
-
-- unattended-upgrades may install less: nothing outside its days, and no package that would ask
-  about a conffile. Its removals of unused packages are not listed.
-- dnf lists no new dependencies and no removals. It lists the newest version, even if that cannot
-  be installed or its repository has a lower priority. A version lock counts as a hold.
+The package manager's own resolver answers. It runs no package hook, and writes only its caches and
+logs. apt takes no lock; dnf locks its metadata while it fetches them, and dnf 5.4 shares a lock
+with other queries. unattended-upgrades may install less than the plan: nothing outside its days,
+and no package that would ask about a conffile. Its removals of unused packages are not listed.
 """
 
 import re
@@ -22,7 +19,13 @@ from trialboot.core.packages.automatic_upgrades import (
     DnfAutomaticSettings,
     parse_dnf_automatic,
 )
-from trialboot.host import apt_simulation
+from trialboot.core.packages.dnf_plan import (
+    DNF5_PACKAGE_FORMAT,
+    name_dnf5_sources,
+    parse_dnf4_plan,
+    parse_dnf5_table,
+)
+from trialboot.host import apt_simulation, dnf_simulation
 from trialboot.host.find_program import find_executable
 from trialboot.host.host import Host
 
@@ -38,12 +41,8 @@ _DNF_SETTINGS: Final = (
     "/etc/dnf/automatic.conf",
 )
 """In the order in which dnf 5 reads them. dnf 4 reads only the last."""
-_SOURCE_RPM: Final = re.compile(r"(?m)^(\S+) (\S+)-([^\s-]+-[^\s-]+)\.(?:no)?src\.rpm$")
-_VERSION_LOCKS: Final = {
-    "/etc/dnf/plugins/versionlock.list": r"(?m)^([^\s#!]\S*)-\d+:",
-    "/etc/dnf/versionlock.toml": r'(?m)^name *= *"([^"]+)"',
-}
-"""The files in which dnf 4 and dnf 5 keep their holds, and where the names stand in them."""
+_PYTHON: Final = ("/usr/bin/python3", "-I", "-B")
+_MAX_TABLE_BYTES: Final = 1 << 22
 _SECONDS: Final = 600.0
 _APT_LISTS: Final = "/var/lib/apt/lists"
 _APT_INPUTS: Final = ("/etc/apt", _DPKG, "/var/lib/dpkg/arch", "/var/lib/apt/extended_states")
@@ -99,10 +98,14 @@ def read_upgrade_plan(host: Host, *, automatic: bool) -> tuple[tuple[str, str], 
     try:
         if automatic and not _may_install_automatically(host):
             return ()
-        ask = _ask_apt if host.exists(_DPKG) else _ask_dnf
-        return tuple(sorted(ask(host, automatic=automatic)))
+        ask_dnf = _ask_dnf5 if find_executable(host, "dnf5") else _ask_dnf4
+        rows = (_ask_apt if host.exists(_DPKG) else ask_dnf)(host, automatic=automatic)
     except HostError as error:
         return Unknown(str(error))
+    if isinstance(rows, Unknown):
+        return rows
+    installed = {name for name, version in rows if version}
+    return tuple(sorted(x for x in rows if x[1] or x[0] not in installed))
 
 
 def has_automatic_upgrades(host: Host) -> bool | Unknown:
@@ -158,23 +161,36 @@ def _read_dnf_automatic(host: Host) -> DnfAutomaticSettings:
 
 
 def _ask_apt(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
-    argv = ("/usr/bin/python3", "-I", "-B", apt_simulation.__file__, *[_UNATTENDED] * automatic)
+    argv = (*_PYTHON, apt_simulation.__file__, *[_UNATTENDED] * automatic)
     rows = [line.partition(" ") for line in host.run(argv, timeout=_SECONDS).splitlines()]
-    installed = {name for name, _, version in rows if version}
-    return {(name, version) for name, _, version in rows if version or name not in installed}
+    return {(name, version) for name, _, version in rows}
 
 
-def _ask_dnf(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
-    dnf = find_executable(host, "dnf5") or "dnf"
+def _ask_dnf4(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
+    argv = (*_PYTHON, dnf_simulation.__file__, *["automatic"] * automatic)
+    return parse_dnf4_plan(host.run(argv, timeout=_SECONDS))
 
-    def query(*options: str) -> list[tuple[str, str, str]]:
-        form = "--queryformat=%{name} %{sourcerpm}\\n"
-        argv = (dnf, "-q", "repoquery", "--upgrades", form, *options)
-        return _SOURCE_RPM.findall(host.run(argv, timeout=_SECONDS))
 
-    newest = query("--refresh", "--latest-limit=1")
-    only_security = automatic and _read_dnf_automatic(host).upgrade_type == "security"
-    names = {name for name, _, _ in (query("--security") if only_security else newest)}
-    for path, pattern in _VERSION_LOCKS.items():  # repoquery ignores them
-        names -= set(re.findall(pattern, host.read_text(path) if host.exists(path) else ""))
-    return {(source, version) for name, source, version in newest if name in names}
+def _ask_dnf5(host: Host, *, automatic: bool) -> set[tuple[str, str]] | Unknown:
+    """Let dnf 5 resolve, and decline. «dnf5 automatic» would send mail and lock out others."""
+    settings = _read_dnf_automatic(host) if automatic else None
+    # A repository that does not answer now may be back for the upgrade itself.
+    options = (*(settings.overrides if settings else ()), "*.skip_if_unavailable=0")
+    dnf = ("dnf5", "--quiet", "--assumeno", *(f"--setopt={x}" for x in options))
+    commands = {"security": ("upgrade", "--security"), "distro-sync": ("distro-sync",)}
+    argv = (
+        *dnf,
+        "--refresh",
+        *commands.get(settings.upgrade_type if settings else "", ["upgrade"]),
+    )
+    # A declined plan and a failure have the same exit code.
+    done = host.run_check(argv, seconds=_SECONDS, most_bytes=_MAX_TABLE_BYTES, environment={})
+    if done.code is None:
+        return Unknown(f"dnf5 took more than {_SECONDS:.0f} s")
+    steps = parse_dnf5_table(done.output.decode(errors="replace"))
+    if isinstance(steps, Unknown):
+        return steps
+    if not steps:
+        return set()
+    query = ("repoquery", "--available", "--installed", f"--queryformat={DNF5_PACKAGE_FORMAT}")
+    return name_dnf5_sources(steps, host.run((*dnf, *query), timeout=_SECONDS))

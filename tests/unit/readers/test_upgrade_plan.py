@@ -11,6 +11,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.packages.automatic_upgrades import AutomaticReboot
 from trialboot.host.host import Host
+from trialboot.host.run_programs import ProgramResult
 from trialboot.readers.upgrade_plan import (
     has_automatic_upgrades,
     read_automatic_reboot,
@@ -121,21 +122,16 @@ def test_settings_that_dnf_refuses_are_not_an_empty_plan(tmp_path: Path) -> None
     assert read_automatic_reboot(host) == unknown
 
 
-@pytest.mark.parametrize(
-    ("path", "text", "is_held"),
-    [
-        ("plugins/versionlock.list", "# Added lock\nkernel-core-0:6.12.0-55.el10.*\n", True),
-        ("plugins/versionlock.list", "!kernel-core-0:6.13.0-1.el10.*\n", False),
-        ("versionlock.toml", '[[packages]]\nname = "kernel-core"\n', True),
-        ("versionlock.toml", '[[packages]]\nname = "kernel-tools"\n', False),
-    ],
-)
-def test_version_lock_of_dnf_is_a_hold(
-    tmp_path: Path, path: str, text: str, *, is_held: bool
-) -> None:
-    write(tmp_path, f"/etc/dnf/{path}", text)
-    host = folder_host(tmp_path, run=lambda *_, **__: "kernel-core kernel-6.14-2.el10.src.rpm\n\n")
-    assert read_upgrade_plan(host, automatic=False) == (("kernel", "6.14-2.el10"),) * (not is_held)
+def test_dnf_5_that_takes_too_long_or_fails_gives_no_empty_plan(tmp_path: Path) -> None:
+    def plan(code: int | None, output: bytes) -> object:
+        done = ProgramResult(code=code, output=output, seconds=1)
+        host = folder_host(tmp_path, run_check=lambda *_, **__: done)
+        return read_upgrade_plan(host, automatic=False)
+
+    write(tmp_path, "/usr/bin/dnf5")
+    assert plan(0, b"Nothing to do.\n") == ()
+    assert plan(None, b"") == Unknown("dnf5 took more than 600 s")
+    assert plan(-9, b"") == Unknown("dnf5 has no plan, and says: nothing")
 
 
 LIST = "/var/lib/apt/lists/mirror_Packages"

@@ -16,6 +16,13 @@ _ALLOWED: Final = {
     "reboot_command": "(?s).*",
 }
 """The keys of [commands] that matter here. dnf ignores any other value without an error."""
+_CHOOSING: Final = frozenset(
+    {"exclude", "excludepkgs", "includepkgs", "disable_excludes", "reposdir", "enabled"}
+    | {"best", "skip_broken", "obsoletes", "allow_downgrade", "allow_vendor_change"}
+    | {"install_weak_deps", "exclude_from_weak", "exclude_from_weak_autodetect", "multilib_policy"}
+    | {"installonlypkgs", "installonly_limit", "protected_packages", "protect_running_kernel"}
+)
+"""The keys of [base] that choose packages. Others may hold a password, or be unknown to dnf 5."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,12 +45,14 @@ class DnfAutomaticSettings:
     applies_updates: bool
     upgrade_type: str
     reboot: AutomaticReboot | None
+    overrides: tuple[str, ...]
+    """Each «KEY=VALUE» that is laid over dnf.conf and chooses packages, in order."""
 
 
 def parse_dnf_automatic(files: Mapping[str, str]) -> DnfAutomaticSettings | Unknown:
     """Return the settings from the text of each path. A later file wins, key by key."""
     commands = {"apply_updates": "no", "upgrade_type": "default", "reboot": "never"}
-    origins = {}
+    origins, overrides = {}, []
     for path, text in files.items():
         values = parse_dnf_ini(text)
         if isinstance(values, Unknown):
@@ -51,6 +60,8 @@ def parse_dnf_automatic(files: Mapping[str, str]) -> DnfAutomaticSettings | Unkn
         for (section, key), value in values.items():
             if section == "commands" and key in _ALLOWED and re.fullmatch(_ALLOWED[key], value):
                 commands[key], origins[key] = value, path
+            elif section == "base" and key in _CHOOSING:
+                overrides.append(f"{key}={value}")
     asks = re.search(r"\btrialboot\s+may-reboot\b", commands.get("reboot_command", ""))
     reboot = None
     if commands["reboot"] != "never" and not asks:
@@ -60,4 +71,5 @@ def parse_dnf_automatic(files: Mapping[str, str]) -> DnfAutomaticSettings | Unkn
         applies_updates=commands["apply_updates"].lower() in _TRUE,
         upgrade_type=commands["upgrade_type"],
         reboot=reboot,
+        overrides=tuple(overrides),
     )

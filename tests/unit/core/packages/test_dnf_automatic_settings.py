@@ -71,3 +71,9 @@ def test_reboot_that_asks_trialboot_does_not_count(command: str, *, asks: bool) 
 def test_file_that_dnf_refuses_is_named() -> None:
     found = parse_dnf_automatic({"/a": "[commands]\nreboot\n"})
     assert found == Unknown("/a: line 2 is neither a section nor a setting in one")
+
+
+def test_overrides_are_the_keys_of_base_that_choose_packages() -> None:
+    first = "exclude=a\n[main]\nexclude=b\n[base]\nproxy_password=secret\nbest=False\nexclude=c"
+    found = settings(first, "[base]\nexclude = 'd e'").overrides
+    assert found == ("best=False", "exclude=c", "exclude=d e")
