@@ -50,6 +50,8 @@ class _StorageNodes:
     """What Longhorn says of its nodes."""
 
     up: frozenset[str]
+    gone: frozenset[str]
+    """Their Nodes are deleted. Longhorn keeps its own object of each, with its disks."""
     unready_disks: frozenset[str]
     disks: tuple[_Disk, ...]
 
@@ -143,8 +145,10 @@ def _parse_volume(volume: Body, every: Sequence[Body], nodes: _StorageNodes) -> 
     wanted = _to_number(spec.get("numberOfReplicas"))
     # A migration or an upgrade of the engine adds an inactive twin to each replica.
     active = [one for one in every if _get(one, "spec").get("active")]
-    placed = tuple(_parse_replica(one, nodes) for one in active if _get(one, "spec").get("nodeID"))
-    places = _find_places(spec, nodes) if len(active) < wanted else set()
+    # Up to 1.6, Longhorn replaces a deleted replica at once, with one that may find no node.
+    found = (_parse_replica(one, nodes) for one in active if _get(one, "spec").get("nodeID"))
+    placed = tuple(one for one in found if one.node not in nodes.gone)
+    places = _find_places(spec, nodes) - nodes.gone if len(placed) < wanted else set()
     claim = _get(volume, "status", "kubernetesStatus")
     return ReplicatedVolume(
         name=f"{claim.get('namespace')}/{claim['pvcName']}"
@@ -192,6 +196,9 @@ def _parse_nodes(nodes: Sequence[Body]) -> _StorageNodes:
     ]
     return _StorageNodes(
         up=frozenset(_get_name(node) for node in nodes if _is_up(node)),
+        gone=frozenset(
+            _get_name(node) for node in nodes if _get_ready_reason(node) == "KubernetesNodeGone"
+        ),
         unready_disks=frozenset(
             str(disk.get("diskUUID")) for disk in statuses if not _has_condition(disk, "Ready")
         ),
@@ -201,9 +208,12 @@ def _parse_nodes(nodes: Sequence[Body]) -> _StorageNodes:
 
 def _is_up(node: Body) -> bool:
     """Return whether a node serves its replicas, as one that is short of memory still does."""
-    status = _get(node, "status")
-    reason = _find_condition(status, "Ready").get("reason")
-    return _has_condition(status, "Ready") or reason == "KubernetesNodePressure"
+    is_ready = _has_condition(_get(node, "status"), "Ready")
+    return is_ready or _get_ready_reason(node) == "KubernetesNodePressure"
+
+
+def _get_ready_reason(node: Body) -> object:
+    return _find_condition(_get(node, "status"), "Ready").get("reason")
 
 
 def _parse_disks(node: Body) -> Iterator[_Disk]:

@@ -47,7 +47,7 @@ class ReplicatedVolume:
     places: tuple[str, ...] = ()
     """If a replica is missing altogether: the nodes that have room for it.
 
-    Longhorn deletes a lost replica after a while, and creates the next only once a node can start
+    Longhorn deletes a lost replica after a while, and places the next only once a node can start
     it. Only such a place tells that volume from one whose replica never had a place.
     """
 

@@ -192,18 +192,35 @@ def test_rebuild_that_has_not_started_is_no_progress(
     assert [need.is_rebuilding for need in needs(host, api)] == [False]
 
 
-def test_replica_on_a_deleted_node_is_lost(host: Host, api: ApiClient, longhorn: Longhorn) -> None:
+def test_replica_on_an_unknown_node_is_lost(
+    host: Host, api: ApiClient, longhorn: Longhorn
+) -> None:
     longhorn.set_volume("v", f"{OWN}:stopped", "gone:stopped")
     assert [need.awaited for need in needs(host, api)] == [("gone",)]
 
 
+@pytest.mark.parametrize("left", [(), ("c:failed",), ("c:unreachable",), (":new",)])
+def test_deleted_node_is_not_awaited_but_a_spare_one_is(
+    host: Host, api: ApiClient, longhorn: Longhorn, left: tuple[str, ...]
+) -> None:
+    longhorn.set_node("c", down="KubernetesNodeGone")
+    longhorn.set_volume("v", OWN, "b", *left, numberOfReplicas=3)
+    assert needs(host, api) == ()
+    longhorn.set_node("spare")
+    assert [need.awaited for need in needs(host, api)] == [("spare",)]
+
+
 @pytest.mark.parametrize("state", ["new", "failed"])
-def test_replica_that_never_had_a_place_holds_nothing(
+def test_replica_without_a_node_is_awaited_only_where_it_has_a_place(
     host: Host, api: ApiClient, longhorn: Longhorn, state: str
 ) -> None:
-    """Longhorn marks it as failed when the volume is detached."""
+    """Longhorn 1.5 and 1.6 create it, and mark it as failed when the volume is detached."""
+    longhorn.set_node("c", allowScheduling=False)
     longhorn.set_volume("v", OWN, "b", f":{state}")
     assert needs(host, api) == ()
+    longhorn.set_node("b", down="KubernetesNodeNotReady")
+    longhorn.set_volume("v", OWN, f":{state}")
+    assert [(need.awaited, need.is_last) for need in needs(host, api)] == [(("b",), True)]
 
 
 DISK = {"allowScheduling": True, "storageReserved": 0, "tags": ["ssd"]}
@@ -245,7 +262,7 @@ def test_deleted_replica_is_awaited_only_where_it_has_a_place(
 def test_twins_of_a_migration_count_neither_as_good_nor_as_lost(
     host: Host, api: ApiClient, longhorn: Longhorn
 ) -> None:
-    for replicas, is_held in ((("b:failed", "c", "c"), True), (("b", ":new", "c:new"), False)):
+    for replicas, is_held in ((("b:failed", "c", "c"), True), (("b", "c", "c:new"), False)):
         longhorn.set_volume("v", OWN, *replicas, numberOfReplicas=3)
         longhorn.objects["replicas"]["v-r-3"]["spec"]["active"] = False
         assert bool(needs(host, api)) is is_held
