@@ -70,8 +70,9 @@ def _choose_remedy_for_agent(agent: DrainBlocker) -> DrainRemedy:
     if agent.agent_of == _LONGHORN:
         return DrainRemedy(
             "do not delete this pod: Longhorn keeps it while a volume is attached on its node, or "
-            "has its last healthy replica there. Detach that volume, or give it a replica on "
-            "another node",
+            "has its last healthy replica there, even if detached. Give that volume a replica on "
+            "another node. If it is meant to have only one, detach it, and set Longhorn's "
+            "node-drain-policy to allow-if-replica-is-stopped",
             f"{kubectl} get volumes.{_LONGHORN},replicas.{_LONGHORN}",
         )
     return DrainRemedy(

@@ -41,6 +41,7 @@ AGENT = DrainBlocker(
 def test_advice_for_longhorns_agent_speaks_of_volumes(agent):
     todo, command, _ = choose_drain_remedy([agent])
     assert ("do not delete" in todo, "last healthy replica" in todo) == (True, True)
+    assert "node-drain-policy to allow-if-replica-is-stopped" in todo
     assert command == "kubectl -n storage get volumes.longhorn.io,replicas.longhorn.io"
 
 
