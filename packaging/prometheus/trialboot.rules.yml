@@ -623,21 +623,23 @@ groups:
             them says why.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootupgradeskipped
 
-      # The rebuild of a large volume takes hours. A rollout that goes on has one after each reboot.
+      # The rebuild of a large volume takes hours. A rollout that goes on has one after each reboot,
+      # and nodes that share a volume wait for each other's upgrades.
       - alert: TrialbootRebootWaitsForStorage
         expr: |
           count by (cluster) (trialboot_reboot_hold{hold="storage"} == 1)
           unless on (cluster) changes(trialboot_boot_duration_seconds[1h]) > 0
+          unless on (cluster) changes(trialboot_package_transactions_total[1h]) > 0
           unless on (cluster) cluster:trialboot_alerts_pause_kured
         for: 6h
         labels:
           severity: warning
         annotations:
-          summary: "Nodes do not reboot, because a Longhorn volume lacks a replica"
+          summary: "Nodes neither reboot nor upgrade, because they wait for Longhorn"
           description: >-
-            For six hours a volume has lacked a replica, and {{ $value }} nodes with a good one may
-            not reboot. 'trialboot may-reboot --no-reserve' on such a node names the volume, and the
-            node that lacks the replica.
+            For six hours a volume has lacked a replica, or reading the volumes has failed, and
+            {{ $value }} nodes wait. 'trialboot may-reboot --no-reserve' on such a node names the
+            volume and the node that lacks the replica, or the error.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootwaitsforstorage
 
       # Nodes at rest read the board once a day. One that has seen a budget ends the alert.

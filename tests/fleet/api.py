@@ -44,6 +44,7 @@ class Api:
     """The kinds of waiting nodes that have nothing to write on the board as it is."""
     members: dict["Member", None] = field(default_factory=dict)
     """The nodes that are up."""
+    has_storage: bool = False
     read_volumes: Callable[..., tuple[ReplicatedVolume, ...]] = lambda _node, **_: ()
     """As `read_replicated_volumes`, with a node's name and `is_repair`."""
 

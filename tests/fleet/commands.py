@@ -13,7 +13,7 @@ from tests.fleet.member import Member
 from trialboot.cli.kured import kured_command
 from trialboot.cli.may_reboot import may_reboot_command
 from trialboot.host.host import Host
-from trialboot.records.request_records import REBOOT_INTENT
+from trialboot.records.request_records import REBOOT_INTENT, REBOOT_QUESTION
 from trialboot.report.state_json import build_state_json
 from trialboot.writers import reboot_required_file
 
@@ -61,7 +61,8 @@ class CommandMember(Member):
 
     def _answer(self, *words: Any, **_: Any) -> str:
         if words[3] == "LookAtBoard":
-            self.poll(reserve=self._host.exists(REBOOT_INTENT), was_yes=True)
+            is_asked = REBOOT_QUESTION.load(self._host) == self._agenda.timestamp()
+            self.poll(reserve=self._host.exists(REBOOT_INTENT), was_yes=True, is_asked=is_asked)
         if words[3] != "Status":
             return ""
         return json.dumps(build_state_json(self._list_facts(self.asked)))

@@ -21,6 +21,7 @@ from trialboot.core.rollout.armed_update import (
     wanted_update_as_named_on_board,
 )
 from trialboot.core.rollout.board import (
+    Board,
     BoardMembership,
     BoardUpdate,
     LastBoardAnswer,
@@ -76,6 +77,11 @@ from trialboot.features.fleet.rules.recall import (
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, add_passed_applications
 from trialboot.features.fleet.rules.storage import is_reboot_a_repair
+from trialboot.features.fleet.rules.storage_reads import (
+    VolumeReading,
+    must_read_volumes,
+    with_reading,
+)
 
 _AWAY: Final = Permission(answer=BoardAnswer.AWAY, why="the API server does not answer")
 
@@ -141,6 +147,7 @@ class Member(Node):
 
     def _start_daemon(self) -> None:
         self.asked: LastBoardAnswer | None = None
+        self._reading: VolumeReading | None = None
         self._has_flag = self.is_undrainable = False
         self.booted = self._agenda.timestamp() if self._boots > 1 else NEVER
         """The first boot has begun long before the simulation."""
@@ -162,7 +169,7 @@ class Member(Node):
         if self._api.refused.get(kind, 0.0) > now:
             return False
         self._api.count_days_with_update(now)
-        asked = self.poll(reserve=reserve)
+        asked = self.poll(reserve=reserve, is_asked=True)
         is_yes = self._is_reboot_useful_and_safe(asked)
         if self._list_facts(asked).no_permission or asked.quorum_waits:
             has_failed = asked.permission.answer is BoardAnswer.FAILED
@@ -185,6 +192,15 @@ class Member(Node):
         if self.trial.phase in {Phase.TRIAL, Phase.CONDEMNED}:
             return ()
         return self._api.read_volumes(self.name, is_repair=is_reboot_a_repair(self.trial))
+
+    def _with_volumes(self, board: Board, this: OwnNodeFacts, *, is_asked: bool) -> OwnNodeFacts:
+        if not self._api.has_storage:
+            return this
+        now, last = self._agenda.timestamp(), self._reading
+        is_new = must_read_volumes(board, this, last, is_asked=is_asked, clock=now, now=now)
+        if is_new:
+            self._reading = VolumeReading(at=now, volumes=self._read_volumes())
+        return with_reading(board, this, self._reading, is_new=is_new)
 
     def _candidate(self) -> BoardUpdate | None:
         return wanted_update_as_named_on_board(self.next_boot) if self.next_boot else None
@@ -310,7 +326,9 @@ class Member(Node):
 
     # --- the workers ----------------------------------------------------------------------------
 
-    def poll(self, *, reserve: bool = False, was_yes: bool = False) -> LastBoardAnswer:
+    def poll(
+        self, *, reserve: bool = False, was_yes: bool = False, is_asked: bool = False
+    ) -> LastBoardAnswer:
         """Poll the board as trialboot-fleet.service does; return the answer.
 
         `reserve` takes the turn after a yes: this poll's, or with `was_yes` that of a command.
@@ -323,7 +341,9 @@ class Member(Node):
             self._timer += 1
             self._agenda.after(5 * MINUTE, partial(self._on_timer, self._timer))
             return asked
-        asked = self.asked = self._update_entry(reserve=reserve, was_yes=was_yes)
+        asked = self.asked = self._update_entry(
+            reserve=reserve, was_yes=was_yes, is_asked=is_asked
+        )
         self._membership = replace(self._membership, seen=True, looked_at=now)
         if asked.recall and not why_recall_impossible(self.trial, asked.recall):
             self._recall(make_recall_event(asked.recall, now))
@@ -340,19 +360,19 @@ class Member(Node):
             self.name, known, now, wanted=wanted, is_control_plane=self._is_server
         )
 
-    def _update_entry(self, *, reserve: bool, was_yes: bool) -> LastBoardAnswer:
+    def _update_entry(self, *, reserve: bool, was_yes: bool, is_asked: bool) -> LastBoardAnswer:
         now, known, seen = self._agenda.timestamp(), self._known(), self._observe()
         this, held = self._this_node(known), known.reservation
         uptime = self._agenda.seconds - self.started
         was_missed = reserving.has_reboot_skipped_candidate(self.trial, now, uptime)
         calls = must_request_reboot(this, held, was_missed=was_missed) and not self._has_flag
         this = replace(this, must_call=calls, observed=seen, work=self.work, ends=self._ends)
-        this = replace(this, is_undrainable=self.is_undrainable, volumes=self._read_volumes())
+        this = replace(this, is_undrainable=self.is_undrainable)
         if self.baseline and has_soaked(self._api.board, this, now):
             self.baseline = add_passed_applications(self.baseline, seen)
-        decide = partial(
-            decide_poll, self._api.read(this, now), this, held, boot=self.boot, clock=now, now=now
-        )
+        board = self._api.read(this, now)
+        this = self._with_volumes(board, this, is_asked=is_asked or reserve)
+        decide = partial(decide_poll, board, this, held, boot=self.boot, clock=now, now=now)
         found = decide(renews=False)
         is_yes = (found.asked.return_turn or found.asked.permission).is_granted
         needs_turn = must_reserve_turn(

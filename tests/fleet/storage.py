@@ -17,7 +17,7 @@ from tests.fleet.agenda import DAY, MINUTE
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host
 from tests.fleet.site import Site
-from trialboot.cluster.longhorn import _read_volumes
+from trialboot.cluster.longhorn import read_replicated_volumes
 from trialboot.core.replicated_volumes import ReplicatedVolume
 
 GOOD, FAILED, REBUILDING = "good", "failed", "rebuilding"
@@ -65,7 +65,7 @@ class Storage:
         self._read: dict[tuple[str, bool], tuple[ReplicatedVolume, ...]] = {}
         self._publish()
         site.on_change.append(self._on_change)
-        site.api.read_volumes = self._read_volumes
+        site.api.has_storage, site.api.read_volumes = True, self._read_volumes
 
     def list_last_replicas(self, host: Host) -> list[str]:
         """Return the replicated volumes in use that would have no good replica without a host."""
@@ -183,7 +183,7 @@ class Storage:
         site.api.refused.clear()
         site.changed(None)
 
-    def request(self, _method: str, target: str) -> Any:
+    def request(self, _method: str, target: str, **_: object) -> Any:
         """Answer the reader as `ApiClient` would."""
         url = urlsplit(target)
         asked: Any = SimpleNamespace(path=url.path, query=dict(parse_qsl(url.query)))
@@ -192,5 +192,5 @@ class Storage:
     def _read_volumes(self, node: str, *, is_repair: bool) -> tuple[ReplicatedVolume, ...]:
         if (node, is_repair) not in self._read:
             api: Any = self
-            self._read[node, is_repair] = _read_volumes(api, node, is_repair=is_repair)
+            self._read[node, is_repair] = read_replicated_volumes(api, node, is_repair=is_repair)
         return self._read[node, is_repair]

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon
-from trialboot.cli.refresh_daemon_state import read_state_after_board_poll
+from trialboot.cli.refresh_daemon_state import note_reboot_question, read_state_after_board_poll
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.rollout.board_answer_age import FRESH
@@ -119,6 +119,7 @@ def confirm_and_reserve_turn(
                 else state
             )
             break
+        note_reboot_question(host, state)
         if not _request_poll(host, reserve=reserve and state["may_reboot"]["answer"]):
             break
         host.sleep(1.0)
@@ -130,7 +131,7 @@ def confirm_and_reserve_turn(
 
 
 def _needs_poll(state: StateJson, now: Timestamp, *, reserve: bool) -> bool:
-    """Return whether an answer rests on too old a poll, or lacks a reservation.
+    """Return whether an answer rests on too old a poll or reading, or lacks a reservation.
 
     `now` is the time of the question, so that a slow poll still counts.
     """
@@ -139,6 +140,8 @@ def _needs_poll(state: StateJson, now: Timestamp, *, reserve: bool) -> bool:
         return False
     if not fleet["at"]:  # the node's role is not known; with a candidate the daemon has polled
         return answer["answer"] and not is_armed
+    if answer["answer"] and fleet["storage_unread"]:
+        return True
     age = seconds_between(fleet["at"], now)
     is_stale = fleet["control_plane"] and not -FRESH < age < PAUSE
     if not answer["answer"] and (is_armed or answer["refusal"] != RebootRefusal.TURN):

@@ -1,12 +1,13 @@
 """Reads the state, and first asks the daemon to refresh the parts that are too old."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon
 from trialboot.cli.terminal import print_message_to_stderr
-from trialboot.core.errors import TrialbootError
+from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.rollout.board_answer_age import (
     FRESH,
     SENTINEL_PATIENCE,
@@ -15,6 +16,7 @@ from trialboot.core.rollout.board_answer_age import (
 from trialboot.core.status_enums import Phase, RebootRefusal
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.host import Host
+from trialboot.records.request_records import REBOOT_QUESTION
 from trialboot.report import state_file
 from trialboot.report.daemon_down import is_daemon_down
 from trialboot.report.next_boot import is_snapshot_due, is_trial_being_prepared
@@ -68,6 +70,14 @@ def read_state_with_rate_limited_board_poll(
     return _read_state_after_poll(host, "LookAtBoard", read, poll_time_if_due, SENTINEL_PATIENCE)
 
 
+def note_reboot_question(host: Host, state: StateJson) -> None:
+    """Have the next poll read Longhorn, if that may change whether this node may reboot."""
+    answer = state["may_reboot"]
+    if answer["answer"] or "storage" in answer["holds"]:
+        with suppress(StoreError):
+            REBOOT_QUESTION.save(host, host.timestamp())
+
+
 def _read_state_after_poll(
     host: Host,
     method: str,
@@ -83,6 +93,8 @@ def _read_state_after_poll(
     before = seen_at(state)
     if not before or seconds_between(before, host.timestamp()) < FRESH:
         return state
+    if method == "LookAtBoard":
+        note_reboot_question(host, state)
     try:
         call_daemon(host, method)
     except TrialbootError:

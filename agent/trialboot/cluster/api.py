@@ -148,18 +148,26 @@ class ApiClient:
         return raise_for_status(self.request("PATCH", path, body, kind)).body
 
     def request(
-        self, method: str, path: str, body: Body | None = None, kind: str = JSON
+        self,
+        method: str,
+        path: str,
+        body: Body | None = None,
+        kind: str = JSON,
+        *,
+        patience: float = inf,
     ) -> ApiResponse:
         """Send a request; return the answer, whatever its status. Raises if there is none.
 
         An overloaded server is asked again after its Retry-After, as long as there is time.
+        `patience` limits the seconds that this one request spends on that.
         """
         self._get_refreshed_kubeconfig()
         answer = self._send_or_raise_cluster_error(method, path, body, kind)
         if answer.status == http.client.UNAUTHORIZED:
             self._renew_credential(is_refused=True)
             answer = self._send_or_raise_cluster_error(method, path, body, kind)
-        while answer.again_in and self.sleep_before_retry(answer.again_in):
+        while 0 < answer.again_in <= patience and self.sleep_before_retry(answer.again_in):
+            patience -= answer.again_in
             answer = self._send_or_raise_cluster_error(method, path, body, kind)
         return answer
 

@@ -1,7 +1,7 @@
 """Reads the Longhorn volumes that have a replica on this node. The right to do so is optional.
 
 Each list comes from the API server's cache, selected by Longhorn's labels, so the cost follows the
-replicas of this node and not the volumes of the cluster. A node without Longhorn sends no request.
+replicas of this node and not the volumes of the cluster. Longhorn 1.5 to 1.12 are covered.
 """
 
 import http.client
@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 
 from trialboot.cluster.api import ApiClient, Body, raise_for_status
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
+from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.replicated_volumes import (
     Replica,
@@ -29,9 +29,15 @@ RESOURCES: Final = ("nodes", "replicas", "volumes")
 VOLUMES_PER_REQUEST: Final = 100
 MAX_NODES_READ: Final = 8
 """How many nodes' volumes a repair reads, to find out whether these nodes wait for each other."""
+_PATIENCE: Final = 3.0
+"""Seconds for which a list is asked for again. Other requests of the poll may need the rest."""
 _POD_LOGS: Final = "/var/log/pods"
 _LONGHORN_POD: Final = re.compile(r"[^_]+_(longhorn-manager-\w{5}|instance-manager-[0-9a-f]{32})_")
 _NODE_LABEL, _VOLUME_LABEL = "longhornnode", "longhornvolume"
+
+
+class _NotOfferedError(RefusedError):
+    """The cluster does not let nodes read Longhorn, or does not have this version of its API."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,19 +71,16 @@ def is_longhorn_node(host: Host) -> bool:
 
 
 def read_replicated_volumes(
-    host: Host, api: ApiClient, node: str, *, is_repair: bool = False
+    api: ApiClient, node: str, *, is_repair: bool = False
 ) -> tuple[ReplicatedVolume, ...] | Unknown:
     """Return the volumes that should have several replicas, and have one on this node.
 
-    For a repair, add those of the nodes that it would wait for. Raises `ClusterAwayError`.
+    For a repair, add those of the nodes that it would wait for. The result is unknown if nodes may
+    not read Longhorn. Any other failure raises `ClusterError`.
     """
-    if not is_longhorn_node(host):
-        return ()
     try:
         return _read_volumes(api, node, is_repair=is_repair)
-    except ClusterAwayError:
-        raise
-    except ClusterError as error:
+    except _NotOfferedError as error:
         return Unknown(str(error))
 
 
@@ -129,11 +132,11 @@ def _read_named_volumes(
 def _list(api: ApiClient, resource: str, selector: str = "") -> list[Body]:
     """Return Longhorn's objects of one kind, from any namespace. Raises `ClusterError`."""
     query = urlencode({"labelSelector": selector, "resourceVersion": 0})
-    answer = api.request("GET", f"/apis/{GROUP}/{VERSION}/{resource}?{query}")
+    answer = api.request("GET", f"/apis/{GROUP}/{VERSION}/{resource}?{query}", patience=_PATIENCE)
     if answer.status == http.client.FORBIDDEN:
-        raise RefusedError(f"nodes have no right to list {resource}.{GROUP}")
+        raise _NotOfferedError(f"nodes have no right to list {resource}.{GROUP}")
     if answer.status == http.client.NOT_FOUND:
-        raise RefusedError(f"the API server does not know {resource}.{VERSION}.{GROUP}")
+        raise _NotOfferedError(f"the API server does not know {resource}.{VERSION}.{GROUP}")
     items = raise_for_status(answer).body.get("items")
     if not isinstance(items, list):
         raise ClusterAwayError(f"what answered under the API server's address sent no {resource}")

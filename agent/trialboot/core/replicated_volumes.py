@@ -103,11 +103,24 @@ def describe_needed_volumes(needed: Sequence[NeededVolume]) -> str:
         cause = f"another is missing on {nodes}"
     else:
         cause = f"another is missing on {nodes}, and only an attached volume is rebuilt"
+    which = "the last" if last else "a"
+    return f"this node has {which} good replica of {_name_volumes(named)}: {cause}"
+
+
+def describe_volumes_shared_with(needed: Sequence[NeededVolume], leaving: Collection[str]) -> str:
+    """Return which of the leaving nodes these volumes wait for; empty if they wait for none."""
+    nodes = sorted({node for volume in needed for node in volume.awaited if node in leaving})
+    if not nodes:
+        return ""
     return (
-        f"this node has {'the last' if last else 'a'} good replica of Longhorn's "
-        f"{'volume' if len(named) == 1 else 'volumes'} "
-        f"{_join_some([volume.name for volume in named])}: {cause}"
+        f"this node has a good replica of {_name_volumes(needed)}: "
+        f"another is on {_join_some(nodes)}, where a reboot or an upgrade is under way"
     )
+
+
+def _name_volumes(volumes: Sequence[NeededVolume]) -> str:
+    names = _join_some([volume.name for volume in volumes])
+    return f"Longhorn's {'volume' if len(volumes) == 1 else 'volumes'} {names}"
 
 
 def _join_some(names: Sequence[str]) -> str:

@@ -10,6 +10,8 @@ ORDERED: Final = Record(f"{RUN}/ordered.json", float)
 """When the shutdown that is under way was ordered, in seconds of uptime."""
 REBOOT_INTENT: Final = Record(f"{RUN}/reboot-intent.json", str)
 """When `may-reboot` last asked the worker to reserve this node's turn: a `Timestamp`."""
+REBOOT_QUESTION: Final = Record(f"{RUN}/reboot-question.json", str)
+"""When a command last needed a poll that reads Longhorn: a `Timestamp`."""
 RETRY_REQUEST: Final = Record(f"{RUN}/retry-request.json", str)
 """When the node worker found the request of `kubectl trialboot retry`: a `Timestamp`."""
 

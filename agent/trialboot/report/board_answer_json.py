@@ -58,6 +58,7 @@ def fleet_answer_to_json(
         "quorum_waits": asked.quorum_waits,
         "reboot_waits": asked.reboot_waits,
         "storage_unknown": asked.storage_unknown,
+        "storage_unread": asked.is_storage_unread,
         "package_waits": [
             {"what": what, "package": wait.package, "why": wait.why, "stopped": wait.is_stopped}
             for what, wait in (("reboot", asked.package_wait), ("upgrade", asked.upgrade_wait))

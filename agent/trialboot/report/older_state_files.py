@@ -82,6 +82,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "soak_trouble": "",
         "spacing": 0,
         "storage_unknown": "",
+        "storage_unread": False,
         "was_missed": False,
     },
     "fleet.entries": dict.fromkeys(("idle", "in_doubt", "shared", "silent", "soaking"), False),

@@ -423,6 +423,7 @@ class FleetJson(TypedDict):
     quorum_waits: str
     reboot_waits: str
     storage_unknown: str
+    storage_unread: bool
     package_waits: list[PackageWaitJson]
     has_given_up: bool
     lacks_budget: bool

@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.cluster.api import ApiClient
-from trialboot.cluster.longhorn import read_replicated_volumes
 from trialboot.cluster.read_node_and_pods import has_control_plane_role, read_node_and_pods
 from trialboot.cluster.update_node_object import resolve_node_name
 from trialboot.config import Config, is_armed, read_config
@@ -20,7 +19,7 @@ from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.package_results import UpgradeTurn
 from trialboot.core.rollout.upgrade_refusals import UpgradeStops
-from trialboot.core.status_enums import BoardAnswer, Phase
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -37,6 +36,7 @@ from trialboot.features.fleet.large_cluster_polls import (
     remember_cluster_size,
 )
 from trialboot.features.fleet.read_other_nodes import read_node_facts
+from trialboot.features.fleet.read_storage import with_volumes
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.board_poll import without_stale_running_boot_set
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
@@ -53,7 +53,6 @@ from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
-from trialboot.features.fleet.rules.storage import is_reboot_a_repair
 from trialboot.features.fleet.rules.turn_reservation import (
     TurnReservation,
     has_reboot_skipped_candidate,
@@ -168,11 +167,10 @@ def _act_on_board(
         host, api, board, _read_local_node_state(host, config, api, trial)
     )
     own_bytes = api.received - board_bytes  # these do not grow with the cluster
-    member = _with_volumes(host, api, member)
     board = prune_board(host, api, replace(board, nodes=read_node_facts(api, board, member)))
-    found = _update_entry_and_reservation(
-        host, api, board, member, empty, received=api.received - own_bytes
-    )
+    received = api.received - own_bytes  # nor do Longhorn's, which most polls leave out
+    member = with_volumes(host, api, board, member)
+    found = _update_entry_and_reservation(host, api, board, member, empty, received=received)
     if found:
         create_event_for_failing_soak(api, member, found.asked)
     return found
@@ -221,20 +219,6 @@ def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
     candidate, asked = candidate_if_armed(trial), read_last_fleet_answer(host)
     is_new = candidate is not None and not has_fleet_answer_for_candidate(candidate, asked)
     return is_new or bool(trial.wants_reboot) or host.exists(REBOOT_INTENT)
-
-
-def _with_volumes(host: Host, api: ApiClient, member: OwnNodeFacts) -> OwnNodeFacts:
-    """Add the volumes that a reboot concerns. No error of that delays a trial or a rollback."""
-    if member.trial.phase in {Phase.TRIAL, Phase.CONDEMNED}:
-        return member
-    is_repair = is_reboot_a_repair(member.trial)
-    try:
-        volumes = read_replicated_volumes(host, api, member.node, is_repair=is_repair)
-    except ClusterAwayError as error:
-        if not is_repair:
-            raise
-        volumes = Unknown(str(error))
-    return replace(member, volumes=volumes)
 
 
 def _with_node_health_if_soaking(

@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.kube_answers import Refused
-from tests.fakes.kube_longhorn import GIB, Longhorn, run_longhorn_on
+from tests.fakes.kube_longhorn import GIB, Longhorn
 from tests.system.longhorn_twin import TwinLonghorn
 from trialboot.cluster.api import ApiClient
 from trialboot.cluster.longhorn import (
@@ -35,9 +35,8 @@ def api(host: Host) -> Iterator[ApiClient]:
 
 
 @pytest.fixture
-def longhorn(host: Host, server: ApiServer) -> Longhorn:
+def longhorn(server: ApiServer) -> Longhorn:
     """Longhorn on three nodes, of which the host is the first."""
-    run_longhorn_on(host)
     for node in (OWN, "b", "c"):
         server.cluster.longhorn.set_node(node)
     return server.cluster.longhorn
@@ -60,14 +59,14 @@ def twin(request: pytest.FixtureRequest, server: ApiServer) -> Iterator[None]:
     assert not both.differences, "\n".join(both.differences)
 
 
-def read(host: Host, api: ApiClient, *, is_repair: bool = False) -> tuple[ReplicatedVolume, ...]:
-    volumes = read_replicated_volumes(host, api, OWN, is_repair=is_repair)
+def read(api: ApiClient, *, is_repair: bool = False) -> tuple[ReplicatedVolume, ...]:
+    volumes = read_replicated_volumes(api, OWN, is_repair=is_repair)
     assert not isinstance(volumes, Unknown)
     return volumes
 
 
-def needs(host: Host, api: ApiClient, *, is_repair: bool = False) -> tuple[NeededVolume, ...]:
-    return find_needed_volumes(read(host, api, is_repair=is_repair), OWN, is_repair=is_repair)
+def needs(api: ApiClient, *, is_repair: bool = False) -> tuple[NeededVolume, ...]:
+    return find_needed_volumes(read(api, is_repair=is_repair), OWN, is_repair=is_repair)
 
 
 @pytest.mark.parametrize(
@@ -86,24 +85,15 @@ def test_longhorn_is_recognised_by_its_pods_in_any_namespace(
     assert is_longhorn_node(host) is is_found
 
 
-def test_node_without_longhorn_sends_no_request(
-    host: Host, api: ApiClient, server: ApiServer
-) -> None:
-    assert read(host, api) == ()
-    assert server.log == []
-
-
 @pytest.mark.usefixtures("twin")
-def test_only_replicated_volumes_of_this_node_are_read(
-    host: Host, api: ApiClient, longhorn: Longhorn
-) -> None:
+def test_only_replicated_volumes_of_this_node_are_read(api: ApiClient, longhorn: Longhorn) -> None:
     longhorn.set_volume("elsewhere", "b", "c:failed")
-    assert read(host, api) == ()
+    assert read(api) == ()
     longhorn.set_volume("single", OWN)
     longhorn.set_volume("whole", OWN, "b")
     longhorn.set_volume("pvc-1", OWN, "b:rebuilding", ":new", claim="shop/db")
-    assert [volume.name for volume in read(host, api)] == ["shop/db", "whole"]
-    assert needs(host, api) == (
+    assert [volume.name for volume in read(api)] == ["shop/db", "whole"]
+    assert needs(api) == (
         NeededVolume(
             name="shop/db", awaited=("b",), is_last=True, is_in_use=True, is_rebuilding=True
         ),
@@ -111,28 +101,24 @@ def test_only_replicated_volumes_of_this_node_are_read(
 
 
 @pytest.mark.usefixtures("twin")
-def test_longhorn_that_may_not_be_read_is_unknown(
-    host: Host, api: ApiClient, longhorn: Longhorn
-) -> None:
+def test_longhorn_that_may_not_be_read_is_unknown(api: ApiClient, longhorn: Longhorn) -> None:
     longhorn.set_volume("v", OWN, "b")
     assert why_longhorn_is_unreadable(api) == ""
     longhorn.may_be_read = False
     why = "nodes have no right to list replicas.longhorn.io"
-    assert read_replicated_volumes(host, api, OWN) == Unknown(why)
+    assert read_replicated_volumes(api, OWN) == Unknown(why)
     assert why_longhorn_is_unreadable(api) == why.replace("replicas", "nodes")
 
 
 @pytest.mark.usefixtures("twin")
-def test_longhorn_with_another_api_is_unknown(host: Host, api: ApiClient) -> None:
-    run_longhorn_on(host)
+def test_longhorn_with_another_api_is_unknown(api: ApiClient) -> None:
     why = "the API server does not know replicas.v1beta2.longhorn.io"
-    assert read_replicated_volumes(host, api, OWN) == Unknown(why)
+    assert read_replicated_volumes(api, OWN) == Unknown(why)
 
 
 @pytest.mark.parametrize("answer", [Refused(503, "starting"), Refused(200, "a captive portal")])
 @pytest.mark.parametrize("resource", ["replicas", "nodes", "volumes"])
 def test_server_that_is_away_is_no_answer(
-    host: Host,
     api: ApiClient,
     server: ApiServer,
     longhorn: Longhorn,
@@ -143,7 +129,7 @@ def test_server_that_is_away_is_no_answer(
     longhorn.set_volume("v", OWN, "b:failed")
     server.fail_next(answer.status, answer=answer, path=f"/{resource}?")
     with pytest.raises(ClusterAwayError):
-        read(host, api)
+        read(api)
 
 
 @pytest.mark.parametrize(
@@ -164,7 +150,6 @@ def test_server_that_is_away_is_no_answer(
     ],
 )
 def test_reboot_waits_unless_the_other_replica_can_serve(
-    host: Host,
     api: ApiClient,
     longhorn: Longhorn,
     *,
@@ -174,53 +159,49 @@ def test_reboot_waits_unless_the_other_replica_can_serve(
 ) -> None:
     longhorn.set_node("b", **node)
     longhorn.set_volume("v", OWN, f"b:{other}")
-    assert bool(needs(host, api)) is is_held
+    assert bool(needs(api)) is is_held
 
 
 @pytest.mark.parametrize("own", ["failed", "rebuilding", "new", "crashed"])
 def test_node_whose_own_replica_is_lost_is_not_held(
-    host: Host, api: ApiClient, longhorn: Longhorn, own: str
+    api: ApiClient, longhorn: Longhorn, own: str
 ) -> None:
     longhorn.set_volume("v", f"{OWN}:{own}", "b", "c:failed")
-    assert needs(host, api) == ()
+    assert needs(api) == ()
 
 
-def test_rebuild_that_has_not_started_is_no_progress(
-    host: Host, api: ApiClient, longhorn: Longhorn
-) -> None:
+def test_rebuild_that_has_not_started_is_no_progress(api: ApiClient, longhorn: Longhorn) -> None:
     longhorn.set_volume("v", OWN, "b:new")
-    assert [need.is_rebuilding for need in needs(host, api)] == [False]
+    assert [need.is_rebuilding for need in needs(api)] == [False]
 
 
-def test_replica_on_an_unknown_node_is_lost(
-    host: Host, api: ApiClient, longhorn: Longhorn
-) -> None:
+def test_replica_on_an_unknown_node_is_lost(api: ApiClient, longhorn: Longhorn) -> None:
     longhorn.set_volume("v", f"{OWN}:stopped", "gone:stopped")
-    assert [need.awaited for need in needs(host, api)] == [("gone",)]
+    assert [need.awaited for need in needs(api)] == [("gone",)]
 
 
 @pytest.mark.parametrize("left", [(), ("c:failed",), ("c:unreachable",), (":new",)])
 def test_deleted_node_is_not_awaited_but_a_spare_one_is(
-    host: Host, api: ApiClient, longhorn: Longhorn, left: tuple[str, ...]
+    api: ApiClient, longhorn: Longhorn, left: tuple[str, ...]
 ) -> None:
     longhorn.set_node("c", down="KubernetesNodeGone")
     longhorn.set_volume("v", OWN, "b", *left, numberOfReplicas=3)
-    assert needs(host, api) == ()
+    assert needs(api) == ()
     longhorn.set_node("spare")
-    assert [need.awaited for need in needs(host, api)] == [("spare",)]
+    assert [need.awaited for need in needs(api)] == [("spare",)]
 
 
 @pytest.mark.parametrize("state", ["new", "failed"])
 def test_replica_without_a_node_is_awaited_only_where_it_has_a_place(
-    host: Host, api: ApiClient, longhorn: Longhorn, state: str
+    api: ApiClient, longhorn: Longhorn, state: str
 ) -> None:
     """Longhorn 1.5 and 1.6 create it, and mark it as failed when the volume is detached."""
     longhorn.set_node("c", allowScheduling=False)
     longhorn.set_volume("v", OWN, "b", f":{state}")
-    assert needs(host, api) == ()
+    assert needs(api) == ()
     longhorn.set_node("b", down="KubernetesNodeNotReady")
     longhorn.set_volume("v", OWN, f":{state}")
-    assert [(need.awaited, need.is_last) for need in needs(host, api)] == [(("b",), True)]
+    assert [(need.awaited, need.is_last) for need in needs(api)] == [(("b",), True)]
 
 
 DISK = {"allowScheduling": True, "storageReserved": 0, "tags": ["ssd"]}
@@ -246,7 +227,6 @@ DISK = {"allowScheduling": True, "storageReserved": 0, "tags": ["ssd"]}
     ],
 )
 def test_deleted_replica_is_awaited_only_where_it_has_a_place(
-    host: Host,
     api: ApiClient,
     longhorn: Longhorn,
     *,
@@ -256,69 +236,67 @@ def test_deleted_replica_is_awaited_only_where_it_has_a_place(
 ) -> None:
     longhorn.set_node("c", **node)
     longhorn.set_volume("v", OWN, "b", numberOfReplicas=3, **volume)
-    assert [need.awaited for need in needs(host, api)] == [("c",)] * is_held
+    assert [need.awaited for need in needs(api)] == [("c",)] * is_held
 
 
 def test_twins_of_a_migration_count_neither_as_good_nor_as_lost(
-    host: Host, api: ApiClient, longhorn: Longhorn
+    api: ApiClient, longhorn: Longhorn
 ) -> None:
     for replicas, is_held in ((("b:failed", "c", "c"), True), (("b", "c", "c:new"), False)):
         longhorn.set_volume("v", OWN, *replicas, numberOfReplicas=3)
         longhorn.objects["replicas"]["v-r-3"]["spec"]["active"] = False
-        assert bool(needs(host, api)) is is_held
+        assert bool(needs(api)) is is_held
 
 
 def test_deleted_replica_is_lost_and_deleted_volume_holds_nothing(
-    host: Host, api: ApiClient, longhorn: Longhorn
+    api: ApiClient, longhorn: Longhorn
 ) -> None:
     longhorn.set_volume("v", OWN, "b")
     longhorn.objects["replicas"]["v-r-1"]["metadata"]["deletionTimestamp"] = "2026-11-22T13:00:00Z"
-    assert needs(host, api)
+    assert needs(api)
     longhorn.objects["volumes"]["v"]["metadata"]["deletionTimestamp"] = "2026-11-22T13:00:00Z"
-    assert not needs(host, api)
+    assert not needs(api)
 
 
 @pytest.mark.parametrize("odd", [None, 7, "text", [1], {"conditions": 1, "disks": {"a": 1}}])
 @pytest.mark.parametrize("part", ["spec", "status"])
 @pytest.mark.parametrize("resource", ["replicas", "nodes", "volumes"])
 def test_objects_of_an_odd_shape_raise_nothing(
-    host: Host, api: ApiClient, longhorn: Longhorn, *, resource: str, part: str, odd: object
+    api: ApiClient, longhorn: Longhorn, *, resource: str, part: str, odd: object
 ) -> None:
     longhorn.set_volume("v", OWN, "b", numberOfReplicas=3)
     for one in longhorn.objects[resource].values():
         one[part] = odd
-    assert {volume.name for volume in read(host, api)} <= {"v"}
+    assert {volume.name for volume in read(api)} <= {"v"}
 
 
 def test_repair_reads_the_volumes_of_the_nodes_that_it_waits_for(
-    host: Host, api: ApiClient, longhorn: Longhorn
+    api: ApiClient, longhorn: Longhorn
 ) -> None:
     longhorn.set_volume("first", OWN, "b:failed")
     longhorn.set_volume("second", "b", "c:failed")
-    assert needs(host, api, is_repair=True)
+    assert needs(api, is_repair=True)
     longhorn.set_volume("third", "c", f"{OWN}:failed")
-    assert not needs(host, api, is_repair=True)
-    assert [volume.name for volume in read(host, api)] == ["first", "third"]
+    assert not needs(api, is_repair=True)
+    assert [volume.name for volume in read(api)] == ["first", "third"]
 
 
-def test_repair_does_not_read_the_whole_cluster(
-    host: Host, api: ApiClient, longhorn: Longhorn
-) -> None:
+def test_repair_does_not_read_the_whole_cluster(api: ApiClient, longhorn: Longhorn) -> None:
     chain = [OWN, *(f"n{number}" for number in range(2 * MAX_NODES_READ))]
     for node, following in pairwise(chain):
         longhorn.set_volume(f"of-{node}", node, f"{following}:failed")
-    assert len(read(host, api, is_repair=True)) == MAX_NODES_READ
+    assert len(read(api, is_repair=True)) == MAX_NODES_READ
 
 
 def test_requests_follow_the_volumes_of_this_node(
-    host: Host, api: ApiClient, server: ApiServer, longhorn: Longhorn
+    api: ApiClient, server: ApiServer, longhorn: Longhorn
 ) -> None:
     for number in range(VOLUMES_PER_REQUEST + 1):
         longhorn.set_volume(f"own-{number}", OWN, "b:failed")
-    assert len(needs(host, api)) == VOLUMES_PER_REQUEST + 1
+    assert len(needs(api)) == VOLUMES_PER_REQUEST + 1
     assert len(server.log) == 2 + 2 * 2
     received = api.received
     for number in range(VOLUMES_PER_REQUEST):
         longhorn.set_volume(f"other-{number}", "b", "c")
-    read(host, api)
+    read(api)
     assert api.received == 2 * received

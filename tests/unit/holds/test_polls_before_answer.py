@@ -17,7 +17,7 @@ from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.records.may_reboot_records import QUESTIONS
-from trialboot.records.request_records import REBOOT_INTENT
+from trialboot.records.request_records import REBOOT_INTENT, REBOOT_QUESTION
 
 YES = Permission(answer=BoardAnswer.GO, why="go")
 WAIT = Permission(answer=BoardAnswer.WAIT, why="w1 goes first")
@@ -135,6 +135,22 @@ def test_repeated_question_reserves_only_if_a_trial_needs_that(tmp_path, trial, 
     series = MayRebootPolls(first_yes=member.ago(POLLED_AFTER + 60), last=member.ago(60))
     QUESTIONS.save(member.host, series)
     assert member.list_polls_of(ASK) == polls
+
+
+@pytest.mark.parametrize("command", [ASK, LOOK, SENTINEL, RESERVE])
+def test_root_gets_no_yes_from_polls_that_have_not_read_longhorn(tmp_path, monkeypatch, command):
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    member = Member(tmp_path, WAITING, 0, is_storage_unread=True)
+    assert member.run(*command.split()) == 1
+    assert member.host.exists(REBOOT_QUESTION)
+
+
+@pytest.mark.parametrize("command", [LOOK, SENTINEL])
+@pytest.mark.parametrize(("answer", "is_noted"), [({}, False), ({"storage_waits": "db"}, True)])
+def test_only_a_wait_for_storage_has_longhorn_read_again(tmp_path, command, answer, is_noted):
+    member = Member(tmp_path, WAITING, 60, permission=WAIT, **answer)
+    assert member.list_polls_of(command) == "read"
+    assert member.host.exists(REBOOT_QUESTION) is is_noted
 
 
 def test_mere_question_leaves_the_request_of_another_caller_alone(tmp_path):

@@ -81,10 +81,11 @@ def test_volume_with_another_good_replica_holds_no_repair_and_no_trial(host, ser
 
 def test_only_a_repair_goes_ahead_if_longhorn_does_not_answer(host, server):
     server.fail_next(503, path="longhorn")
-    assert poll(host, RECALLED).storage_unknown
+    asked = poll(host, RECALLED)
+    assert (bool(asked.storage_unknown), asked.storage_waits) == (True, "")
+    assert asked.return_turn.is_granted
     server.fail_next(503, path="longhorn")
-    with pytest.raises(ClusterAwayError):
-        poll(host)
+    assert "is not known: the API server answered 503" in poll(host).storage_waits
 
 
 def test_node_object_shows_the_hold_that_the_poll_has_found(host, server):

@@ -242,6 +242,7 @@ class LastBoardAnswer:
             "reboot_waits",
             "storage_waits",
             "storage_unknown",
+            "is_storage_unread",
             "has_replicas",
             "package_wait",
             "upgrade_wait",
@@ -276,9 +277,11 @@ class LastBoardAnswer:
     reboot_waits: str = ""
     """Why broken nodes keep this node from any reboot; or empty."""
     storage_waits: str = ""
-    """Which replicated volumes cannot spare this node; or empty."""
+    """Which replicated volumes cannot spare this node, or why reading them failed; or empty."""
     storage_unknown: str = ""
     """Why this node runs Longhorn and cannot see that; or empty."""
+    is_storage_unread: bool = False
+    """This poll has not read Longhorn. It shows the last reading, which permits no reboot."""
     has_replicas: bool = False
     """This node has a replica of such a volume, so each of its reboots is reserved."""
     package_wait: PackageWait | None = None

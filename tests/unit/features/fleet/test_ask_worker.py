@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from tests.fakes.kube_longhorn import API, run_longhorn_on
 from tests.fakes.lockserver import LockServer
 from tests.unit.cluster.desired_states import condition_of
 from tests.unit.core.trial import samples as trials
@@ -82,6 +83,13 @@ def is_cordoned(server):
 
 def said(server):
     return parse_board(server.board, "").entry_for_node("node-a")
+
+
+def test_shutdown_does_not_depend_on_longhorn(down, server):
+    """It could not stop the reboot, but only make it miss the update."""
+    run_longhorn_on(down.host)
+    assert down.asks().permission.answer is BoardAnswer.GO
+    assert API not in str(server.log)
 
 
 def test_first_node_announces_its_trial_then_gets_permission_and_is_cordoned(down, server):

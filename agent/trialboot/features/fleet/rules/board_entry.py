@@ -142,6 +142,10 @@ class OwnNodeFacts:
     """As `PollState.entry`."""
     volumes: tuple[ReplicatedVolume, ...] | Unknown = ()
     """The replicated volumes that its reboot would concern."""
+    is_storage_failing: bool = False
+    """They are unknown because of an error, and not because nodes may not read them."""
+    is_storage_unread: bool = False
+    """As in `LastBoardAnswer`."""
     packages: PackageFacts = field(default_factory=PackageFacts)
     work: KnownWorkloads = field(default_factory=KnownWorkloads)
     ends: tuple[BootEnd, ...] = ()

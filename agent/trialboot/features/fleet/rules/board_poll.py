@@ -124,7 +124,7 @@ def decide_entry_and_permission(
     board: Board, this: OwnNodeFacts, *, now: Timestamp
 ) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
-    storage = why_storage_holds_reboot(board, this.node, this.trial, this.volumes)
+    storage = why_storage_holds_reboot(board, this, now)
     package = find_wait_of_reboot(board, this, now)
     why = storage or (package.why if package else "")
     if why:  # it asks for nothing, because the node that it waits for may need the turn

@@ -41,7 +41,7 @@ from trialboot.features.fleet.rules.package_reports import (
     is_version_stopped,
     list_package_failures,
 )
-from trialboot.features.fleet.rules.storage import is_reboot_a_repair
+from trialboot.features.fleet.rules.storage import is_reboot_a_repair, why_storage_holds_upgrade
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
@@ -101,6 +101,7 @@ def decide_upgrade(
         blind = f"what the upgrade would install is not known: {request.plan.why}"
         wait = replace(wait, why=f"{wait.why}; {blind}")
     why = _why_paused(board) or ("" if facts.turn else _why_upgrade_has_no_turn(board, this, now))
+    why = why or why_storage_holds_upgrade(board, this, plan, now, is_awaited=age < ASKER_WAITS)
     if why and not wait:
         wait = PackageWait(why, get_source(plan[0]) if plan else "unknown")
     if wait or age >= ASKER_WAITS:

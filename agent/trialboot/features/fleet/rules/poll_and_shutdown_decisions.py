@@ -173,6 +173,7 @@ def decide_poll(
         )
         this = replace(this, observed=seen)
     found = decide_entry_and_permission(board, this, now=now)
+    renews = renews and not this.is_storage_unread
     if renews or this.reserved:
         reserved = clock if renews else this.reserved
         is_given = armed and found.permission.is_granted
@@ -197,6 +198,7 @@ def decide_poll(
         reserved_at=clock if found.reserved_at else this.reserved,
         control_plane=bool(this.is_control_plane),
         storage_unknown=this.volumes.why if isinstance(this.volumes, Unknown) else "",
+        is_storage_unread=this.is_storage_unread,
         has_replicas=this.has_replicas,
         upgrade_wait=upgrade_wait,
         upgrade_asked_at=packages.request.at if packages.request else NEVER,

@@ -1,4 +1,4 @@
-"""A reboot waits for a volume that cannot spare the node, also if two nodes ask at once."""
+"""A reboot or upgrade waits for a volume that needs the node, also if two nodes ask at once."""
 
 from dataclasses import replace
 
@@ -11,14 +11,33 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
 from trialboot.core.rollout.board import BoardSettings, Budget, Gate, NodeObjectFacts
-from trialboot.core.rollout.board_entries import REBOOT, Broken, Failed, Rebooting, Trying
+from trialboot.core.rollout.board_entries import (
+    PACKAGES,
+    REBOOT,
+    UPGRADE,
+    Broken,
+    Failed,
+    PackagesFailed,
+    Rebooting,
+    Trying,
+    Upgrading,
+)
 from trialboot.core.rollout.may_reboot import list_cluster_holds
+from trialboot.core.rollout.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    UpgradeRequest,
+    UpgradeTurn,
+)
+from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
     must_reserve_turn,
 )
+from trialboot.features.fleet.rules.storage import UPGRADE_LASTS
 
 EMPTY = replace(board(), rules=BoardSettings(budget=Budget(2)))
 HEALTHY = replace(STEADY, judged=SOUND)
@@ -149,3 +168,117 @@ def test_server_that_waits_for_another_announces_no_reboot():
     found = poll(HEALTHY, WHOLE, is_control_plane=True, on=busy)
     assert found.asked.quorum_waits
     assert (found.entry, found.asked.reserved_at) == (None, "")
+
+
+def test_last_reading_reserves_no_reboot():
+    found = poll(HEALTHY, WHOLE, is_storage_unread=True)
+    assert (found.entry, found.asked.reserved_at) == (None, "")
+    assert found.asked.is_storage_unread
+
+
+@pytest.mark.parametrize(
+    ("trial", "is_held"), [(HEALTHY, True), (WAITING, True), (RECALLED, False), (BROKEN, False)]
+)
+def test_error_of_longhorn_holds_any_reboot_but_a_repair(trial, is_held):
+    found = poll(trial, Unknown("500"), is_storage_failing=True)
+    assert found.asked.storage_waits.endswith("needs this node is not known: 500") is is_held
+
+
+# --- upgrades -----------------------------------------------------------------------------------
+
+ASKS = PackageFacts(request=UpgradeRequest(at=at(1), plan=("systemd@2",)))
+TURN_OF_B = Upgrading(node="b", at=at(0), candidate=UPGRADE, suspects=("systemd@2",))
+
+
+def upgrade(volume, trial=HEALTHY, packages=ASKS, **more):
+    return poll(trial, volume, renews=False, packages=packages, **more)
+
+
+@pytest.mark.parametrize("trial", [HEALTHY, replace(WAITING, judged=SOUND), RECALLED])
+@pytest.mark.parametrize(
+    ("volume", "more", "why"),
+    [
+        (DEGRADED, {}, "the last good replica"),
+        (Unknown("500"), {"is_storage_failing": True}, "is not known: 500"),
+        (WHOLE, {"is_storage_unread": True}, "have not been read"),
+    ],
+)
+def test_upgrade_waits_for_storage_without_a_turn(trial, volume, more, why):
+    found = upgrade(volume, trial, **more)
+    wait = found.asked.upgrade_wait
+    assert why in wait.why
+    assert (wait.package, wait.is_stopped, found.upgrade_turn) == ("systemd", False, None)
+
+
+def test_upgrade_needs_no_right_to_read_longhorn():
+    assert upgrade(Unknown("no right")).upgrade_turn
+
+
+def test_open_gate_overrules_an_error_for_reboot_and_upgrade():
+    opened = replace(EMPTY, rules=BoardSettings(gate=Gate.OPEN))
+    asked = upgrade(Unknown("500"), is_storage_failing=True, on=opened).asked
+    assert (asked.storage_waits, asked.upgrade_wait) == ("", None)
+
+
+def test_upgrade_that_nobody_awaits_any_more_shows_only_a_real_hold():
+    left = PackageFacts(request=replace(ASKS.request, at=add_seconds(at(1), -3600)))
+    assert upgrade(DEGRADED, packages=left, is_storage_unread=True).asked.upgrade_wait
+    found = upgrade(WHOLE, packages=left, is_storage_unread=True)
+    assert (found.asked.upgrade_wait, found.upgrade_turn) == (None, None)
+
+
+def test_earlier_turn_does_not_cover_a_volume_that_has_lost_a_replica_since():
+    packages = replace(ASKS, turn=UpgradeTurn(at=at(0), plan=("systemd@2",)))
+    assert upgrade(DEGRADED, packages=packages).asked.upgrade_wait
+    assert not upgrade(WHOLE, packages=packages).asked.upgrade_wait
+
+
+def test_broken_node_may_install_its_fix_with_the_last_replica():
+    assert upgrade(DEGRADED, BROKEN).upgrade_turn
+    assert upgrade(Unknown("500"), BROKEN, is_storage_failing=True).upgrade_turn
+
+
+@pytest.mark.parametrize(
+    ("suspect", "losses", "may"),
+    [("systemd@1", ("route",), True), ("systemd@1", (), False), ("pam@1", ("route",), False)],
+)
+def test_node_with_a_loss_may_replace_its_suspect_with_the_last_replica(suspect, losses, may):
+    failure = PackageFailure(at=at(0), why="no route", suspects=(suspect,), losses=losses)
+    packages = replace(ASKS, results=PackageResults(failures=(failure,)))
+    assert bool(upgrade(DEGRADED, packages=packages).upgrade_turn) is may
+
+
+def test_turn_for_an_upgrade_holds_the_upgrade_and_the_reboot_of_the_other_replica():
+    on = EMPTY.with_entry("b", upgrade(WHOLE, node="b").entry)
+    asked = upgrade(WHOLE, on=on).asked
+    assert asked.upgrade_wait.why == asked.storage_waits
+    assert asked.storage_waits == (
+        "this node has a good replica of Longhorn's volume shop/db: "
+        "another is on b, where a reboot or an upgrade is under way"
+    )
+    assert upgrade(WHOLE, node="c", on=on).upgrade_turn
+
+
+def test_reserved_reboot_holds_the_upgrade_of_the_other_replica():
+    on = EMPTY.with_entry("b", poll(HEALTHY, WHOLE, node="b").entry)
+    assert upgrade(WHOLE, on=on).asked.upgrade_wait
+
+
+def test_lost_replica_is_named_rather_than_the_turn_that_has_cost_it():
+    asked = upgrade(DEGRADED, on=EMPTY.with_entry("b", TURN_OF_B)).asked
+    assert asked.storage_waits.endswith("another is missing on b")
+
+
+@pytest.mark.parametrize(("age", "is_held"), [(UPGRADE_LASTS - 1, True), (UPGRADE_LASTS, False)])
+def test_turn_that_never_ends_stops_holding_a_whole_volume(age, is_held):
+    on = EMPTY.with_entry("b", replace(TURN_OF_B, at=add_seconds(at(1), -age)))
+    assert bool(upgrade(WHOLE, on=on).asked.storage_waits) is is_held
+
+
+@pytest.mark.parametrize(
+    ("node", "after", "is_held"), [("b", 30, False), ("b", -30, True), ("c", 30, True)]
+)
+def test_upgrade_that_has_failed_leaves_the_answer_to_longhorn(node, after, is_held):
+    failed = PackagesFailed(node=node, at=add_seconds(at(0), after), candidate=PACKAGES)
+    on = replace(EMPTY, entries=(TURN_OF_B, failed))
+    assert bool(poll(RECALLED, WHOLE, on=on).asked.storage_waits) is is_held
