@@ -11,6 +11,7 @@ from typing import Final
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError, LoaderError, TrialbootError
+from trialboot.core.formats.networkd_files import find_enabled_cleanup
 from trialboot.core.menus.menu import OUR_ENTRIES, resolve_wanted_entry
 from trialboot.core.protection_assessment import (
     hardware_watchdog_obstacles,
@@ -19,8 +20,13 @@ from trialboot.core.protection_assessment import (
 )
 from trialboot.features.doctor import grubby
 from trialboot.features.doctor.read_host_settings import read_metrics_socket_status
+from trialboot.features.doctor.read_networkd import read_networkd
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts_and_rows import MetricsSocket
+from trialboot.features.doctor.rules.networkd import (
+    check_setting_keeps_gateways,
+    check_setting_suffices,
+)
 from trialboot.features.doctor.rules.watchdogs_and_units import initrd_rebuild_command
 from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd
@@ -29,10 +35,7 @@ from trialboot.loaders.detection import loader_for_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
-from trialboot.readers.boot_time_settings import (
-    find_systemd_drop_in_that_sets,
-    read_networkd_cleanup_settings,
-)
+from trialboot.readers.boot_time_settings import find_systemd_drop_in_that_sets, read_networkd_conf
 from trialboot.records.upgrade_refusal_records import forget_skipped_upgrade
 from trialboot.writers import doctor_setting_files
 from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting, list_drop_in_paths
@@ -219,11 +222,19 @@ def _enable_initrd_watchdog(host: Host) -> None:
 
 
 def _keep_foreign_routes(host: Host) -> None:
+    """Keep networkd from deleting the routes of others, unless the host could lose its own."""
+    networkd = read_networkd(host)
+    if harm := check_setting_keeps_gateways(networkd):
+        raise HostError(f"{harm.found}. Nothing was changed: {harm.remedy}")
     is_new = doctor_setting_files.write_drop_in(host, DoctorSetting.NETWORKD)
-    for key, source in read_networkd_cleanup_settings(host).items():
+    for key, source in find_enabled_cleanup(read_networkd_conf(host)).items():
         if is_new:
             doctor_setting_files.remove_drop_in(host, DoctorSetting.NETWORKD)
         raise HostError(f"{source} sets {key} after ours")
+    if gap := check_setting_suffices(networkd):
+        print_message_to_stderr(f"warning: {gap.found}")
+        if gap.remedy:
+            print_message_to_stderr(f"→ {gap.remedy}")
 
 
 def _expose_metrics(host: Host) -> bool:

@@ -34,7 +34,6 @@ _HASHED: Final = (
 )
 """Files that are compared by their hash, and folders of such files."""
 
-_NETWORKD_CLEANUP: Final = ("ManageForeignRoutes", "ManageForeignRoutingPolicyRules")
 _LOADS_NOTHING: Final = re.compile(r"(?:\S*/)?(?:false|true)")
 _SWAPPED: Final = str.maketrans("./", "/.")
 
@@ -88,32 +87,26 @@ def find_systemd_drop_in_that_sets(host: Host, key: str) -> str:
         )
 
 
-def read_networkd_cleanup_settings(host: Host) -> dict[str, str]:
-    """Return the settings by which networkd deletes routes and rules that it did not set.
-
-    Each comes with the file that turns it on, which is empty for the default (networkd.conf(5)).
-    Raises `HostError`.
-    """
-    enabled = dict.fromkeys(_NETWORKD_CLEANUP, "")
+def read_networkd_conf(host: Host) -> dict[str, str]:
+    """Return the text of networkd.conf(5) and its drop-ins, in order. Raises `HostError`."""
     with reraise_oserror_as(HostError):
         mains = [*filter(host.exists, (f"{top}/systemd/networkd.conf" for top in _FOLDERS))]
-        for path in (*mains[:1], *_list_drop_ins(host, "systemd/networkd.conf.d", _FOLDERS)):
-            for key, value in _parse_section(_read_regular_file_or_empty(host, path), "[Network]"):
-                if value.lower() in {"0", "no", "n", "false", "f", "off"}:
-                    enabled.pop(key, None)
-                elif key in _NETWORKD_CLEANUP:
-                    enabled[key] = path
-    return enabled
+        paths = (*mains[:1], *_list_drop_ins(host, "systemd/networkd.conf.d", _FOLDERS))
+        return {path: _read_regular_file_or_empty(host, path) for path in paths}
 
 
-def _parse_section(text: str, header: str) -> Iterator[tuple[str, str]]:
-    section = ""
-    for line in _non_comment_lines(text, "#;"):
-        key, equals, value = line.partition("=")
-        if line.startswith("["):
-            section = line
-        elif equals and section == header:
-            yield key.strip(), value.strip()
+def read_network_files(host: Host) -> dict[str, list[str]]:
+    """Return the text of each .network file, and then of its drop-ins. Raises `HostError`.
+
+    Those in /run count, because netplan writes them anew at each boot. An empty file is masked.
+    """
+    files = {}
+    with reraise_oserror_as(HostError):
+        for path in _list_drop_ins(host, "systemd/network", _FOLDERS, ".network"):
+            folder = f"systemd/network/{path.rpartition('/')[2]}.d"
+            parts = (path, *_list_drop_ins(host, folder, _FOLDERS))
+            files[path] = [_read_regular_file_or_empty(host, part) for part in parts]
+    return {path: texts for path, texts in files.items() if texts[0]}
 
 
 def parse_sysctl_conf(text: str) -> tuple[tuple[str, str], ...]:
@@ -198,14 +191,16 @@ def _hash_config_files(host: Host) -> Iterator[BootTimeSetting]:
                 yield BootTimeSetting(kind="file", subject=shown, value=file_sha256(path))
 
 
-def _list_drop_ins(host: Host, folder: str, tops: Iterable[str]) -> tuple[str, ...]:
+def _list_drop_ins(
+    host: Host, folder: str, tops: Iterable[str], ending: str = ".conf"
+) -> tuple[str, ...]:
     """Return the files of one kind in the order in which they are read. Raises `OSError`."""
     chosen: dict[str, str] = {}
     for top in tops:
         place = host.path(f"{top}/{folder}")
         paths = place.iterdir() if _file_type(place) == stat.S_IFDIR else ()
         for name in (path.name for path in paths):
-            if name.endswith(".conf") and not name.startswith("."):
+            if name.endswith(ending) and not name.startswith("."):
                 chosen.setdefault(name, f"{top}/{folder}/{name}")
     return tuple(chosen[name] for name in sorted(chosen))
 

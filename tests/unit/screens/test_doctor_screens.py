@@ -11,7 +11,9 @@ from tests.unit.features.doctor.rules.hosts import (
     DOGS,
     GOOD,
     LOOPBACK,
+    NETWORKD,
     SAFETY_FACTS,
+    UPLINK,
     WELL,
     kernels,
 )
@@ -27,6 +29,9 @@ from trialboot.features.doctor.rules.facts_and_rows import BoardStatus, DoctorFa
 from trialboot.features.doctor.screen import render_doctor_screen
 from trialboot.report.screen_layout import TerminalStyle, render_blocks
 
+ENDANGERED: Final = replace(
+    NETWORKD, version=(249, 11), files=(replace(UPLINK, peer_gateways=UPLINK.gateways),)
+)
 DEBIAN: Final = "6.1.0-56-amd64"
 DENIED: Final = Unknown("/boot/grub/grub.cfg: Permission denied")
 FRESH: Final = replace(
@@ -84,7 +89,7 @@ HOSTS: Final = {
     "after_weeks_of_observing": host(
         FRESH,
         board=BoardStatus(seen=True),
-        networkd=("ManageForeignRoutes", "ManageForeignRoutingPolicyRules"),
+        networkd=replace(NETWORKD, cleanup=("ManageForeignRoutes",), is_set_by_us=False),
         observed=(
             observed(OutcomeIfArmed.KEEP),
             observed(OutcomeIfArmed.ROLL_BACK, "0 of nvidia.com/gpu are allocatable, 8 before"),
@@ -100,6 +105,7 @@ HOSTS: Final = {
         ),
         metrics=replace(LOOPBACK, is_active=False, addresses=("127.0.0.1:9477", "0.0.0.0:9477")),
     ),
+    "armed_with_a_setting_that_cuts_it_off": replace(ARMED, networkd=ENDANGERED),
     "armed_below_the_least_protection": host(ARMED, following="ro", least=ProtectionLevel.FULL),
     "boot_on_lvm": host(FRESH, grubenv_write_obstacles("ext4", "lvm")),
     "daemon_is_down": host(FRESH, daemon="no bus"),
@@ -124,6 +130,12 @@ def test_doctor_screen_matches_recorded_text_and_fits_terminal(name: str) -> Non
     assert len(wide) <= 24
     assert max(map(len, wide)) <= 80
     assert max(map(len, narrow)) <= 50
+
+
+def test_danger_to_the_next_boot_is_shown_even_on_a_host_that_cannot_be_armed() -> None:
+    lines = screen(replace(FRESH, uncontrolled="it is lilo", networkd=ENDANGERED), 999)
+    assert "NOT READY TO ARM" in lines[0]
+    assert sum("--unset networkd" in line for line in lines) == 1
 
 
 def test_verbose_doctor_screen_matches_recorded_text() -> None:

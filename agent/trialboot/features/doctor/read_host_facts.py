@@ -19,6 +19,7 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial, desired_loader_state
 from trialboot.features.doctor import grubby, read_host_settings
 from trialboot.features.doctor.kernel_updates import read_kernel_packages
+from trialboot.features.doctor.read_networkd import read_networkd_if_used
 from trialboot.features.doctor.rules.facts_and_rows import (
     BoardStatus,
     DiskSpace,
@@ -146,7 +147,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         kernels=read_kernel_packages(host, is_rpm=is_rpm),
         disabled=read_host_settings.find_disabled_units(host),
         metrics=read_host_settings.read_metrics_socket_status(host),
-        networkd=read_host_settings.read_networkd_cleanup(host),
+        networkd=read_networkd_if_used(host),
         has_automatic_upgrades=api is not None and has_automatic_upgrades(host),
         upgrades_take_turns=_read_or_unknown(
             lambda: doctor_setting_files.drop_in_exists(host, DoctorSetting.UPGRADES)

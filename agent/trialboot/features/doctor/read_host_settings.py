@@ -23,8 +23,6 @@ from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd, read_unit_property
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.one_shots.kexec import why_kexec_tools_conflict
-from trialboot.readers.boot_time_settings import read_networkd_cleanup_settings
-from trialboot.readers.cni.configuration import read_cni_configuration
 
 OUR_SCRIPT: Final = "/etc/grub.d/09_trialboot"
 SETTINGS: Final = "/etc/default/grub.d"
@@ -151,17 +149,6 @@ def read_metrics_socket_status(host: Host) -> MetricsSocket | Unknown | None:
             is_enabled=read("Unit", "UnitFileState") != "disabled",
             addresses=tuple(str(address) for _kind, address in read("Socket", "Listen") or ()),
         )
-    except HostError as error:
-        return Unknown(str(error))
-
-
-def read_networkd_cleanup(host: Host) -> tuple[str, ...] | Unknown | None:
-    """Return the settings by which networkd deletes a CNI's routes; None without either."""
-    if not is_booted_with_systemd(host) or read_cni_configuration(host) is None:
-        return None
-    try:
-        state = read_unit_property(host, "systemd-networkd.service", "Unit", "ActiveState")
-        return tuple(read_networkd_cleanup_settings(host)) if state == "active" else None
     except HostError as error:
         return Unknown(str(error))
 

@@ -200,9 +200,8 @@ def _rows_for_short_screen(diagnosis: Diagnosis) -> list[DoctorRow]:
     """Return the rows that the short screen shows below the table of failures."""
     unknown = [r for r in diagnosis.rows if r.severity is Severity.UNKNOWN and diagnosis.as_root]
     if not _can_host_recover(diagnosis):
-        return (
-            list(diagnosis.blocking_rows) or unknown[:1]
-        )  # most other findings follow from these
+        causes = diagnosis.blocking_rows or unknown[:1]  # most other findings follow from these
+        return [*causes, *(row for row in diagnosis.rows if row.is_urgent)]
     return [
         row
         for row in diagnosis.rows

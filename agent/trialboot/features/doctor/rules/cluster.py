@@ -1,4 +1,4 @@
-"""Judges for doctor what a node shares with its cluster: board, storage, metrics and routes."""
+"""Judges for doctor what a node shares with its cluster: board, storage, metrics and turns."""
 
 from typing import Final
 
@@ -96,21 +96,6 @@ def check_metrics_socket(host: DoctorFacts) -> DoctorRow | None:
         text = f"served only on {where}, where the cluster's Prometheus cannot reach them"
         return note(text, "trialboot doctor --set metrics")
     return fine(f"served on {where}")
-
-
-def check_networkd(host: DoctorFacts) -> DoctorRow | None:
-    """Judge whether the CNI's routes and rules survive a restart of systemd-networkd."""
-    if host.networkd is None:
-        return None
-    if isinstance(host.networkd, Unknown):
-        return unknown(host.networkd.why)
-    if not host.networkd:
-        return fine("it leaves the CNI's routes and rules alone")
-    lost = " and ".join("rules" if key.endswith("Rules") else "routes" for key in host.networkd)
-    return warning(
-        f"its restart, as in an update of systemd, can delete the CNI's {lost}",
-        "trialboot doctor --set networkd",
-    )
 
 
 def check_automatic_upgrades(host: DoctorFacts) -> DoctorRow | None:

@@ -18,6 +18,7 @@ from trialboot.features.doctor.rules import (
     cluster,
     crash_logs,
     kernel_updates,
+    networkd,
     ready_to_arm,
     watchdogs_and_units,
 )
@@ -59,7 +60,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "fleet": cluster.check_rollout_board_access,
     "Longhorn": cluster.check_longhorn_access,
     "metrics": cluster.check_metrics_socket,
-    "networkd": cluster.check_networkd,
+    "networkd": networkd.check_networkd,
     "automatic upgrades": cluster.check_automatic_upgrades,
     "kexec": boot_loader.check_kexec_does_not_bypass_loader,
     "Secure Boot": boot_loader.check_secure_boot,

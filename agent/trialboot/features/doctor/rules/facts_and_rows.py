@@ -1,5 +1,6 @@
 """Defines the facts that `doctor` reads, and the rows that it derives from them."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, NamedTuple
@@ -8,10 +9,12 @@ from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.basic_host_facts import CrashRecorders, Package, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
+from trialboot.core.formats.networkd_files import NetworkFile
 from trialboot.core.menus.menu import Menu
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
 from trialboot.core.protection_level import Protection
 from trialboot.core.python_compat import TextEnum
+from trialboot.core.sample.network_facts import Route, RoutingRule
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.observe_mode import ObservedBoot
@@ -46,6 +49,8 @@ class DoctorRow(NamedTuple):
     """The screen shows this row without --verbose, although it does not lower the protection."""
     is_warning: bool = False
     """A note about something that does not work."""
+    is_urgent: bool = False
+    """The screen shows this row even beside those that prevent arming."""
 
 
 blocks: Final = partial(DoctorRow, Severity.BLOCKS)
@@ -140,6 +145,44 @@ class MetricsSocket:
     is_active: bool
     is_enabled: bool
     addresses: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NetworkdNetwork:
+    """The links that networkd manages now, and what it could delete."""
+
+    links: Mapping[str, NetworkFile]
+    routes: tuple[Route, ...] = ()
+    rules: tuple[RoutingRule, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunningNetworkd:
+    """The process of networkd."""
+
+    cleanup: tuple[str, ...] = ()
+    """As `NetworkdFacts.cleanup`, by the files that have not changed since its start."""
+    is_replaced: bool = False
+    """Another program has been installed since its start, so its version is not known."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NetworkdFacts:
+    """systemd-networkd, as it would start now."""
+
+    version: tuple[int, int] | Unknown
+    """The installed release and point release."""
+    cleanup: tuple[str, ...] = ()
+    """The settings that are on, by which it deletes the routes and rules of others."""
+    is_set_by_us: bool = False
+    """Our file says `ManageForeignRoutes=no`."""
+    set_by_others: tuple[str, ...] = ()
+    """The other files that say so."""
+    files: tuple[NetworkFile, ...] = ()
+    """All of them, because the next boot may use one that no link uses now."""
+    has_cni: bool
+    network: NetworkdNetwork | Unknown
+    running: RunningNetworkd | Unknown
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -239,8 +282,8 @@ class DoctorFacts:
     """Our units that a boot should start, and that are not enabled."""
     metrics: MetricsSocket | Unknown | None = None
     """None without systemd or our units, and if the operator has masked the socket."""
-    networkd: tuple[str, ...] | Unknown | None = None
-    """The settings by which networkd deletes a CNI's routes; None without networkd or a CNI."""
+    networkd: NetworkdFacts | Unknown | None = None
+    """None if the host does not use systemd-networkd."""
     has_automatic_upgrades: bool | Unknown = False
     """A timer of apt or dnf installs upgrades on this node; False outside a cluster."""
     upgrades_take_turns: bool = False

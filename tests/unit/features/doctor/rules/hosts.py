@@ -6,12 +6,14 @@ from typing import Final
 from tests.unit.report.states import PROVEN, observed
 from trialboot.core.basic_host_facts import CrashRecorders, EntryId, Package, Unknown
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.formats.networkd_files import NetworkFile
 from trialboot.core.menus.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
 from trialboot.core.protection_assessment import (
     ENVIRONMENT_BLOCK,
     ProtectionFacts,
     assess_protection,
 )
+from trialboot.core.sample.network_facts import INET, Route
 from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.features.doctor.rules.facts_and_rows import (
     AptKernels,
@@ -21,12 +23,37 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     KnownGoodFacts,
     LastDrill,
     MetricsSocket,
+    NetworkdFacts,
+    NetworkdNetwork,
+    RunningNetworkd,
     WatchdogFacts,
 )
 
 GIB: Final = 1 << 30
 WHY: Final = Unknown("it cannot be read")
 GOOD: Final = KnownGoodFacts(fingerprint=Fingerprint("good"), release="6.1", pinned=True)
+UPLINK: Final = NetworkFile(
+    path="/run/systemd/network/10-netplan-up0.network",
+    derives_broadcast=True,
+    gateways=("192.0.2.1",),
+)
+CNI_ROUTE: Final = Route(
+    family=INET,
+    destination="10.244.1.0/24",
+    table=254,
+    link="up0",
+    gateway="192.0.2.7",
+    protocol=12,
+    kind="unicast",
+)
+NETWORKD: Final = NetworkdFacts(
+    version=(255, 4),
+    is_set_by_us=True,
+    files=(UPLINK,),
+    has_cni=True,
+    network=NetworkdNetwork(links={"up0": UPLINK}, routes=(CNI_ROUTE,)),
+    running=RunningNetworkd(),
+)
 OURS: Final = MenuEntry(id=KNOWN_GOOD, title="trialboot: known-good", place=(0,))
 HOSTS: Final = MenuEntry(id=EntryId("debian"), title="Debian", place=(1,))
 ODD: Final = replace(HOSTS, title="Tuned", uncertainty="two of them")
@@ -92,7 +119,7 @@ WELL: Final = DoctorFacts(
     secure_boot=False,
     kexec=(),
     rpm=False,
-    networkd=(),
+    networkd=NETWORKD,
     verdict=PROVEN,
     observed=(observed(OutcomeIfArmed.KEEP),),
     daemon="",

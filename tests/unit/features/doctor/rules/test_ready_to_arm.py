@@ -7,7 +7,6 @@ import pytest
 
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.unit.report.states import WORSE, observed
-from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
 from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.features.doctor.rules.diagnosis import diagnose
@@ -53,14 +52,6 @@ EACH = tuple(map(observed, OutcomeIfArmed))
             "contract",
             {"no_trial": WhyUpdateAwaitsBaseline("it is lost")},
             "to know: no update is tried yet: it is lost",
-        ),
-        ("networkd", {"networkd": None}, None),
-        ("networkd", {"networkd": Unknown("no bus")}, "not known: no bus"),
-        ("networkd", {"networkd": ()}, "fine: it leaves the CNI's routes and rules alone"),
-        (
-            "networkd",
-            {"networkd": ("ManageForeignRoutingPolicyRules",)},
-            "to know: its restart, as in an update of systemd, can delete the CNI's rules",
         ),
     ],
 )

@@ -1,0 +1,21 @@
+"""Tests that no example gives every host a setting that suits only some."""
+
+import re
+
+from tests.unit.packaging.scripts import ROOT
+
+EXAMPLES = ROOT / "packaging/examples"
+
+
+def test_no_example_sets_or_mentions_the_setting_for_networkd() -> None:
+    texts = {path.name: path.read_text() for path in EXAMPLES.rglob("*") if path.is_file()}
+    assert {"install.yml", "upgrade.yml", "cloud-init.yaml"} <= texts.keys()
+    assert [
+        name for name, text in texts.items() if re.search("networkd|ManageForeign", text)
+    ] == []
+
+
+def test_manual_of_the_plays_variables_does_not_suggest_it() -> None:
+    page = (ROOT / "docs/operations/cluster.md").read_text()
+    (row,) = re.findall(r"(?m)^\| `protection` \|.*", page)
+    assert "networkd" not in row
