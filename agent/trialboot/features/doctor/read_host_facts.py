@@ -58,7 +58,7 @@ from trialboot.loaders.menu_files import (
 )
 from trialboot.loaders.uefi_boot_order import read_firmware_boot_alternatives
 from trialboot.readers.crashes import read_crash_capture_support
-from trialboot.readers.upgrade_plan import has_automatic_upgrades
+from trialboot.readers.upgrade_plan import has_automatic_upgrades, read_automatic_reboot
 from trialboot.records import (
     accepted_loss_records,
     duration_and_counter_records,
@@ -153,6 +153,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
             lambda: doctor_setting_files.drop_in_exists(host, DoctorSetting.UPGRADES)
         )
         is True,
+        automatic_reboot=read_automatic_reboot(host) if api else None,
         verdict=known.judged if is_this_boot else None,
         accepted=tuple(one.subject for one in accepted_loss_records.load_accepted_losses(host)),
         observed=duration_and_counter_records.load_observed_boots(host).boots,

@@ -283,3 +283,16 @@ def test_arm_command_reports_board_and_triggers_daemon_poll(
     assert shell.run("arm") == 0
     assert "fleet: the nodes take turns on the rollout board" in shell.err
     assert shell.asked == ["Reload", "LookAtBoard"]
+
+
+def test_automatic_reboots_are_a_fault_only_in_a_cluster(node: Debian) -> None:
+    node.host.path("/var/lib/dpkg/status").unlink(missing_ok=True)
+    node.write("/etc/dnf/automatic.conf", "[commands]\napply_updates=yes\nreboot=when-needed\n")
+    timer = node.host.path("/etc/systemd/system/timers.target.wants/dnf-automatic.timer")
+    timer.parent.mkdir(parents=True, exist_ok=True)
+    timer.symlink_to("/usr/lib/systemd/system/dnf-automatic.timer")
+    (row,) = (row for row in diagnose(look(node)).rows if row.subject == "automatic reboots")
+    assert row.is_warning
+    assert row.remedy.startswith("set reboot to «never» in /etc/dnf/automatic.conf")
+    node.write("/etc/trialboot/trialboot.toml", "node.enabled = false")
+    assert look(node).automatic_reboot is None

@@ -110,3 +110,19 @@ def check_automatic_upgrades(host: DoctorFacts) -> DoctorRow | None:
         "they do not take turns, so a bad package reaches every node in one night",
         "trialboot doctor --set upgrades",
     )
+
+
+def check_automatic_reboots(host: DoctorFacts) -> DoctorRow | None:
+    """Judge whether automatic upgrades reboot this node without asking `may-reboot` first."""
+    reboot = host.automatic_reboot
+    if reboot is None:
+        return None
+    if isinstance(reboot, Unknown):  # the row on automatic upgrades may say the same
+        return None if reboot == host.has_automatic_upgrades else unknown(reboot.why)
+    storage = f", and {_RISK}" if host.longhorn is not None else ""
+    return warning(
+        f"{reboot.program} reboots this node without asking or draining: more nodes than the "
+        f"budget or the servers' quorum allows can be down at once{storage}",
+        f"set {reboot.setting} to «{reboot.off}» in {reboot.file or '/etc/apt/apt.conf.d'}, and "
+        "let kured or reboot-when-safe.timer reboot instead: see kured.md",
+    )

@@ -62,6 +62,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "metrics": cluster.check_metrics_socket,
     "networkd": networkd.check_networkd,
     "automatic upgrades": cluster.check_automatic_upgrades,
+    "automatic reboots": cluster.check_automatic_reboots,
     "kexec": boot_loader.check_kexec_does_not_bypass_loader,
     "Secure Boot": boot_loader.check_secure_boot,
     "rpm host": boot_loader.warn_if_rpm_or_bls_host,
@@ -77,6 +78,7 @@ _WITHOUT_TRIALS: Final = frozenset({
     "Longhorn",
     "metrics",
     "networkd",
+    "automatic reboots",
     "state file",
     "installed files",
 })  # fmt: skip

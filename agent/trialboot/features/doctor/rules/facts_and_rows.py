@@ -12,6 +12,7 @@ from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
 from trialboot.core.formats.networkd_files import NetworkFile
 from trialboot.core.menus.menu import Menu
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
+from trialboot.core.packages.automatic_upgrades import AutomaticReboot
 from trialboot.core.protection_level import Protection
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.sample.network_facts import Route, RoutingRule
@@ -288,6 +289,8 @@ class DoctorFacts:
     """A timer of apt or dnf installs upgrades on this node; False outside a cluster."""
     upgrades_take_turns: bool = False
     """`doctor --set upgrades` is in force."""
+    automatic_reboot: AutomaticReboot | Unknown | None = None
+    """None if automatic upgrades do not reboot unasked, and outside a cluster, where they may."""
     verdict: Verdict | None = None
     """The daemon's last verdict on the running boot."""
     observed: tuple[ObservedBoot, ...] = ()

@@ -28,6 +28,7 @@ from trialboot.core.basic_host_facts import CrashRecorders, Unknown
 from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
 from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
+from trialboot.core.packages.automatic_upgrades import AutomaticReboot
 from trialboot.core.protection_assessment import (
     ProtectionFacts,
     assess_protection,
@@ -74,6 +75,9 @@ def board(**other: Any) -> dict[str, Any]:
     return {"board": BoardStatus(**{"seen": True, **other})}
 
 
+APT_REBOOT: Final = AutomaticReboot(program="apt", setting="Reboot", off="false")
+
+
 def socket(**other: Any) -> dict[str, Any]:
     return {"metrics": replace(LOOPBACK, **other), "is_node": True}
 
@@ -89,6 +93,7 @@ def test_healthy_host_is_fine_in_every_row() -> None:
     assert arming_obstacles(found) == ()
     assert {made.subject for made in found.rows} == set(ROWS) - {
         "automatic upgrades",
+        "automatic reboots",
         "accepted losses",
         "room in /usr",
         "rpm host",
@@ -428,6 +433,21 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
             Severity.FINE,
             "take turns",
         ),
+    ],
+    "automatic reboots": [
+        (
+            {"automatic_reboot": APT_REBOOT},
+            Severity.NOTE,
+            "at once → set Reboot to «false» in /etc/apt/apt.conf.d, and let kured",
+        ),
+        (
+            {"automatic_reboot": replace(APT_REBOOT, file="/dnf.conf")},
+            Severity.NOTE,
+            "in /dnf.conf,",
+        ),
+        ({"automatic_reboot": APT_REBOOT, "longhorn": ""}, Severity.NOTE, "last good replica"),
+        ({"automatic_reboot": WHY}, Severity.UNKNOWN, WHY.why),
+        ({"automatic_reboot": WHY, "has_automatic_upgrades": WHY}, None, ""),
     ],
     "rpm host": [
         ({"rpm": True}, Severity.NOTE, "fixtures"),
