@@ -20,6 +20,7 @@ from trialboot.core.trial.state import Decision, Trial, desired_loader_state
 from trialboot.features.doctor import grubby, read_host_settings
 from trialboot.features.doctor.kernel_updates import read_kernel_packages
 from trialboot.features.doctor.read_networkd import read_networkd_if_used
+from trialboot.features.doctor.renew_drop_in import has_unsafe_drop_in
 from trialboot.features.doctor.rules.facts_and_rows import (
     BoardStatus,
     DiskSpace,
@@ -153,6 +154,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
             lambda: doctor_setting_files.drop_in_exists(host, DoctorSetting.UPGRADES)
         )
         is True,
+        has_unsafe_drop_in=_read_or_unknown(lambda: has_unsafe_drop_in(host)) is True,
         automatic_reboot=read_automatic_reboot(host) if api else None,
         verdict=known.judged if is_this_boot else None,
         accepted=tuple(one.subject for one in accepted_loss_records.load_accepted_losses(host)),

@@ -104,6 +104,11 @@ def check_automatic_upgrades(host: DoctorFacts) -> DoctorRow | None:
         return unknown(host.has_automatic_upgrades.why)
     if not host.has_automatic_upgrades:
         return None
+    if host.has_unsafe_drop_in:
+        return warning(
+            "their drop-in is from 0.9.0, so a signal or a crash can start a refused upgrade",
+            "trialboot doctor --set upgrades",
+        )
     if host.upgrades_take_turns:
         return fine("they take turns while this node is armed and has a rollout board")
     return warning(

@@ -289,6 +289,8 @@ class DoctorFacts:
     """A timer of apt or dnf installs upgrades on this node; False outside a cluster."""
     upgrades_take_turns: bool = False
     """`doctor --set upgrades` is in force."""
+    has_unsafe_drop_in: bool = False
+    """Its file is still that of 0.9.0, because somebody has edited it."""
     automatic_reboot: AutomaticReboot | Unknown | None = None
     """None if automatic upgrades do not reboot unasked, and outside a cluster, where they may."""
     verdict: Verdict | None = None

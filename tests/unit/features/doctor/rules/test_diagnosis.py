@@ -433,6 +433,11 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
             Severity.FINE,
             "take turns",
         ),
+        (
+            {"has_automatic_upgrades": True, "has_unsafe_drop_in": True},
+            Severity.NOTE,
+            "can start a refused upgrade → trialboot doctor --set upgrades",
+        ),
     ],
     "automatic reboots": [
         (
