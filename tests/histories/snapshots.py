@@ -50,8 +50,8 @@ class FilesMember(Member):
             EntryId(name), BootSetWithEntry(entry=EntryId(name), boot_set=boot_set)
         )
 
-    def poll(self, *, reserve: bool = False) -> LastBoardAnswer:
-        asked = super().poll(reserve=reserve)
+    def poll(self, **options: bool) -> LastBoardAnswer:
+        asked = super().poll(**options)
         if not self._api.is_away():
             now = self._agenda.timestamp()
             board = self._api.read(self._this_node(self._known()), now)

@@ -71,7 +71,7 @@ class Night:
     def end(self) -> str:
         """Wait for the end of the service, and return the package's version."""
         end = time.monotonic() + 240
-        while "activ" in self.run(f"systemctl is-active {SERVICE} || :").replace("inactive", ""):
+        while self.run(f"systemctl is-active {SERVICE} || :") not in {"inactive\n", "failed\n"}:
             assert time.monotonic() < end, "the service does not end"
             time.sleep(0.5)
         return self.root.read("/usr/share/toy-a/version").strip()

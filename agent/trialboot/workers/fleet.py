@@ -324,7 +324,7 @@ def _store_reservation(
 def _store_upgrade_turn(host: Host, before: UpgradeTurn | None, after: UpgradeTurn | None) -> None:
     if after is None:
         TURN.remove(host)
-    elif after and after != before:
+    elif after != before:
         TURN.save(host, after)
 
 

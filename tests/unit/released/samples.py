@@ -34,6 +34,7 @@ from trialboot.core.rollout.board_entries import (
     RehearsalFailed,
     Stalled,
 )
+from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
 from trialboot.core.status_enums import KnownGoodComparison, Phase, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds, KernelCrashCount
@@ -94,6 +95,8 @@ def states() -> Iterator[dict[str, Any]]:
     yield troubled()
     yield in_doubt()
     yield with_losses()
+    skipped = SkippedUpgrade(at=AT, why="w", taker="")
+    yield state(trial(Phase.STEADY), is_member=True, skipped_upgrade=skipped)
     unknown = Unknown("why")
     yield state(Trial(), next_boot=next_boot(changes=unknown, wanted=unknown))
 

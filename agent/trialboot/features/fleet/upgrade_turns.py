@@ -1,4 +1,4 @@
-"""Tells whether this node's upgrades take turns. It needs neither the daemon nor valid settings."""
+"""Tells whether this node's upgrades take turns, without the daemon and despite bad settings."""
 
 from trialboot.config import Mode, read_config_ignoring_errors, read_mode
 from trialboot.host.host import Host
