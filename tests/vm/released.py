@@ -260,6 +260,11 @@ _RELEASES: Final = (
         commit="770540aebc0e651ecd9c79ed0caf4aee3a6e99b2",
         life=(_use_more, _bless, _hear, _condemn),
     ),
+    Release(
+        version="0.9.0",
+        commit="8c3faa9438e443b79de18686fe869000f037b4d7",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

@@ -26,6 +26,9 @@ on the tour's node. `board` is from its fleet worker, with the fake API server.
 Of 0.8.0, `rolled-back`, `armed` and `probation` are from the same stories, and `broken` is from a
 later boot without the network card. `board`, `broken-member` (without a mount) and `drain` are
 from its workers, with the fake API server. `applications` is from its soak, with given pods.
+
+The parts of 0.9.0 are from its daemon, workers and commands on the node of
+`tests/bus/cluster_member.py`, without the folder's own path.
 """
 
 from pathlib import Path

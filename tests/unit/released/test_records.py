@@ -21,6 +21,7 @@ from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
+from trialboot.core.rollout.package_results import PackageResults, UpgradeRequest, UpgradeTurn
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
@@ -73,6 +74,7 @@ KINDS: Final[dict[str, Any]] = {
     "judgement": Judgement,
     "kept-boots": tuple[str, ...],
     "kernel-errors": UsualKernelErrors,
+    "last-sound": Judgement,
     "load-test": LoadTestResults,
     "looked": PollState,
     "losses": LastLostItems,
@@ -81,6 +83,7 @@ KINDS: Final[dict[str, Any]] = {
     "objects": KeptObjectsManifest,
     "observed": ObservedBoots,
     "outlook": NextBoot,
+    "package-results": PackageResults,
     "packages": tuple[Package, ...],
     "proof": ProofResult,
     "ran": BootedSet,
@@ -92,6 +95,9 @@ KINDS: Final[dict[str, Any]] = {
     "started": StartedLoaderPrograms,
     "transactions": tuple[Transaction, ...],
     "unlearned": NoBaselineReason,
+    "upgrade-done": str,
+    "upgrade-request": UpgradeRequest,
+    "upgrade-turn": UpgradeTurn,
     "used-modules": tuple[UsedModule, ...],
     "waiting": OneShotAwaitingTurn,
     "wish": DesiredNodeState,
