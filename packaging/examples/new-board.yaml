@@ -151,7 +151,7 @@ spec:
       expression: >-
         variables.before.all(key, key in variables.after || key == variables.own ||
         (key.startsWith('node.') && variables.before[key].startsWith('{"is":"') &&
-        !variables.before[key].matches('"(trying|worse|refused|unwell|doubted)"')))
+        !variables.before[key].matches('"(trying|worse|refused|unwell|doubted|(upgrade|failure) of packages)"')))
     - message: an entry has 4096 characters at most
       expression: >-
         !(variables.own in variables.after) || size(variables.after[variables.own]) <= 4096

@@ -145,7 +145,7 @@ roleRef:
 # A Role cannot express "only your own entry", but this policy can: a compromised node can write its
 # own entry, but not those of others, and cannot change a setting. It does not apply to people.
 # Nodes also remove the successes of deleted Nodes. The policy cannot see which Nodes exist, so it
-# protects each entry that reports a trial, a failure or an unhealthy node.
+# protects each entry that reports a trial, an upgrade, a failure or an unhealthy node.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -186,7 +186,7 @@ spec:
       expression: >-
         variables.before.all(key, key in variables.after || key == variables.own ||
         (key.startsWith('node.') && variables.before[key].startsWith('{"is":"') &&
-        !variables.before[key].matches('"(trying|worse|refused|unwell|doubted)"')))
+        !variables.before[key].matches('"(trying|worse|refused|unwell|doubted|(upgrade|failure) of packages)"')))
     - message: an entry has 4096 characters at most
       expression: >-
         !(variables.own in variables.after) || size(variables.after[variables.own]) <= 4096

@@ -40,7 +40,9 @@ _API_SERVICE: Final = {
 }
 _LABEL_VALUE: Final = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")
 _TABLE: Final = "application/json;as=Table;v=v1;g=meta.k8s.io"
-_PROTECTED: Final = re.compile('"(trying|worse|refused|unwell|doubted)"')
+_PROTECTED: Final = re.compile(
+    '"(trying|worse|refused|unwell|doubted|(upgrade|failure) of packages)"'
+)
 _EVENTS: Final = "/api/v1/namespaces/default/events"
 _BUDGETS: Final = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 

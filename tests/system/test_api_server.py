@@ -15,6 +15,7 @@ from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from tests.unit.features.fleet.board_requests import entry
 from trialboot.cluster.api import ApiClient, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
+from trialboot.core.rollout.board_entries import PACKAGES, UPGRADE, PackagesFailed, Upgrading
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import (
     read_board,
@@ -129,8 +130,10 @@ DATA |= {
     "node.earlier": serialize_entry(
         replace(entry(BoardReportKind.SOUND), earlier=(entry(BoardReportKind.WORSE),))
     ),
+    "node.upgrading": serialize_entry(Upgrading(node="", at=entry().at, candidate=UPGRADE)),
+    "node.repaired": serialize_entry(PackagesFailed(node="", at=entry().at, candidate=PACKAGES)),
 }
-PROTECTED = ("trying", "worse", "refused", "unwell", "earlier")
+PROTECTED = ("trying", "worse", "refused", "unwell", "earlier", "upgrading", "repaired")
 WRITES = "a node writes only its own entry"
 REMOVES = "a node removes only its own entry, or a success"
 LONG = f"an entry has {MAX_BYTES} characters at most"
