@@ -98,6 +98,11 @@ class Entry:
         """All reports of the node as a flat tuple."""
         return (replace(self, earlier=()), *self.earlier) if self.earlier else (self,)
 
+    @property
+    def is_blank(self) -> bool:
+        """Whether it is a trial without a time and a change, as an unreadable entry is taken."""
+        return self.is_under_way and not (self.at or self.candidate.parts)
+
     def as_kind(self, kind: type[_Kind], **changes: Any) -> _Kind:
         """Return a report of another kind, with the values that both kinds have."""
         return _copy_fields(self, kind, changes)

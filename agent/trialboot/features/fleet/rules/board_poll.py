@@ -114,7 +114,8 @@ def derive_node_facts(
     gone = frozenset(
         entry.node
         for entry in (others if this.second_trial or this.is_control_plane else ())
-        if entry.node not in ready and seconds_between(entry.at, now) >= OVERDUE
+        if entry.node not in ready
+        and (entry.is_blank or seconds_between(entry.at, now) >= OVERDUE)
     )
     down = frozenset(entry.node for entry in others if not ready.get(entry.node)) - gone
     return NodeObjectFacts(gone=gone, down=down, count=len(ready))

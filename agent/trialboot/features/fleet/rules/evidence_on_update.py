@@ -196,6 +196,7 @@ def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry,
     return tuple(
         _report_of_deleted_node(said) if said.node in board.nodes.gone else said
         for said in _reports_on(board, parts)
+        if not (said.node in board.nodes.gone and said.is_blank)
     )
 
 

@@ -29,7 +29,7 @@ from trialboot.features.fleet.rules.board_format import (
 from trialboot.features.fleet.rules.board_poll import derive_node_facts, must_list_nodes
 from trialboot.features.fleet.rules.board_settings import SHIPPED, find_missing_settings
 from trialboot.features.fleet.rules.budget import budget_size, find_nodes_at_risk
-from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.evidence_on_update import DAY, reports_for_change_parts
 from trialboot.features.fleet.rules.parse_node_objects import parse_node_table
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 
@@ -285,6 +285,16 @@ def test_table_of_nodes_shows_who_is_down_or_gone():
     assert facts == NodeObjectFacts(gone={"c"}, down={"b", "new"}, count=2)
     assert not derive_node_facts(found, waiting_node(second_trial=False), ready, NOW).gone
     assert isinstance(parse_node_table({"kind": "NodeList"}), Unknown)
+
+
+@pytest.mark.parametrize(("ready", "answer"), [({}, GO), ({"a": False}, WAIT)])
+def test_unreadable_entry_holds_nobody_once_its_node_is_deleted(ready, answer):
+    found = parse_board({"node.a": "{", "budget": "1"}, "1")
+    found = replace(found, nodes=derive_node_facts(found, waiting_node(), ready, NOW))
+    assert decide_permission(found, "me", NEW, now=NOW).answer is answer
+    assert bool(find_nodes_at_risk(found, NEW, NOW)) is (answer is WAIT)
+    assert bool(reports_for_change_parts(found, NEW.parts)) is (answer is WAIT)
+    assert found.unread == ("node.a: it is not JSON",)
 
 
 def test_spare_success_leaves_the_board_after_two_days_and_does_not_soak_again():
