@@ -10,6 +10,7 @@ from datetime import datetime, timedelta, timezone
 from trialboot.cli.daemon_client import call_daemon, raise_if_daemon_refuses
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.core.errors import HostError
+from trialboot.core.rollout.package_results import with_retry
 from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import to_timestamp
 from trialboot.host.host import Host
@@ -25,8 +26,7 @@ def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
     state = add_missing_state_keys(json.loads(call_daemon(host, "Status")))
     trial = read_trial(host)
-    failures = load_package_facts(host, trial).results.failures
-    packages = [each for each in failures if each.at > trial.forgiven_at]
+    packages = with_retry(load_package_facts(host, trial).results, trial).failures
     call_daemon(host, "Retry")
     for each in packages:
         print_message_to_stderr(

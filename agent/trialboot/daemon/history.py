@@ -105,7 +105,7 @@ class HistoryRecorder:
 def add_changed_packages(host: Host, runs: Journal, judgement: Judgement) -> Judgement:
     """Add to a worse verdict what has changed since the node was last sound, if that is known."""
     is_worse = judgement.verdict.outcome is Outcome.WORSE
-    if not (is_worse and (since := read_last_sound_boot_time(host, judgement.at))):
+    if not (is_worse and (since := read_last_sound_boot_time(host, judgement.at, runs))):
         return judgement
     changed = list_changed_packages(runs, since, judgement.at, judgement.verdict)
     return replace(judgement, packages=changed.rows)

@@ -6,27 +6,32 @@ from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
+from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.package_results import (
     PackageResults,
+    UpgradeTurn,
     has_turn_brought_loss,
     weaken_if_packages_explain,
     with_accepted_losses,
     with_package_runs,
     with_package_verdict,
+    with_retry,
 )
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.history import add_changed_packages
 from trialboot.daemon.package_runs import PackageRuns
+from trialboot.features.history.history_file import HISTORY
 from trialboot.host.host import Host
 from trialboot.records.accepted_loss_records import load_accepted_losses
-from trialboot.records.package_result_records import RESULTS, load_package_facts
+from trialboot.records.package_result_records import RESULTS, TURN, load_package_facts
 
 
 class PackageResultTracker:
-    """Follows the journal of package runs, the verdicts and the accepted losses."""
+    """Follows the journal of package runs, the verdicts, accepted losses and retries."""
 
     def __init__(
         self, host: Host, runs: PackageRuns, verify: DueTime, on_change: Callable[[], object]
@@ -38,7 +43,8 @@ class PackageResultTracker:
         if isinstance(stored, Unknown):
             with suppress(StoreError):
                 RESULTS.set_aside(host)
-        self._results = stored if isinstance(stored, PackageResults) else PackageResults()
+        fresh = PackageResults(are_old_losses_unknown=stored is None and host.exists(HISTORY))
+        self._results = stored if isinstance(stored, PackageResults) else fresh
         self._stored = self._results
 
     def follow_journal(self) -> None:
@@ -49,16 +55,31 @@ class PackageResultTracker:
 
     def follow_accepted_losses(self) -> None:
         """Mark failures as accepted, before a new baseline deletes the accepted losses."""
-        times = [loss.at for loss in load_accepted_losses(self._host)]
-        self._store(with_accepted_losses(self._results, times))
+        subjects = [loss.subject for loss in load_accepted_losses(self._host)]
+        self._store(with_accepted_losses(self._results, subjects))
 
-    def follow_verdict(self, trial: Trial, judgement: Judgement) -> Judgement:
+    def follow_retry(self, trial: Trial) -> None:
+        """Delete the failures and end the turn, if the operator has withdrawn them."""
+        if trial.forgiven_at != self._results.last_retry:
+            turn = TURN.load(self._host)
+            self._store(
+                with_retry(self._results, trial, turn if isinstance(turn, UpgradeTurn) else None)
+            )
+
+    def follow_verdict(
+        self, trial: Trial, judgement: Judgement, next_boot: NextBoot | None = None
+    ) -> Judgement:
         """Store what a verdict says of the packages, and return it with its suspects."""
         self.follow_journal()
         self.follow_accepted_losses()
         journal, turn = self._runs.journal, load_package_facts(self._host, trial).turn
         judgement = add_changed_packages(self._host, journal, judgement)
-        self._store(with_package_verdict(self._results, turn, trial, judgement, journal))
+        is_half = next_boot is None or bool(list_half_installed_packages(next_boot.condition))
+        self._store(
+            with_package_verdict(
+                self._results, turn, trial, judgement, journal, is_half_installed=is_half
+            )
+        )
         if turn and self._results.sound_since:
             self._verify.mark(turn.sound_for)
         return replace(

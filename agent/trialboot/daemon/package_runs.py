@@ -13,6 +13,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.package_changes import has_boot_package
 from trialboot.core.packages.package_run_journal import (
+    add_missing_sources,
     apply_notes_to_package_journal,
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,
@@ -42,6 +43,7 @@ class PackageRuns:
         self._host = host
         self._boot = boot
         self.journal: Journal = self._load_package_journal()
+        self._has_sources = False
 
     def _load_package_journal(self) -> Journal:
         size = 0
@@ -117,8 +119,19 @@ class PackageRuns:
             package_records.PACKAGES.load(self._host), tuple
         ):
             package_records.promote_package_list_to_baseline(self._host)
+        if not self._has_sources:
+            self._add_sources_once()
         last = self.journal[-1] if self.journal else None
         return last if last and last.settled and last.key not in settled else None
+
+    def _add_sources_once(self) -> None:
+        installed = package_records.PACKAGES.load(self._host) if self.journal else ()
+        if isinstance(installed, tuple):
+            self._has_sources = True
+            if completed := add_missing_sources(self.journal, installed):
+                self.journal = completed
+                with suppress(StoreError):  # then the next start adds them again
+                    JOURNAL.save(self._host, completed)
 
     def _save_package_journal(self, journal: Journal) -> None:
         if journal != self.journal:

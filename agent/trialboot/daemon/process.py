@@ -120,7 +120,7 @@ class Daemon:
             host, snapshots.runs, self._verifications.due, runner.node.update_labels
         )
         self._judging.add_suspects = lambda found: packages.follow_verdict(
-            runner.decision.trial, found
+            runner.decision.trial, found, runner.next_boot
         )
         scheduler.reconcilers.append(packages.follow_journal)
         scheduler.reconcilers.append(self._follow_trial)
@@ -208,8 +208,9 @@ class Daemon:
         self._watchdog.mark(WATCHDOG)
 
     def _follow_trial(self) -> None:
-        """Update the board's polls and the clock of being behind, but not from unfinished work."""
+        """Follow a retry and, unless work is unfinished, the polls and the pending update."""
         runner, before = self._runner, self._behind.behind
+        self._packages.follow_retry(runner.decision.trial)
         if runner.is_busy:
             return
         self._fleet.reschedule_if_changed()
@@ -306,7 +307,9 @@ class Daemon:
             ends=next_and_past_boot_records.load_boot_ends(self._host),
             probation_seconds=runner.policy.probation_seconds,
             failed_differences=read_changes_of_failed_update(self._host, trial),
-            last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
+            last_sound_start=read_last_sound_boot_time_if_needed(
+                self._host, trial, snapshots.runs.journal
+            ),
             foreseen_settings=read_foreseen_settings(self._host, trial),
             behind=self._behind.behind,
             observed=runner.observed,

@@ -510,7 +510,9 @@ class Life(Node):
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
                 failed_differences=read_changes_of_failed_update(self.host, trial),
-                last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
+                last_sound_start=read_last_sound_boot_time_if_needed(
+                    self.host, trial, self.journal
+                ),
                 foreseen_settings=read_foreseen_settings(self.host, trial),
                 behind=self.behind,
                 observed=duration_and_counter_records.load_observed_boots(self.host),

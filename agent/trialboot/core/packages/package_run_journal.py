@@ -7,10 +7,10 @@ difference. Both may be repeated with the same input. At most one transaction is
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from itertools import count
+from itertools import count, takewhile
 from typing import Final
 
-from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.basic_host_facts import BootId, Package, Unknown
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.hook_note import (
     NOBODY,
@@ -35,6 +35,7 @@ from trialboot.core.packages.transaction import (
     count_changed_packages,
 )
 from trialboot.core.safe_text import shorten_text
+from trialboot.core.timestamp import Timestamp
 
 QUIET: Final = 60.0
 """Seconds after an end note in which the same leader can resume the same transaction.
@@ -311,6 +312,45 @@ def merge_database_diff_into_journal(
     if last.state is not PackageRunState.OPEN:
         last = _finalize_transaction(last, condition)
     return _trim_package_journal((*journal[:-1], last))
+
+
+def add_missing_sources(journal: Journal, installed: Iterable[Package]) -> Journal | None:
+    """Name the sources that releases up to 0.8.0 did not record, as the package list has them.
+
+    Returns None if none is missing, because sources do not count when journals are compared.
+    """
+    known = {(each.name, each.architecture): each for each in installed}
+
+    def complete(row: PackageChange) -> PackageChange:
+        now = known.get((row.name, row.architecture))
+        if now is None or row.source or row.source_after:
+            return row
+        version = now.source_version if now.version == row.after else ""
+        return (
+            replace(row, source=now.source, source_after=version) if now.source or version else row
+        )
+
+    rows = (row for run in journal if not isinstance(run.changes, Unknown) for row in run.changes)
+    if all(complete(row) is row for row in rows):
+        return None
+    return tuple(
+        run
+        if isinstance(run.changes, Unknown)
+        else replace(run, changes=tuple(map(complete, run.changes)))
+        for run in journal
+    )
+
+
+def find_start_of_finished_runs(journal: Journal, since: Timestamp, until: Timestamp) -> Timestamp:
+    """Return a period's start, moved back to the interrupted runs that its first run has finished.
+
+    `dpkg --configure -a` changes no version, but it is what puts those of such a run to work.
+    """
+    if not any(since <= run.time <= until for run in journal):
+        return since
+    earlier = (run for run in reversed(journal) if run.time < since)
+    cut_short = takewhile(lambda run: run.state is PackageRunState.INTERRUPTED, earlier)
+    return min((run.time for run in cut_short if run.time), default=since)
 
 
 def _with_merged_package_changes(

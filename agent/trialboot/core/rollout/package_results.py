@@ -10,9 +10,10 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.accepted_losses import list_losses_not_accepted
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
 from trialboot.core.packages.suspect_packages import list_changed_packages, rank_changed_packages
-from trialboot.core.packages.transaction import Journal
+from trialboot.core.packages.transaction import Journal, PackageRunState
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.events import Judgement
@@ -32,7 +33,6 @@ UNUSED_TURN_LASTS: Final = 7200.0
 ASKER_WAITS: Final = 120.0
 """Seconds for which `may-upgrade` may still be there to use a yes."""
 MAX_FAILURES: Final = 3
-MAX_VERSIONS: Final = 300
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,6 +69,10 @@ class PackageResults:
     sound_since: Timestamp = NEVER
     """In a turn: the first verdict after the last run of a series without a new loss."""
     passed_turn: Timestamp = NEVER
+    last_retry: Timestamp | None = None
+    """The retry that was applied last. None until the first look at it, and up to 0.9.0."""
+    are_old_losses_unknown: bool = False
+    """All verdicts so far are from a release up to 0.8.0, which kept no such record."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -117,8 +121,7 @@ def get_source(version: str) -> str:
 
 def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
     """Return the versions that changes have brought, in their order."""
-    sources = group_by_source(changes)[:MAX_VERSIONS]
-    return tuple(name_version(source.name, source.after) for source in sources)
+    return tuple(name_version(source.name, source.after) for source in group_by_source(changes))
 
 
 def replaces_suspect(versions: Collection[str], suspects: Iterable[str]) -> bool:
@@ -154,7 +157,7 @@ def find_open_turn(
     now: Timestamp,
 ) -> UpgradeTurn | None:
     """Return a turn unless it has ended. `done_at` is when an upgrade last reported its end."""
-    if turn.at == results.passed_turn or turn.at < trial.forgiven_at:
+    if turn.at == results.passed_turn or turn.at < trial.forgiven_at <= now:
         return None
     is_awaited = done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_TURN_LASTS
     return turn if is_awaited or results.last_run >= turn.at else None
@@ -196,15 +199,37 @@ def with_package_runs(results: PackageResults, journal: Journal, boot: str) -> P
     return replace(results, unbooted=unbooted, last_run=last, sound_since=since)
 
 
-def with_accepted_losses(results: PackageResults, times: Collection[Timestamp]) -> PackageResults:
-    """Return the results after the operator has accepted losses at these times."""
+def with_accepted_losses(results: PackageResults, subjects: Collection[str]) -> PackageResults:
+    """Return the results after the operator has accepted the loss of these subjects."""
     failures = (
         replace(each, is_accepted=True)
-        if each.losses and max(times, default=NEVER) >= each.at
+        if len(list_losses_not_accepted(each.losses, subjects)) < len(each.losses)
         else each
         for each in results.failures
     )
     return replace(results, failures=tuple(failures))
+
+
+def with_retry(
+    results: PackageResults, trial: Trial, turn: UpgradeTurn | None = None
+) -> PackageResults:
+    """Return the results without the failures and the turn that a new retry has withdrawn.
+
+    It withdraws all of them, whatever their dates, because the clock may have been wrong. Only for
+    the results of 0.9.0 the dates must tell what came before that retry.
+    """
+    at, before = trial.forgiven_at, results.last_retry
+    if at in {NEVER, before}:
+        return replace(results, last_retry=before or at)
+    left = tuple(each for each in results.failures if before is None and each.at > at)
+    lasting = {loss for each in results.failures if each not in left for loss in each.losses}
+    return replace(
+        results,
+        failures=left,
+        old_losses=tuple(sorted(lasting.union(results.old_losses))),
+        passed_turn=turn.at if turn and before is not None else results.passed_turn,
+        last_retry=at,
+    )
 
 
 def with_package_verdict(
@@ -213,6 +238,8 @@ def with_package_verdict(
     trial: Trial,
     event: Judgement,
     journal: Journal,
+    *,
+    is_half_installed: bool = False,
 ) -> PackageResults:
     """Return the results after a verdict. In a trial only the known-good's verdict counts."""
     verdict = event.verdict
@@ -221,12 +248,14 @@ def with_package_verdict(
     # What a run has changed is known only after its end, which another verdict follows.
     if verdict.outcome is Outcome.UNSURE or not all(run.settled for run in journal[-1:]):
         return replace(results, sound_since=NEVER)
-    results = _without_forgiven_failures(results, trial.forgiven_at)
+    results = _with_losses_from_older_release(with_retry(results, trial), verdict)
     new = list_losses(verdict).difference(results.old_losses, turn.losses if turn else ())
     results = _with_failure_updated(results, trial, event, journal, new, has_turn=turn is not None)
-    if new or (turn and results.last_run < turn.at):
+    # A run that has only failed may fail each night, so it must not keep its turn for good.
+    was_cut_short = any(run.state is PackageRunState.INTERRUPTED for run in journal[-1:])
+    if new or (was_cut_short and is_half_installed) or (turn and results.last_run < turn.at):
         return replace(results, sound_since=NEVER)
-    since = results.sound_since
+    since = min(results.sound_since, event.at)  # the clock may have been set back
     if turn and not (since and seconds_between(since, event.at) >= turn.sound_for):
         return replace(results, sound_since=since or event.at)
     return replace(
@@ -257,12 +286,14 @@ def _clear_suspects(
         yield replace(failure, suspects=left or failure.suspects)
 
 
-def _without_forgiven_failures(results: PackageResults, at: Timestamp) -> PackageResults:
-    lasting = {loss for each in results.failures if each.at <= at for loss in each.losses}
+def _with_losses_from_older_release(results: PackageResults, verdict: Verdict) -> PackageResults:
+    """Take the losses of the first verdict for old ones, because nobody knows when they began."""
+    if not results.are_old_losses_unknown:
+        return results
     return replace(
         results,
-        failures=tuple(each for each in results.failures if each.at > at),
-        old_losses=tuple(sorted(lasting.union(results.old_losses))),
+        old_losses=tuple(sorted(list_losses(verdict))),
+        are_old_losses_unknown=is_verdict_without_api_server(verdict),
     )
 
 

@@ -9,16 +9,18 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.basic_host_facts import BootId, Package, Unknown
 from trialboot.core.packages.hook_note import NOBODY, HookNote, PackageManagerProcess
-from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.package_changes import PackageChange, group_by_source
 from trialboot.core.packages.package_run_journal import (
     KEPT,
     MAX_TEXT,
     QUIET,
     ROWS,
     SILENT,
+    add_missing_sources,
     apply_notes_to_package_journal,
+    find_start_of_finished_runs,
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,
 )
@@ -785,3 +787,45 @@ class Hosts(RuleBasedStateMachine):
 
 TestHosts = Hosts.TestCase
 TestHosts.settings = settings(max_examples=30, stateful_step_count=40, deadline=None)
+
+
+def past_run(time: str = BEGUN, **values: Any) -> Transaction:
+    return Transaction(key=time, manager="apt", boot=BOOT, opened_at=0, time=time, **values)
+
+
+@pytest.mark.parametrize(
+    ("recorded", "installed", "named"),
+    [
+        ({}, {"source": "glibc"}, ("glibc", "2+b1")),
+        ({}, {"source": "glibc", "source_version": "2"}, ("glibc", "2")),
+        ({}, {"source_version": "2"}, ("libc6", "2")),
+        ({}, {"source": "glibc", "source_version": "3", "version": "3+b1"}, ("glibc", "2+b1")),
+        ({}, {}, None),
+        ({}, {"source": "glibc", "architecture": "i386"}, None),
+        ({"source": "eglibc"}, {"source": "glibc"}, None),
+        ({"source_after": "2"}, {"source": "glibc"}, None),
+    ],
+)
+def test_sources_that_0_8_0_did_not_record_come_from_the_package_list(recorded, installed, named):
+    row = PackageChange(name="libc6", architecture="amd64", before="1", after="2+b1", **recorded)
+    package = replace(Package(name="libc6", architecture="amd64", version="2+b1"), **installed)
+    journal = (past_run(changes=Unknown("unread")), past_run(changes=(row,)))
+    completed = add_missing_sources(journal, [package])
+    found = completed and group_by_source(completed[1].changes)[0]
+    assert (found and (found.name, found.after)) == named
+    assert add_missing_sources(completed or journal, [package]) is None
+
+
+@pytest.mark.parametrize(
+    ("states", "until", "start"),
+    [
+        (("closed", "interrupted"), "6", "2"),
+        (("interrupted", "interrupted"), "6", "1"),
+        (("interrupted", "closed"), "6", "3"),
+        (("closed", "failed"), "6", "3"),
+        (("closed", "interrupted"), "4", "3"),
+    ],
+)
+def test_run_that_finishes_interrupted_ones_brings_their_versions(states, until, start):
+    earlier = (past_run(str(n), state=PackageRunState(x)) for n, x in enumerate(states, 1))
+    assert find_start_of_finished_runs((*earlier, past_run("5")), "3", until) == start

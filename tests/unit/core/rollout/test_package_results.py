@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY, TRYING, UNSURE, WORSE
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.suspect_packages import list_changed_packages
-from trialboot.core.packages.transaction import Transaction
+from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.rollout.package_results import (
     MAX_FAILURES,
     UNUSED_TURN_LASTS,
@@ -21,6 +21,7 @@ from trialboot.core.rollout.package_results import (
     with_accepted_losses,
     with_package_runs,
     with_package_verdict,
+    with_retry,
 )
 from trialboot.core.secret_masking import mask_secrets
 from trialboot.core.timestamp import add_seconds
@@ -67,13 +68,13 @@ class Node:
         self.journal += (replace(run, changes=changes, settled=settled),)
         self.results = with_package_runs(self.results, self.journal, HERE)
 
-    def judge(self, verdict):
+    def judge(self, verdict, **more):
         self.wait()
         rows = list_changed_packages(self.journal, self.last_sound, self.now).rows
         event = Judgement(boot=HERE, at=self.now, verdict=verdict, packages=rows)
         self.last_sound = self.now if verdict == SOUND else self.last_sound
         self.results = with_package_verdict(
-            self.results, self.open_turn(), self.trial, event, self.journal
+            self.results, self.open_turn(), self.trial, event, self.journal, **more
         )
 
     @property
@@ -176,11 +177,11 @@ def test_verdict_without_the_api_server_is_no_recovery():
     assert node.failures == [(BOTH, "open")]
 
 
-@pytest.mark.parametrize(("age", "failures"), [(0, []), (-600, [(BOTH, "doubt")])])
-def test_accepting_the_loss_withdraws_the_failure(age, failures):
+@pytest.mark.parametrize(("loss", "failures"), [("resources", []), ("raids", [(BOTH, "doubt")])])
+def test_accepting_the_loss_withdraws_the_failure(loss, failures):
     node = upgraded()
     node.judge(NO_GPU)
-    node.results = with_accepted_losses(node.results, [add_seconds(node.now, age)])
+    node.results = with_accepted_losses(node.results, [loss])
     node.judge(SOUND)
     assert node.failures == failures
 
@@ -191,6 +192,63 @@ def test_retry_withdraws_a_failure_for_good_although_the_loss_stays():
     node.trial = replace(STEADY, forgiven_at=node.now)
     node.judge(NO_RAID)
     assert (node.failures, node.open_turn()) == ([], None)
+
+
+MONTH = 30 * 86400
+
+
+def retry(node):
+    node.trial = replace(STEADY, forgiven_at=node.now)
+    node.results = with_retry(node.results, node.trial, node.turn)
+
+
+def test_retry_withdraws_the_failure_and_the_turn_of_a_clock_that_was_ahead():
+    node = upgraded(has_turn=True)
+    node.judge(NO_RAID)
+    node.wait(-MONTH)
+    retry(node)
+    node.judge(NO_RAID)
+    assert (node.failures, node.open_turn()) == ([], None)
+
+
+def test_retry_with_a_clock_that_is_ahead_withdraws_nothing_that_comes_later():
+    node = Node()
+    node.wait(MONTH)
+    retry(node)
+    node.wait(-MONTH)
+    node.take_turn()
+    node.install(systemd=(1, 2))
+    node.judge(NO_ROUTES)
+    node.judge(NO_ROUTES)
+    assert (node.failures, node.open_turn()) == ([(("systemd@2",), "open")], node.turn)
+
+
+@pytest.mark.parametrize(("seconds", "failures"), [(-30, [(BOTH, "open")]), (0, [])])
+def test_dates_tell_what_the_last_retry_under_0_9_0_has_withdrawn(seconds, failures):
+    node = upgraded(has_turn=True)
+    node.judge(NO_ROUTES)
+    trial = replace(STEADY, forgiven_at=add_seconds(node.now, seconds))
+    node.results = with_retry(replace(node.results, last_retry=None), trial, node.turn)
+    assert (node.failures, node.results.passed_turn) == (failures, "")
+
+
+def test_trial_record_that_is_lost_and_restored_is_no_retry():
+    node = Node()
+    retry(node)
+    node.install(systemd=(1, 2))
+    node.judge(NO_ROUTES)
+    assert with_retry(with_retry(node.results, Trial()), node.trial) == node.results
+
+
+@pytest.mark.parametrize("first", [NO_RAID, UNSURE, CUT_OFF])
+def test_losses_from_under_0_8_0_blame_no_package_but_later_ones_do(first):
+    node = upgraded()
+    node.results = replace(node.results, are_old_losses_unknown=True)
+    for verdict in (first, NO_RAID, NO_RAID):
+        node.judge(verdict)
+    assert node.failures == []
+    node.judge(lost("raids", "routes"))
+    assert node.failures == [(BOTH, "open")]
 
 
 @pytest.mark.parametrize(
@@ -239,9 +297,9 @@ def test_only_the_last_failures_are_kept():
     assert [x for x, _ in node.failures] == [(f"systemd@{n}",) for n in range(6)][-MAX_FAILURES:]
 
 
-def count_minutes_of_turn(node, verdict=SOUND):
+def count_minutes_of_turn(node, verdict=SOUND, **more):
     for minute in range(1, 20):
-        node.judge(verdict)
+        node.judge(verdict, **more)
         if node.open_turn() is None:
             return minute
     return None
@@ -258,6 +316,27 @@ def test_a_fault_or_another_run_begins_these_minutes_again(verdict):
         node.judge(SOUND)
     node.judge(verdict) if verdict else node.install(vim=(1, 2))
     assert count_minutes_of_turn(node) == 6
+
+
+def test_turn_from_a_clock_that_was_ahead_ends_as_soon():
+    node = upgraded(has_turn=True)
+    node.judge(SOUND)
+    node.wait(-MONTH)
+    assert count_minutes_of_turn(node) == 6
+
+
+@pytest.mark.parametrize(
+    ("state", "is_half_installed", "minutes"),
+    [
+        (PackageRunState.INTERRUPTED, True, None),
+        (PackageRunState.INTERRUPTED, False, 6),
+        (PackageRunState.FAILED, True, 6),
+    ],
+)
+def test_turn_lasts_while_an_interrupted_run_is_unfinished(state, is_half_installed, minutes):
+    node = upgraded(has_turn=True)
+    node.journal = (replace(node.journal[0], state=state),)
+    assert count_minutes_of_turn(node, is_half_installed=is_half_installed) == minutes
 
 
 def test_turn_outlasts_any_new_loss_but_not_an_older_one():
@@ -297,6 +376,14 @@ def test_only_versions_of_this_boot_are_unbooted():
     node.install(vim=(2, 1))
     assert node.results.unbooted == ("systemd@2", "nano@removed")
     assert list_losses(None) == set()
+
+
+def test_no_version_of_a_large_upgrade_is_left_out():
+    node = Node()
+    node.install(**{f"a{number}": (1, 2) for number in range(900)}, pam=(1, 2))
+    node.judge(NO_ROUTES)
+    assert "pam@2" in node.results.unbooted
+    assert "pam@2" in node.results.failures[0].suspects
 
 
 @pytest.mark.parametrize("source", ["passwd", "xauth", "golang-github-x-password"])

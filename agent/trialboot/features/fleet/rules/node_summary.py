@@ -16,7 +16,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.drain_blockers import DrainBlocker, parse_blockers
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
-from trialboot.core.rollout.package_results import MAX_VERSIONS, PackageFacts
+from trialboot.core.rollout.package_results import PackageFacts
 from trialboot.core.safe_text import shorten_text
 from trialboot.core.secret_masking import mask_json
 from trialboot.core.status_enums import Phase, phase_display_name, short_fingerprint
@@ -39,6 +39,8 @@ RETRY: Final = "trialboot.io/retry"
 """The annotation with which an operator requests a retry. Its value is `NodeSummary.token`."""
 
 _NOT_IN_LABEL: Final = re.compile(r"[^-A-Za-z0-9_.]")
+MAX_VERSIONS: Final = 300
+"""The package versions that a summary names. The node's own decisions use all of them."""
 _LONGEST_LABEL: Final = 63
 _LONGEST_REASON: Final = 300
 
@@ -113,7 +115,7 @@ def build_node_summary(
         token=short_fingerprint(sha256(repr(history).encode()).hexdigest()),
         behind_since=behind.since if behind else NEVER,
         behind_reason=str(behind.reason) if behind else "",
-        unbooted=" ".join(map(digest_version, packages.results.unbooted)),
+        unbooted=" ".join(map(digest_version, packages.results.unbooted[:MAX_VERSIONS])),
         planned=""
         if isinstance(plan, Unknown)
         else " ".join(map(digest_version, plan[:MAX_VERSIONS])),

@@ -11,7 +11,7 @@ from trialboot.core.rollout.board_entries import (
     PackagesFailed,
     Upgrading,
 )
-from trialboot.core.rollout.package_results import PackageFacts
+from trialboot.core.rollout.package_results import PackageFacts, with_retry
 from trialboot.core.safe_text import shorten_text
 from trialboot.core.trial.state import Trial
 
@@ -24,8 +24,8 @@ def build_package_reports(node: str, facts: PackageFacts, trial: Trial) -> Itera
     """Yield a node's turn for an upgrade, and its failures that no retry has withdrawn."""
     if turn := facts.turn:
         yield Upgrading(node=node, at=turn.at, candidate=UPGRADE, suspects=_fit(turn.plan))
-    for failure in facts.results.failures:
-        if failure.is_certain and failure.at > trial.forgiven_at:
+    for failure in with_retry(facts.results, trial).failures:
+        if failure.is_certain:
             yield PackagesFailed(
                 node=node,
                 at=failure.at,
