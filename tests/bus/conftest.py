@@ -280,6 +280,23 @@ def short_folder() -> Iterator[Path]:
     shutil.rmtree(made)
 
 
+@pytest.fixture(scope="module")
+def member_environment() -> Iterator[None]:
+    """Let the tests' own process run the nodes of `cluster_member.py`."""
+    _skip_without_bus()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(os, "geteuid", lambda: 0)  # each host is a folder
+        patch.setenv("PYTHONPATH", str(Path(__file__).parents[2] / "agent"))  # for the daemon
+        yield
+
+
+def _skip_without_bus() -> None:
+    for program in ("dbus-daemon", "setpriv"):
+        if not shutil.which(program):
+            pytest.skip(f"no {program} here")
+    pytest.importorskip("dbus")
+
+
 @pytest.fixture
 def folder() -> Iterator[Path]:
     with short_folder() as made:
@@ -288,10 +305,7 @@ def folder() -> Iterator[Path]:
 
 @pytest.fixture
 def bus_daemon(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
-    for program in ("dbus-daemon", "setpriv"):
-        if not shutil.which(program):
-            pytest.skip(f"no {program} here")
-    pytest.importorskip("dbus")
+    _skip_without_bus()
     with private_bus(folder) as daemon:
         yield daemon
 

@@ -69,6 +69,7 @@ JOBS: Final = (
     _machine_job("signed-grub", "tests/vm/test_carriers_under_uefi.py"),
     Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep", "--ignore=tests/interleavings")),
     Job("interleavings", (*_PYTEST, "-m", "long", "tests/interleavings")),
+    Job("released-states", (*_PYTEST, "-m", "long", "tests/bus/test_upgrade_stops_nothing.py")),
     # The shell drops the options that the queue adds for pytest.
     Job("histories", ("sh", "-c", '"$0" -m tests.histories', sys.executable)),
     Job("oldest-python", (*_OLDEST, "tests/unit", "tests/bus", "tests/host")),
