@@ -52,6 +52,8 @@ class Member(SimulatedNode):
     """Keys of `FAULTS`."""
     offered: dict[str, str] = field(default_factory=dict)
     """The versions that an upgrade would install."""
+    verifies: bool = True
+    """False while each verification is stopped before its verdict."""
 
     def wait(self, seconds: float, step: float = 60) -> None:
         """Let time pass in steps, and the daemon finish its work after each."""
@@ -69,6 +71,11 @@ class Member(SimulatedNode):
         host = replace(self.host, call=self._call_from_command, sleep=self.wait)
         with redirect_stdout(io.StringIO()) as screen, redirect_stderr(screen):
             return commands.main(line.split(), host), screen.getvalue()
+
+    def poll(self) -> None:
+        """Have the daemon read the board now: `may-reboot` may answer from the last poll."""
+        self._ask_daemon(*_DAEMON, "LookAtBoard")
+        self.wait(1)
 
     def install(self, **versions: str) -> None:
         """Run apt, and wait for the verdict that follows."""
@@ -140,9 +147,17 @@ class Member(SimulatedNode):
         super()._look()
         self._systemd.workers["trialboot-fleet.service"] = partial(fleet.work, self.host)
         self._systemd.workers["trialboot-node.service"] = partial(node.work, self.host)
-        vars(self._systemd)["perform"] = partial(_perform_as_a_unit, self._systemd.perform)
+        vars(self._systemd)["perform"] = partial(self._perform_as_a_unit, self._systemd.perform)
         bus = self._supervisor.connection
         self.wait_until("the daemon", lambda _: bus.name_has_owner(_DAEMON[0]))
+
+    def _perform_as_a_unit(self, perform: Callable[[Any], str], step: dict[str, Any]) -> str:
+        if not self.verifies and step["work"] is self._systemd.workers["trialboot-verify.service"]:
+            return "canceled"
+        try:
+            return perform(step)
+        except TrialbootError:
+            return "failed"
 
     def _call_from_command(self, *words: Any, **options: Any) -> Any:
         return (
@@ -162,13 +177,6 @@ class Member(SimulatedNode):
         if isinstance(answers[0], Exception):
             raise HostError(str(answers[0]))
         return answers[0]
-
-
-def _perform_as_a_unit(perform: Callable[[dict[str, Any]], str], step: dict[str, Any]) -> str:
-    try:
-        return perform(step)
-    except TrialbootError:
-        return "failed"
 
 
 def _copy(source: Path, target: Path) -> None:

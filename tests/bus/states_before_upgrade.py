@@ -56,6 +56,14 @@ def reboot(node: Member) -> None:
     node.wait(240)
 
 
+def reboot_slowly(node: Member) -> None:
+    """Reboot, and stop just before the first verdict."""
+    node.verifies = False
+    node.restart()
+    node.wait(5)
+    node.verifies = True
+
+
 def run(line: str, code: int = 0) -> Step:
     """Return a step that runs a command, which must end with this exit code."""
 
@@ -91,6 +99,7 @@ def offer(node: Member) -> None:
 def hear_of_failure(node: Member, version: str = "systemd@2") -> None:
     failure = {"is": "next", "at": node.host.timestamp(), "parts": ["failure of packages"]}
     node.server.change_board({"node.c": json.dumps({**failure, "suspects": [version]})})
+    node.poll()
 
 
 def pause(node: Member) -> None:
@@ -146,7 +155,7 @@ STATES: Final = {
     "packages-after-loss": State((*_LOSE, install), "worse no-failure"),
     "loss-with-packages": State((get("no rule"), install), "worse no-cordoned"),
     "unseen-loss": State((install, let_days_pass, get("no rule")), "sound"),
-    "loss-since-boot": State((install, get("no rule"), reboot), "worse no-cordoned"),
+    "loss-since-boot": State((install, get("no rule"), reboot), "worse"),
     "accepted-loss": State((*_OLD_LOSS, run("accept --yes rule*")), "sound"),
     "repaired-loss": State((*_OLD_LOSS, repair, verify), "sound"),
     "unsure": State((install, get("unreadable"), verify), "unsure"),
@@ -160,7 +169,8 @@ STATES: Final = {
     "armed-with-old-loss": State((*_OLD_LOSS, install_kernel), "armed worse"),
     "held": State((install_kernel, run("hold --yes freeze")), "steady"),
     "reserved": State((install, install_kernel, run("may-reboot")), "armed"),
-    "in-trial": State((install, install_kernel, get("unreadable"), *_TRY, repair), "trial"),
+    "in-trial": State((install, install_kernel, reboot_slowly), "trial unjudged"),
+    "in-bad-trial": State((install, install_bad_firmware, reboot_slowly), "trial unjudged"),
     "soaking": State((install, install_kernel, *_TRY), "steady soaking"),
     "soaking-with-loss": State((install, install_kernel, *_TRY, *_LOSE), "worse"),
     "condemned": State(_ROLL_BACK, "condemned"),
@@ -191,6 +201,7 @@ def upgrade(node: Member) -> None:
 
 def observe(node: Member) -> dict[str, Any]:
     """Return a node's cluster, and its own answer to whether it may reboot."""
+    node.poll()
     return {"may-reboot": node.trialboot("may-reboot --no-reserve"), **node.describe_cluster()}
 
 

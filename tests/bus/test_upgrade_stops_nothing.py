@@ -108,13 +108,13 @@ def ask(peer: Member, cluster: dict[str, Any]) -> dict[str, str]:
     refusals = {}
     for budget in ("1", "2"):  # a full budget would hide any other reason
         peer.server.change_board({"budget": budget})
+        peer.poll()
         for question in ("may-reboot --no-reserve", "may-upgrade"):
             code, screen = peer.trialboot(question)
             assert code in {0, 3}, screen
             if code:
                 refusals[f"the peer's {question} with a budget of {budget}"] = screen
         assert peer.trialboot("may-upgrade --done")[0] == 0
-        peer.wait(1)
     return refusals
 
 
