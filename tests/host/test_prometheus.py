@@ -35,7 +35,7 @@ from tests.unit.packaging.fleet import (
     returning,
 )
 from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
-from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
+from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 

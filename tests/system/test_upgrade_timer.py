@@ -76,8 +76,8 @@ def begin_wait(host: Installed, machine: Machine) -> None:
 def test_crash_starts_the_upgrade_only_if_the_node_has_heard_of_no_stop(
     host: Installed, booted: Machine
 ) -> None:
-    starts, crashes = ("exit 0", "exit 74"), ("exit 1", "exit 70", "exit 124")
-    for answer in ("exit 3", "kill -9 $$", "kill $$", "exit 130"):
+    starts, crashes = ("exit 0", "exit 74"), ("exit 1", "exit 70", "exit 127")
+    for answer in ("exit 3", "kill -9 $$", "kill $$", "exit 130", "exit 124"):
         assert run_service(host, booted, answer) == [WAITS, DONE], answer
         assert SERVICE not in booted.run(("systemctl", "--failed"))
     for answer in (*starts, *crashes):

@@ -36,7 +36,7 @@ from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.readers.boot_time_settings import find_systemd_drop_in_that_sets, read_networkd_conf
-from trialboot.records.upgrade_refusal_records import forget_skipped_upgrade
+from trialboot.records.skipped_upgrade_records import forget_skipped_upgrade
 from trialboot.writers import doctor_setting_files
 from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting, list_drop_in_paths
 

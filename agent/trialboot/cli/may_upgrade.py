@@ -21,13 +21,17 @@ from trialboot.cli.upgrade_question import (
 )
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import TrialbootError
-from trialboot.core.rollout.upgrade_refusals import find_remembered_stop
+from trialboot.core.rollout.upgrade_stops import find_remembered_stop
 from trialboot.features.fleet.upgrade_turns import takes_upgrade_turns
 from trialboot.host.file_locks import is_file_locked
 from trialboot.host.host import Host
 from trialboot.host.service_run import read_service_run
-from trialboot.records import upgrade_refusal_records as refusals
-from trialboot.records.package_result_records import REQUEST
+from trialboot.records.package_result_records import REQUEST, STOPS
+from trialboot.records.skipped_upgrade_records import (
+    forget_skipped_upgrade,
+    load_skipped_upgrade,
+    save_skipped_upgrade,
+)
 from trialboot.writers.doctor_setting_files import DoctorSetting, drop_in_exists
 
 WAITS: Final = 3
@@ -58,7 +62,7 @@ def may_upgrade_command(
         if answer.is_yes:
             _forget_wait(host)
         elif automatic:
-            refusals.save_skipped_upgrade(host, answer.why, taker)
+            save_skipped_upgrade(host, answer.why, taker)
             _request_poll_if_member(host)
     return 0 if answer.is_yes else WAITS
 
@@ -90,13 +94,17 @@ class _Asker:
             return self._ask()
         except _ERRORS as error:
             versions = self._plan.versions if self._plan else Unknown("no plan was made")
-            stop = find_remembered_stop(refusals.STOPS.load(self._host), versions)
+            stop = find_remembered_stop(STOPS.load(self._host), versions)
             why = f"the rollout board cannot be asked: {error}"
             if stop:
                 return Answer(f"{stop.why}, and {why}", is_stopped=stop.is_stopped)
             if self._last_no or (self._automatic and not isinstance(error, DaemonAwayError)):
                 return Answer(why)
             raise
+        except Exception as error:
+            if not self._last_no:
+                raise
+            return Answer(f"a fault in trialboot: {error!r}")
 
     def _ask(self) -> Answer:
         host = self._host
@@ -138,7 +146,8 @@ def _wait_for_lists(host: Host) -> None:
 
 def _forget_wait(host: Host) -> None:
     """Delete the records that say that an upgrade waits, and let the daemon publish that."""
-    if refusals.forget_skipped_upgrade(host) | host.exists(REQUEST):
+    was_skipped = forget_skipped_upgrade(host)
+    if was_skipped or host.exists(REQUEST):
         REQUEST.remove(host)
         _request_poll_if_member(host)
 
@@ -147,12 +156,12 @@ def _report_end_of_upgrade(host: Host) -> None:
     """Give an unused turn back. At the end of a service, also store whether it has upgraded."""
     run = read_service_run()
     if run.has_ended and run.has_run_main_command:
-        refusals.forget_skipped_upgrade(host)
+        forget_skipped_upgrade(host)
     elif run.has_ended and takes_upgrade_turns(host):
-        skipped = refusals.load_skipped_upgrade(host)
+        skipped = load_skipped_upgrade(host)
         if skipped is None or skipped.taker != run.id:
             why = "its service was stopped, or its question was interrupted"
-            refusals.save_skipped_upgrade(host, why, run.id)
+            save_skipped_upgrade(host, why, run.id)
             print_message_to_stderr(f"the upgrade was skipped: {why}")
     try:
         give_turn_back(host, run.id)

@@ -14,10 +14,9 @@ from trialboot.cli.terminal import (
 from trialboot.core.daemon_paths import STATE_FILE
 from trialboot.core.errors import HostError
 from trialboot.host.host import Host
-from trialboot.records.upgrade_refusal_records import load_skipped_upgrade
+from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.report import daemon_down, state_file
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, StatusWithAdvice
-from trialboot.report.board_answer_json import skipped_upgrade_to_json
 from trialboot.report.common_screen_rows import boot_set_if_last_trial_failed
 from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.monitoring_summary import (
@@ -27,6 +26,7 @@ from trialboot.report.monitoring_summary import (
 )
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.screen_layout import Block, SuggestedCommand
+from trialboot.report.skipped_upgrade_json import skipped_upgrade_to_json
 from trialboot.report.state_json_types import NextBootJson, StateJson
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.verification_progress import read_verification_progress

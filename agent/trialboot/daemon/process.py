@@ -49,7 +49,7 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failures
-from trialboot.records.upgrade_refusal_records import load_skipped_upgrade
+from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.report.accepted_losses_json import losses_to_json
 from trialboot.report.state_json import StateFileInputs
 

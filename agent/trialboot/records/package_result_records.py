@@ -1,11 +1,11 @@
-"""Stores what package runs have done to this node, and its turn for an upgrade.
+"""Stores what package runs have done to this node, its turn for an upgrade, and what stops one.
 
 Each record has one writer, which its description names.
 """
 
 from typing import Final
 
-from trialboot.core.daemon_paths import RUN, STATE
+from trialboot.core.daemon_paths import RUN, STATE, UPGRADE_STOPS
 from trialboot.core.rollout.package_results import (
     PackageFacts,
     PackageResults,
@@ -13,6 +13,7 @@ from trialboot.core.rollout.package_results import (
     UpgradeTurn,
     find_open_turn,
 )
+from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.state import Trial
 from trialboot.host.host import Host
@@ -21,6 +22,8 @@ from trialboot.host.records import Record
 RESULTS: Final = Record(f"{STATE}/package-results.json", PackageResults)
 """The daemon's."""
 TURN: Final = Record(f"{STATE}/upgrade-turn.json", UpgradeTurn)
+"""The fleet worker's."""
+STOPS: Final = Record(UPGRADE_STOPS, UpgradeStops)
 """The fleet worker's."""
 REQUEST: Final = Record(f"{STATE}/upgrade-request.json", UpgradeRequest)
 """That of `may-upgrade`."""
@@ -42,3 +45,11 @@ def load_package_facts(host: Host, trial: Trial) -> PackageFacts:
         turn=open_turn,
         request=request if isinstance(request, UpgradeRequest) else None,
     )
+
+
+def save_upgrade_stops(host: Host, stops: UpgradeStops | None) -> None:
+    """Store what stops upgrades now, if that has changed. Raises `StoreError`."""
+    if stops is None:
+        STOPS.remove(host)
+    elif stops != STOPS.load(host):
+        STOPS.save(host, stops)

@@ -5,10 +5,9 @@ from typing import Final
 
 from trialboot.core.rollout.board import LastBoardAnswer, Permission, is_soak_confirmation_overdue
 from trialboot.core.rollout.board_entries import Entry, Soaking
-from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
-from trialboot.report.state_json_types import BoardEntryJson, FleetJson, SkippedUpgradeJson
+from trialboot.report.state_json_types import BoardEntryJson, FleetJson
 
 MAX_ENTRIES: Final = 20
 """How many board entries the state file lists, the worst first. A fleet may have thousands."""
@@ -69,11 +68,6 @@ def fleet_answer_to_json(
         "soak_trouble": asked.soak_trouble,
         "spacing": asked.spacing,
     }
-
-
-def skipped_upgrade_to_json(skipped: SkippedUpgrade | None) -> SkippedUpgradeJson | None:
-    """Return when and why the last automatic upgrade was skipped."""
-    return {"at": skipped.at, "why": skipped.why} if skipped else None
 
 
 def _board_entry_sort_key(entry: Entry) -> tuple[int, bool, str]:

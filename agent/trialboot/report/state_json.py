@@ -25,7 +25,7 @@ from trialboot.core.rollout.may_reboot import (
     list_reboot_holds,
 )
 from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot, find_hold
-from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
+from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -64,7 +64,7 @@ from trialboot.core.update.next_boot_change import Change
 from trialboot.core.verdict import CheckAnswer, Verdict, had_nothing_to_check
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.blocked_drain_json import blocked_drain_to_json
-from trialboot.report.board_answer_json import fleet_answer_to_json, skipped_upgrade_to_json
+from trialboot.report.board_answer_json import fleet_answer_to_json
 from trialboot.report.changed_packages_json import changed_packages_to_json
 from trialboot.report.failure_json import failure_to_json
 from trialboot.report.probation_and_crashes_json import (
@@ -72,6 +72,7 @@ from trialboot.report.probation_and_crashes_json import (
     probation_to_json,
     rolls_back_after_reset_in_soak,
 )
+from trialboot.report.skipped_upgrade_json import skipped_upgrade_to_json
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
 from trialboot.report.state_json_types import (
     BootSetJson,

@@ -18,7 +18,7 @@ from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_an
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.package_results import UpgradeTurn
-from trialboot.core.rollout.upgrade_refusals import UpgradeStops
+from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
@@ -83,9 +83,8 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
-from trialboot.records.package_result_records import TURN
+from trialboot.records.package_result_records import TURN, save_upgrade_stops
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.records.upgrade_refusal_records import save_upgrade_stops
 from trialboot.verification.remember_pods import load_known_workloads
 from trialboot.workers import service
 from trialboot.writers import reboot_required_file

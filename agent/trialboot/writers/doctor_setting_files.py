@@ -42,8 +42,8 @@ _TAKES_TURNS: Final = "/etc/systemd/system/{}.service.d/50-trialboot-take-turns.
 _ASK_BEFORE_UPGRADE: Final = f"""\
 [Service]
 # A yes (0) starts the upgrade, and so does a dead daemon while nothing stands against it (74).
-# A no (3) and a signal skip it. If trialboot is missing, crashes or hangs, the upgrade runs,
-# unless this node has heard of a pause or of a stopped version.
+# A no (3), the timeout (124) and a signal skip it. If trialboot is missing or crashes, the
+# upgrade runs, unless this node has heard of a pause or of a stopped version.
 # A wait during the boot would keep the system «starting», so then there is only one question.
 # Newer versions of apt fail their service if one of its commands takes 12 hours.
 # With KillMode=process, a stop signals only the shell. Any status but 0 would then fail the unit.
@@ -54,7 +54,7 @@ ExecCondition=/bin/sh -c '\\
     trap quit HUP INT TERM; \\
     wait $$!; code=$$?; \\
     case $$code in 0 | 74) exit 0 ;; 3) exit 1 ;; esac; \\
-    [ $$code -lt 128 ] && [ ! -e {UPGRADE_STOPS} ] && exit 0; \\
+    [ $$code != 124 ] && [ $$code -lt 128 ] && [ ! -e {UPGRADE_STOPS} ] && exit 0; \\
     echo "no: trialboot may-upgrade has ended with status $$code"; exit 1'
 ExecStopPost=-timeout 60 trialboot may-upgrade --done
 """

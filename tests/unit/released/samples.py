@@ -34,7 +34,7 @@ from trialboot.core.rollout.board_entries import (
     RehearsalFailed,
     Stalled,
 )
-from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
+from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import KnownGoodComparison, Phase, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds, KernelCrashCount

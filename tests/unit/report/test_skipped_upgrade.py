@@ -4,9 +4,9 @@ import pytest
 
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import PROVEN, state, trial, unchanged
-from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade
+from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import Phase
-from trialboot.records.upgrade_refusal_records import save_skipped_upgrade
+from trialboot.records.skipped_upgrade_records import save_skipped_upgrade
 from trialboot.report.metrics import render_metrics_page
 
 SKIPPED = SkippedUpgrade(at="2026-01-01T06:30:00Z", why="the rollout is paused", taker="")

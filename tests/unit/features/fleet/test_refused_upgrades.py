@@ -20,8 +20,8 @@ from trialboot.core.rollout.package_results import UpgradeTurn
 from trialboot.features.fleet.rules.board_format import serialize_entry
 from trialboot.host.records import backup_copy_path
 from trialboot.records.fleet_records import LAST_ANSWER
-from trialboot.records.package_result_records import DONE, REQUEST, TURN
-from trialboot.records.upgrade_refusal_records import STOPS, load_skipped_upgrade
+from trialboot.records.package_result_records import DONE, REQUEST, STOPS, TURN
+from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.workers import fleet as poll_worker
 from trialboot.writers.doctor_setting_files import DoctorSetting, write_drop_in
 
@@ -98,12 +98,24 @@ def test_dead_daemon_lets_an_upgrade_run_that_lacks_the_stopped_version(node):
     assert (node.ask(*NIGHT), load_skipped_upgrade(node.host)) == (HostError.exit_code, None)
 
 
-def test_daemon_that_dies_during_a_wait_for_the_budget_skips_that_night(node):
+def meet_bug(node):
+    node.plan = ValueError("a bug")
+    write(node.host.root, LIST, "newer")
+
+
+def test_bug_before_any_answer_is_left_to_the_drop_in(node):
+    meet_bug(node)
+    with pytest.raises(ValueError, match="a bug"):
+        node.ask(*NIGHT)
+
+
+@pytest.mark.parametrize(("accident", "why"), [(kill_daemon, "be asked"), (meet_bug, "a bug")])
+def test_accident_during_a_wait_for_the_budget_skips_that_night(node, accident, why):
     turn = Upgrading(node="b", at=node.host.timestamp(), candidate=UPGRADE)
     node.server.add_node("b")
     node.server.change_board({"budget": "1", "node.b": serialize_entry(turn)})
-    node.meanwhile(10, lambda: kill_daemon(node))
-    assert (node.ask(*NIGHT), "cannot be asked" in node.out) == (3, True)
+    node.meanwhile(10, lambda: accident(node))
+    assert (node.ask(*NIGHT), why in node.out) == (3, True)
 
 
 @pytest.mark.parametrize("accident", ERRORS)

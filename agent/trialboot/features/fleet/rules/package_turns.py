@@ -23,7 +23,7 @@ from trialboot.core.rollout.package_results import (
     may_try_again,
     replaces_suspect,
 )
-from trialboot.core.rollout.upgrade_refusals import UpgradeStops
+from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts

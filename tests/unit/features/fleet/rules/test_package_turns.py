@@ -34,7 +34,7 @@ from trialboot.core.rollout.package_results import (
     UpgradeRequest,
     UpgradeTurn,
 )
-from trialboot.core.rollout.upgrade_refusals import UpgradeStops
+from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Check, CheckAnswer

@@ -9,12 +9,8 @@ from trialboot.core.rollout.package_results import (
     UpgradeTurn,
     find_turn_to_give_back,
 )
-from trialboot.core.rollout.upgrade_refusals import (
-    SkippedUpgrade,
-    UpgradeStops,
-    find_remembered_stop,
-    is_skip_recent,
-)
+from trialboot.core.rollout.upgrade_stops import UpgradeStops, find_remembered_stop
+from trialboot.core.skipped_upgrade import SkippedUpgrade, is_skip_recent
 from trialboot.core.timestamp import NEVER, add_seconds
 
 AT, LATER = "2026-01-01T00:00:00Z", "2026-01-01T00:09:00Z"

@@ -1,30 +1,20 @@
-"""Stores what has stopped upgrades, and the automatic upgrade that was skipped last."""
+"""Stores the automatic upgrade that was skipped last."""
 
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core.daemon_paths import RUN, STATE, UPGRADE_STOPS
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.rollout.upgrade_refusals import SkippedUpgrade, UpgradeStops, is_skip_recent
 from trialboot.core.secret_masking import mask_secrets
+from trialboot.core.skipped_upgrade import SkippedUpgrade, is_skip_recent
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
-STOPS: Final = Record(UPGRADE_STOPS, UpgradeStops)
-"""The fleet worker's."""
 _SKIPPED: Final = (
     Record(f"{RUN}/upgrade-skipped.json", SkippedUpgrade, mode=0o644),
     Record(f"{STATE}/upgrade-skipped.json", SkippedUpgrade),
 )
 """Those of `may-upgrade`. The first can be written on a full disk, the second outlasts a boot."""
-
-
-def save_upgrade_stops(host: Host, stops: UpgradeStops | None) -> None:
-    """Store what stops upgrades now, if that has changed. Raises `StoreError`."""
-    if stops is None:
-        STOPS.remove(host)
-    elif stops != STOPS.load(host):
-        STOPS.save(host, stops)
 
 
 def load_skipped_upgrade(host: Host) -> SkippedUpgrade | None:

@@ -1,15 +1,10 @@
-"""Defines what a node remembers of refused upgrades, so that no error turns a no into a yes."""
+"""Defines what a node remembers of stopped upgrades, so that no error turns a no into a yes."""
 
 from dataclasses import dataclass
-from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import PackageWait
 from trialboot.core.rollout.package_results import get_source
-from trialboot.core.timestamp import Timestamp, seconds_between
-
-SKIP_IS_SHOWN: Final = 8 * 86400.0
-"""Seconds after which the timer of a skipped upgrade counts as switched off. Some run weekly."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -20,16 +15,6 @@ class UpgradeStops:
     """Why no node may upgrade; or empty."""
     versions: tuple[str, ...] = ()
     """The stopped versions."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SkippedUpgrade:
-    """The last automatic upgrade, which did not run."""
-
-    at: Timestamp
-    why: str
-    taker: str
-    """As in `UpgradeRequest`."""
 
 
 def find_remembered_stop(
@@ -44,8 +29,3 @@ def find_remembered_stop(
         if isinstance(plan, Unknown) or version in plan:
             return PackageWait(f"{version} has failed", get_source(version), is_stopped=True)
     return PackageWait(stops.pause, "") if stops.pause else None
-
-
-def is_skip_recent(skipped: SkippedUpgrade, now: Timestamp) -> bool:
-    """Return whether a skipped upgrade is still reported."""
-    return abs(seconds_between(skipped.at, now)) < SKIP_IS_SHOWN
