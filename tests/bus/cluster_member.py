@@ -54,6 +54,8 @@ class Member(SimulatedNode):
     """The versions that an upgrade would install."""
     verifies: bool = True
     """False while each verification is stopped before its verdict."""
+    sets_date: bool = True
+    """Whether the server's time follows this node's."""
 
     def wait(self, seconds: float, step: float = 60) -> None:
         """Let time pass in steps, and the daemon finish its work after each."""
@@ -94,7 +96,8 @@ class Member(SimulatedNode):
         """Copy the node and its cluster, as they are now, into a new folder."""
         folder.mkdir()
         _copy(self.root, folder / "root")
-        saved = {"node": {key: getattr(self, key) for key in _SAVED}, **self.describe_cluster()}
+        own = {key: getattr(self, key) for key in _SAVED}
+        saved = {"node": own, "kernel": self.grub.top, **self.describe_cluster()}
         (folder / "saved.json").write_text(json.dumps(saved))
 
     def describe_cluster(self) -> dict[str, Any]:
@@ -121,10 +124,8 @@ class Member(SimulatedNode):
 
     def _sleep(self, seconds: float) -> None:
         super()._sleep(seconds)
-        self.set_date_of_server()
-
-    def set_date_of_server(self) -> None:
-        self.server.date = format_datetime(self.host.now(), usegmt=True)
+        if self.sets_date:
+            self.server.date = format_datetime(self.host.now(), usegmt=True)
 
     def _run(self, argv: Sequence[str], **options: object) -> str:
         if any("apt_simulation" in word for word in argv):
@@ -209,6 +210,7 @@ def member(name: str = "a", *, saved: Path | None = None, mode: str = "armed") -
         if saved:
             found = json.loads((saved / "saved.json").read_text())
             vars(made).update(found["node"])
+            made.grub.top = found["kernel"]
             restore_cluster(server, found)
         else:
             _install(made, mode)

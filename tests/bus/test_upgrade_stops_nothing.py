@@ -32,6 +32,7 @@ from tests.bus.states_before_upgrade import (
 from tests.vm.released import RELEASES
 from trialboot.core.rollout.board_entries import Proven
 from trialboot.features.fleet.rules.board_format import parse_board
+from trialboot.features.fleet.rules.package_turns import ASKER_WAITS
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 
@@ -103,6 +104,7 @@ def peer() -> Iterator[Member]:
 
 def ask(peer: Member, cluster: dict[str, Any]) -> dict[str, str]:
     """Return what a peer may not do in a cluster, with the reasons."""
+    peer.sets_date = False
     own = peer.server.nodes[peer.name]
     restore_cluster(peer.server, {**cluster, "nodes": {**cluster["nodes"], peer.name: own}})
     refusals = {}
@@ -115,6 +117,8 @@ def ask(peer: Member, cluster: dict[str, Any]) -> dict[str, str]:
             if code:
                 refusals[f"the peer's {question} with a budget of {budget}"] = screen
         assert peer.trialboot("may-upgrade --done")[0] == 0
+        if code:  # or the next poll might give that request a turn
+            peer.wait(ASKER_WAITS, step=ASKER_WAITS)
     return refusals
 
 
@@ -155,7 +159,7 @@ def test_upgrade_adds_no_cordon_failure_or_hold(
         for other in (moment, "before") if moment == "at once" else (moment,):
             anyway = list_obstacles(peer, control[other]) if added else {}
             added = {key: why for key, why in added.items() if key not in anyway}
-        assert added == {}, moment
+        assert added == {}, f"{moment}, with the board {cluster['board']['data']}"
 
 
 def test_packages_that_0_8_0_has_recorded_wait_for_a_failure_of_their_source(live: Live) -> None:
