@@ -71,7 +71,7 @@ def read_state_with_rate_limited_board_poll(
 
 
 def note_reboot_question(host: Host, state: StateJson) -> None:
-    """Have the next poll read Longhorn, if that may change whether this node may reboot."""
+    """Request that the next poll reads Longhorn, if that may decide about a reboot."""
     answer = state["may_reboot"]
     if answer["answer"] or "storage" in answer["holds"]:
         with suppress(StoreError):

@@ -19,7 +19,7 @@ def _configure_as_dnf_automatic(base: Any) -> Callable[[], object]:
 
 
 def _resolve(base: Any, *, automatic: bool) -> None:
-    """Take the steps of dnf-automatic up to the download. Only a transaction takes rpm's lock."""
+    """Run the steps of dnf-automatic up to the download. Only a transaction takes rpm's lock."""
     cli = import_module("dnf.cli").Cli(base)
     cli._read_conf_file()  # noqa: SLF001  as dnf-automatic does
     cli.demands.resolving = True  # or the plugin for version locks does nothing

@@ -172,7 +172,7 @@ def _ask_dnf4(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
 
 
 def _ask_dnf5(host: Host, *, automatic: bool) -> set[tuple[str, str]] | Unknown:
-    """Let dnf 5 resolve, and decline. «dnf5 automatic» would send mail and lock out others."""
+    """Return the plan that dnf 5 offers. «dnf5 automatic» would send mail and lock out others."""
     settings = _read_dnf_automatic(host) if automatic else None
     # A repository that does not answer now may be back for the upgrade itself.
     options = (*(settings.overrides if settings else ()), "*.skip_if_unavailable=0")

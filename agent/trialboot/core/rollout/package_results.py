@@ -287,7 +287,7 @@ def _clear_suspects(
 
 
 def _with_losses_from_older_release(results: PackageResults, verdict: Verdict) -> PackageResults:
-    """Take the losses of the first verdict for old ones, because nobody knows when they began."""
+    """Count the losses of the first verdict as old ones, because nobody knows when they began."""
     if not results.are_old_losses_unknown:
         return results
     return replace(

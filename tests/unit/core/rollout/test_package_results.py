@@ -224,7 +224,7 @@ def test_retry_with_a_clock_that_is_ahead_withdraws_nothing_that_comes_later():
 
 
 @pytest.mark.parametrize(("seconds", "failures"), [(-30, [(BOTH, "open")]), (0, [])])
-def test_dates_tell_what_the_last_retry_under_0_9_0_has_withdrawn(seconds, failures):
+def test_dates_decide_what_the_last_retry_under_0_9_0_has_withdrawn(seconds, failures):
     node = upgraded(has_turn=True)
     node.judge(NO_ROUTES)
     trial = replace(STEADY, forgiven_at=add_seconds(node.now, seconds))

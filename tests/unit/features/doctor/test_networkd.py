@@ -99,7 +99,7 @@ def test_masked_or_overridden_file_does_not_count(tmp_path: Path, text: str) -> 
     assert Screen().main(booted(tmp_path), *SET) == 0
 
 
-def test_endangered_host_that_has_the_setting_is_told_the_way_out(tmp_path: Path) -> None:
+def test_endangered_host_that_has_the_setting_gets_a_warning(tmp_path: Path) -> None:
     write(tmp_path, NETPLAN, GATEWAY + PEER)
     host, screen = booted(tmp_path), Screen()
     write_drop_in(host, DoctorSetting.NETWORKD)
