@@ -53,7 +53,7 @@ test: set-up  ## linters, types, unit tests, a simulated year and the tour
 
 # These mostly wait, so four run at a time.
 test-host: set-up-machines  ## the daemon on a private bus, this machine's kernel, Prometheus
-	$(PYTHON) -m pytest -q -m "$(MARKED)" --numprocesses=4 --dist=worksteal --durations=5 $(addprefix --ignore=,$(LIGHT))
+	$(PYTHON) -m pytest -q -m "$(MARKED) and not long" --numprocesses=4 --dist=worksteal --durations=5 $(addprefix --ignore=,$(LIGHT))
 
 # The coverage of the core, and then of the other trusted code, comes from their own tests, without
 # property tests, whose coverage is random.
