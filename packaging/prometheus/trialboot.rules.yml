@@ -639,7 +639,7 @@ groups:
           description: >-
             For six hours a volume has lacked a replica, or reading the volumes has failed, and
             {{ $value }} nodes wait. 'trialboot may-reboot --no-reserve' on such a node names the
-            volume and the node that lacks the replica, or the error.
+            volume and the node that lacks the replica, or says what fails.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootwaitsforstorage
 
       # Nodes at rest read the board once a day. One that has seen a budget ends the alert.
