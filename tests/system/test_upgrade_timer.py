@@ -82,6 +82,8 @@ def test_crash_starts_the_upgrade_only_if_the_node_has_heard_of_no_stop(
         assert SERVICE not in booted.run(("systemctl", "--failed"))
     for answer in (*starts, *crashes):
         assert run_service(host, booted, answer) == [WAITS, "upgrade", DONE], answer
+    # This host has no board, so a poll would delete the record.
+    booted.run(("systemctl", "stop", "trialbootd.service", "trialboot-fleet.service"))
     host.write(UPGRADE_STOPS, "")
     for answer in (*starts, *crashes):
         assert ("upgrade" in run_service(host, booted, answer)) is (answer in starts), answer
