@@ -148,8 +148,10 @@ def _poll_board(host: Host, config: Config) -> None:
         if seen or isinstance(error, ClusterAwayError):
             raise
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
-    _store_fleet_answer(host, result.asked)
-    save_upgrade_stops(host, result.stops if may_be_armed(host) else None)
+    try:  # first, because `may-upgrade` reads them as soon as it has the answer
+        save_upgrade_stops(host, result.stops if may_be_armed(host) else None)
+    finally:
+        _store_fleet_answer(host, result.asked)
     LOOKED.save(host, result.looked)
     save_fleet_firmware_failures(host, result.firmware)
     _update_fleet_membership_record(

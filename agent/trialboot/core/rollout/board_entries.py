@@ -37,7 +37,7 @@ class StoredEntry:
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
         | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
-        | {"blamed_before", "suspects"}
+        | {"blamed_before", "suspects", "complete"}
     )
 
     node: str
@@ -72,6 +72,7 @@ class StoredEntry:
     broken: tuple[str, ...] = ()
     serves: bool = False
     suspects: tuple[str, ...] = ()
+    complete: bool = False
     earlier: tuple[Entry, ...] = ()
 
 
@@ -332,6 +333,8 @@ class PackageReport(Entry):
 
     suspects: tuple[str, ...] = ()
     """Versions of source packages, as `NAME@VERSION`."""
+    complete: bool = False
+    """No version is missing from that list. 0.9.0 does not say that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,5 +1,6 @@
 """Defines what a node remembers of stopped upgrades, so that no error turns a no into a yes."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from trialboot.core.basic_host_facts import Unknown
@@ -15,6 +16,14 @@ class UpgradeStops:
     """Why no node may upgrade; or empty."""
     versions: tuple[str, ...] = ()
     """The stopped versions."""
+    incomplete: tuple[str, ...] = ()
+    """Those of them whose failure has more suspects than the board names."""
+
+
+def select_versions_to_leave_out(stops: UpgradeStops, plan: Iterable[str]) -> tuple[str, ...]:
+    """Return a plan's stopped versions; none if the rest may still have an unnamed suspect."""
+    stopped = tuple(version for version in plan if version in stops.versions)
+    return stopped if set(stopped).isdisjoint(stops.incomplete) else ()
 
 
 def find_remembered_stop(

@@ -32,6 +32,7 @@ def build_package_reports(node: str, facts: PackageFacts, trial: Trial) -> Itera
                 candidate=PACKAGES,
                 why=shorten_text(failure.why, _LONGEST_WHY),
                 suspects=_fit(failure.suspects),
+                complete=len(_fit(failure.suspects)) == len(failure.suspects),
                 doubts=int(failure.in_doubt),
                 unwell=bool(failure.losses),
             )

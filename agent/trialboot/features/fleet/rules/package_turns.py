@@ -124,7 +124,8 @@ def find_upgrade_stops(board: Board) -> UpgradeStops | None:
     """Return the pause and the stopped versions of a board; None if it has neither."""
     found = find_failures_by_version(board, _list_suspects(board))
     stopped = tuple(version for version, failures in found.items() if is_version_stopped(failures))
-    stops = UpgradeStops(pause=_why_paused(board), versions=stopped)
+    incomplete = tuple(x for x in stopped if not all(each.complete for each in found[x]))
+    stops = UpgradeStops(pause=_why_paused(board), versions=stopped, incomplete=incomplete)
     return None if stops == UpgradeStops() or board.rules.gate is Gate.OPEN else stops
 
 
