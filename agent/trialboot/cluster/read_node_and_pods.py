@@ -162,12 +162,16 @@ def parse_node(node: Body, boot: str) -> ClusterView:
     ready = _find_condition(status, "Ready")
     unready = _to_short_line(ready.get("message") or ready.get("reason") or "no reason is given")
     unready = "" if ready.get("status") == "True" else unready
-    if dict_or_empty(status.get("nodeInfo")).get("bootID") != boot:
+    info = dict_or_empty(status.get("nodeInfo"))
+    if info.get("bootID") != boot:
         return ClusterView(is_of_this_boot=False, unready=unready)
     resources = tuple(sorted(_parse_extended_resources(dict_or_empty(status.get("allocatable")))))
-    is_cordoned = dict_or_empty(node.get("spec")).get("unschedulable") is True
     return ClusterView(
-        is_of_this_boot=True, unready=unready, is_cordoned=is_cordoned, resources=resources
+        is_of_this_boot=True,
+        unready=unready,
+        is_cordoned=dict_or_empty(node.get("spec")).get("unschedulable") is True,
+        hides_sandboxes=str(info.get("containerRuntimeVersion")).startswith("cri-o"),
+        resources=resources,
     )
 
 
@@ -247,6 +251,7 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
     containers = list(_parse_containers(spec, status))
     exits = [end for one, end in containers if end and one.is_lasting]
     loops = (end.at for end in exits if end.after_seconds < _SHORT_RUN and end.restarts > 1)
+    states = dicts_or_empty(status.get("containerStatuses"))
     return NodePod(
         uid=_to_short_line(static or metadata.get("uid")),
         name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
@@ -260,13 +265,12 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         application=_pod_owner_name(metadata),
         has_volumes=any(_STORAGE.intersection(one) for one in dicts_or_empty(spec.get("volumes"))),
         bound_at=parse_rfc3339_time(str(status.get("startTime"))),
+        started_at=max(map(_find_start_of_running_container, states), default=NEVER),
+        awaits_mounts=bool(spec.get("volumes")),
         release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
         restarted_at=max(loops, default=NEVER),
         crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
-        ran_until=max(
-            map(_find_end_of_proper_run, dicts_or_empty(status.get("containerStatuses"))),
-            default=NEVER,
-        ),
+        ran_until=max(map(_find_end_of_proper_run, states), default=NEVER),
         is_dns=labels.get("k8s-app") == "kube-dns",
     )
 
@@ -328,6 +332,11 @@ def _parse_last_run(status: Body) -> tuple[Body, Timestamp, float]:
     if not at or ended.get("reason") in ("Unknown", "ContainerStatusUnknown"):
         return {}, NEVER, 0.0
     return ended, at, seconds_between(began, at) if began > _EPOCH else 0.0
+
+
+def _find_start_of_running_container(status: Body) -> Timestamp:
+    running = dict_or_empty(dict_or_empty(status.get("state")).get("running"))
+    return parse_rfc3339_time(str(running.get("startedAt")))
 
 
 def _find_end_of_proper_run(status: Body) -> Timestamp:

@@ -40,6 +40,7 @@ from trialboot.core.checks.network.running_agents import (
     check_units_running,
     find_refusals_of_missing_programs,
 )
+from trialboot.core.checks.package_run_losses import RunTimes
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.checks.verdict_from_samples import (
     STANDING,
@@ -94,7 +95,7 @@ class BootExpectations:
 
     STORED_AS: ClassVar[str] = "Baseline"
     STORED_KEYS: ClassVar[dict[str, str]] = {"baseline": "contract"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"follows_package_run"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"follows_package_run", "package_runs"})
 
     baseline: Baseline | Unknown | None
     """Unknown if it is lost, and then no boot is sound. None if nothing was learned yet."""
@@ -121,6 +122,8 @@ class BootExpectations:
     """How long the last sound trial needed for its verdict."""
     follows_package_run: bool = False
     """Packages have changed since the baseline was learned, so every loss counts."""
+    package_runs: RunTimes = ()
+    """Those of this boot."""
 
     @property
     def known_baseline(self) -> Baseline | None:
@@ -222,6 +225,7 @@ class SampleJudge:
             on_trial=expectations.on_trial,
             passed=expectations.passed,
             follows_package_run=expectations.follows_package_run,
+            package_runs=expectations.package_runs,
         )
         learned = tuple(
             mark_items_as_not_tested(check, expectations.old_faults) for check in learned

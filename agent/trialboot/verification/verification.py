@@ -17,6 +17,7 @@ from trialboot.core.checks.network.crash_loops import (
     with_termination_messages,
 )
 from trialboot.core.checks.network.running_agents import is_unit_unhealthy
+from trialboot.core.checks.package_run_losses import list_times_of_package_runs
 from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.cni_profiles import REFUSAL
@@ -34,6 +35,7 @@ from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.links_and_routes import trigger_gateway_mac_resolution
 from trialboot.records import duration_and_counter_records, node_object_records, trial_records
 from trialboot.records.earlier_verification_records import SETTLED
+from trialboot.records.package_records import JOURNAL
 from trialboot.verification.api_server_poll import ClusterPoller
 from trialboot.verification.baseline_amendments import read_baseline_amendments
 from trialboot.verification.baseline_store import (
@@ -107,6 +109,9 @@ def read_boot_expectations(host: Host, config: Config) -> BootExpectations:
         else frozenset(),
         usual_seconds=settled if isinstance(settled, float) else 0.0,
         follows_package_run=does_baseline_precede_package_run(host, baseline),
+        package_runs=list_times_of_package_runs(
+            empty_if_unknown(JOURNAL.load(host) or ()), host.boot_id()
+        ),
     )
 
 

@@ -322,6 +322,25 @@ def test_run_of_five_minutes_is_a_proper_one(began: str, is_proper: bool) -> Non
     assert bool(found.ran_until) is is_proper
 
 
+def test_only_a_running_container_gives_a_pod_its_start() -> None:
+    early, late = "2026-01-01T11:00:00Z", "2026-01-01T12:00:00Z"
+    states = [{"running": {"startedAt": early}}, {"terminated": {"startedAt": late}}, {}]
+    found = parsed(pod(containerStatuses=[{"name": "c", "state": one} for one in states]))
+    assert found.started_at == early
+
+
+def test_pod_with_any_volume_may_wait_for_it() -> None:
+    volumes = [{"name": "v", "secret": {"secretName": "s"}}]
+    found = [parsed(pod({}, {"volumes": each})).awaits_mounts for each in (volumes, [])]
+    assert found == [True, False]
+
+
+@pytest.mark.parametrize("runtime", ["cri-o://1.31.0", "containerd://2.1.9"])
+def test_only_sandboxes_of_cri_o_have_no_process(runtime: str) -> None:
+    node = {"status": {"nodeInfo": {"bootID": BOOT, "containerRuntimeVersion": runtime}}}
+    assert parse_node(node, BOOT).hides_sandboxes is runtime.startswith("cri-o")
+
+
 def test_revision_of_a_daemonset_is_the_same_in_each_release() -> None:
     found = parsed(pod({**DAEMON, "labels": {"controller-revision-hash": "a"}}))
     assert found.revision == sha256(b"('a', ['etcd:3'])").hexdigest()[:16]

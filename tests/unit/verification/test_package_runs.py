@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.checks.cluster_views import view
+from tests.unit.core.checks.cluster_views import pod, pulling, view
 from tests.unit.core.checks.nodes import agent, cni
 from tests.unit.core.checks.samples import route
 from tests.unit.core.trial.samples import GOOD
@@ -22,7 +22,7 @@ NO_GPU = Moment(STATIC)
 NO_ROUTE = Moment(replace(K3S, cluster=WITH_GPU.node.cluster))
 
 
-def run_packages(node):
+def run_packages(node, after=()):
     node.host = replace(node.host, now=node.clock.now)
     run = Transaction(
         key="1",
@@ -33,7 +33,7 @@ def run_packages(node):
         state=PackageRunState.CLOSED,
         changes=Unknown("not read"),
     )
-    JOURNAL.save(node.host, (run,))
+    JOURNAL.save(node.host, (*after, run))
 
 
 def test_loss_counts_until_it_is_back(tmp_path):
@@ -125,3 +125,32 @@ def test_of_two_nodes_only_the_one_without_its_route_fails(tmp_path):
     assert does_work_fail(broken.verify(replace(silent, node=NO_PEERS)))
     assert broken.clock.seconds - began == 120
     assert peer.verify(silent).outcome == "sound"
+
+
+def with_new_pods(node, **state):
+    """Return the healthy node with pods of two applications that have just arrived."""
+    now = node.host.timestamp()
+    new = (replace(pulling(pod(x, "")), application=x, bound_at=now, **state) for x in "ab")
+    return Moment(replace(K3S, cluster=view(PROXY, APP, *new)))
+
+
+def test_first_pods_that_get_no_sandbox_hours_after_a_run_are_failed_work(tmp_path):
+    node = learned(tmp_path)
+    run_packages(node)
+    node.host.sleep(7200)
+    assert node.verify(Moment(K3S)).outcome == "sound"
+    stuck, began = with_new_pods(node, has_sandbox=False), node.clock.seconds
+    verdict = node.verify(stuck)
+    assert (does_work_fail(verdict), has_own_loss(verdict)) == (True, True)
+    assert node.clock.seconds - began == 120
+    assert replay_bundle(node.last_bundle()).reasons == verdict.reasons
+    node.host.sleep(86400)
+    run_packages(node, after=JOURNAL.load(node.host))
+    assert does_work_fail(node.verify(stuck)), "the next night's run excuses nothing"
+
+
+def test_burst_of_pods_whose_first_sandbox_takes_long_is_sound(tmp_path):
+    node = learned(tmp_path)
+    run_packages(node)
+    waiting, served = (with_new_pods(node, has_sandbox=x) for x in (False, True))
+    assert node.verify(lambda seconds: waiting if seconds < 110 else served).outcome == "sound"

@@ -324,7 +324,7 @@ def _has_exited(container: PodContainer) -> bool:
     return is_down and container.has_started and container.last_end == _EXITED
 
 
-def _has_run(pod: NodePod) -> bool:
+def has_run(pod: NodePod) -> bool:
     """Return whether the runtime has started a program of a pod in this boot."""
     return _has_running_container(pod) or any(map(_has_exited, pod.containers))
 
@@ -353,8 +353,8 @@ def _find_container_start_failures(
     items: Sequence[RunningPods], view: ClusterView
 ) -> Iterator[tuple[BaselineItem, str]]:
     """Yield a loss if pods that ran before are still here, and none in the pod network starts."""
-    pods = _list_pods_of_pod_network(view)
-    if any(map(_has_run, pods)):
+    pods = list_pods_of_pod_network(view)
+    if any(map(has_run, pods)):
         return
     for expected in items:
         known = [
@@ -366,36 +366,42 @@ def _find_container_start_failures(
             yield expected, f"{words}: {first.name}{describe_container_failure(first)}"
 
 
-def _list_pods_of_pod_network(view: ClusterView) -> list[NodePod]:
+def list_pods_of_pod_network(view: ClusterView) -> list[NodePod]:
+    """Return the pods that need the CNI, and are meant to run."""
     return [pod for pod in view.pods if not (pod.in_host_network or pod.is_shut_down)]
 
 
 def _does_node_stop_all_containers(view: ClusterView) -> bool:
     """Return whether no container of the pod network has run, and the node is to blame for one."""
-    pods = _list_pods_of_pod_network(view)
-    return not any(map(_has_run, pods)) and any(
-        _is_refused(pod)
-        or any(one.trouble == _NOT_CREATABLE for one in pod.containers)
-        or _lacks_sandbox(pod)
-        for pod in pods
+    pods = list_pods_of_pod_network(view)
+    return not any(map(has_run, pods)) and any(
+        is_stopped_by_runtime(pod) or lacks_sandbox(pod) for pod in pods
     )
 
 
-def _lacks_sandbox(pod: NodePod) -> bool:
+def is_stopped_by_runtime(pod: NodePod) -> bool:
+    """Return whether the runtime cannot create or start a container whose image has no fault."""
+    return _is_refused(pod) or any(
+        one.trouble == _NOT_CREATABLE and not _LACKS_PROGRAM.search(one.message)
+        for one in pod.containers
+    )
+
+
+def lacks_sandbox(pod: NodePod) -> bool:
     """Return whether a pod has got no sandbox, although it waits for nothing outside the node.
 
     It gets none until its volumes are mounted, and their server may be down.
     """
-    return not (_has_got_sandbox(pod) or pod.has_volumes or why_pod_blocked_externally(pod))
+    return not (has_got_sandbox(pod) or pod.has_volumes or why_pod_blocked_externally(pod))
 
 
 def is_first_sandbox_awaited(view: ClusterView) -> bool:
     """Return whether the pod network has pods, and none has got a sandbox in this boot."""
-    pods = _list_pods_of_pod_network(view)
-    return bool(pods) and not any(map(_has_got_sandbox, pods))
+    pods = list_pods_of_pod_network(view)
+    return bool(pods) and not any(map(has_got_sandbox, pods))
 
 
-def _has_got_sandbox(pod: NodePod) -> bool:
+def has_got_sandbox(pod: NodePod) -> bool:
     """Return whether a pod has a sandbox. That of CRI-O has no process, so a start counts too."""
     has_started = any(one.has_started and one.trouble not in NOT_CREATED for one in pod.containers)
     return pod.has_sandbox or has_started or _has_running_container(pod)
@@ -472,7 +478,7 @@ def _why_left_to_soak(pod: NodePod, view: ClusterView) -> str:
 
 
 def _has_run_in_pod_network(pod: NodePod) -> bool:
-    return _has_run(pod) and not pod.in_host_network and not _is_refused(pod)
+    return has_run(pod) and not pod.in_host_network and not _is_refused(pod)
 
 
 def _may_wait_for_others(pod: NodePod) -> bool:

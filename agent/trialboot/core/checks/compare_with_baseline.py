@@ -17,7 +17,9 @@ from trialboot.core.baseline.baseline import (
     BaselineAmendments,
     identify_running_cni,
     item_matches_any_pattern,
+    line_matches_any_pattern,
 )
+from trialboot.core.baseline.cluster_items import RunningPods
 from trialboot.core.baseline.network_items import (
     BaselineSysctl,
     NodeLink,
@@ -58,6 +60,8 @@ from trialboot.core.checks.network.ebpf_programs import (
 )
 from trialboot.core.checks.network.network_policy import check_network_policy
 from trialboot.core.checks.network.running_agents import check_cni_agents
+from trialboot.core.checks.new_pods import add_failure_of_new_pods
+from trialboot.core.checks.package_run_losses import RunTimes
 from trialboot.core.sample.network_facts import INET, INET6, Network, NodeSample, empty_if_unknown
 from trialboot.core.verdict import NOT_IN_BASELINE, NOT_TRIED, BrokenItemFinding, Check, make_check
 
@@ -77,6 +81,7 @@ def compare_with_baseline(
     on_trial: bool,
     passed: Collection[str] = (),
     follows_package_run: bool = False,
+    package_runs: RunTimes = (),
 ) -> tuple[tuple[Check, ...], tuple[BrokenItem, ...]]:
     """Compare a sample with the baseline.
 
@@ -108,7 +113,12 @@ def compare_with_baseline(
     policy = [check_network_policy(for_policy, seen.enforcers)] if case.baseline.policies else []
     checks = (*build_network_checks(case), agents, *policy)
     failures = update_failures_of_this_boot(failures, checks, case, seen.cni)
-    work = build_cluster_checks(case.baseline, seen.cluster, strict=strict, pinned=case.pinned)
+    node, pods, resources = build_cluster_checks(
+        case.baseline, seen.cluster, strict=strict, pinned=case.pinned
+    )
+    if not line_matches_any_pattern(RunningPods.SUBJECT, amendments.ignore):
+        pods = add_failure_of_new_pods(pods, baseline, seen.cluster, package_runs)
+    work = node, pods, resources
     host = build_host_checks(case.baseline, seen.host, strict=strict, pinned=case.pinned)
     if baseline.services:
         host += (check_services(baseline.services, seen.services),)

@@ -4,7 +4,7 @@ What goes missing then may be a package's doing, and not a person's. Only a soun
 the baseline, so such a loss counts until it is back or accepted.
 """
 
-from typing import Final
+from typing import Final, TypeAlias
 
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.packages.transaction import (
@@ -13,8 +13,10 @@ from trialboot.core.packages.transaction import (
     Transaction,
     count_changed_packages,
 )
-from trialboot.core.timestamp import seconds_between
+from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 
+RunTimes: TypeAlias = tuple[tuple[Timestamp, Timestamp], ...]
+"""When each of some package runs began and ended."""
 _AFTERMATH: Final = 300.0
 """Seconds after a run in which the services that it has restarted may still fail."""
 
@@ -24,9 +26,22 @@ def has_package_run_followed_baseline(journal: Journal, baseline: Baseline, boot
     return any(run.boot == boot and _may_have_acted_after(run, baseline) for run in journal)
 
 
+def list_times_of_package_runs(journal: Journal, boot: str) -> RunTimes:
+    """Return when the runs of this boot began and ended that may have changed a package."""
+    runs = (run for run in journal if run.boot == boot and _may_have_changed_packages(run))
+    return tuple((run.time, add_seconds(run.time, _measure_duration(run))) for run in runs)
+
+
 def _may_have_acted_after(run: Transaction, baseline: Baseline) -> bool:
     if run.state is PackageRunState.OPEN:
         return True
-    lasted = (run.closed_at or run.opened_at) - run.opened_at
-    is_recent = seconds_between(run.time, baseline.learned_at) < lasted + _AFTERMATH
-    return is_recent and not (run.settled and count_changed_packages(run) == 0)
+    after_end = seconds_between(run.time, baseline.learned_at) - _measure_duration(run)
+    return after_end < _AFTERMATH and _may_have_changed_packages(run)
+
+
+def _may_have_changed_packages(run: Transaction) -> bool:
+    return not (run.settled and count_changed_packages(run) == 0)
+
+
+def _measure_duration(run: Transaction) -> float:
+    return (run.closed_at or run.opened_at) - run.opened_at

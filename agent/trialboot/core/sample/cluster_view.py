@@ -77,7 +77,7 @@ class NodePod:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash", "ran_until"}
-    )
+    ) | {"started_at", "awaits_mounts"}
 
     uid: str
     """The kubelet's UID: for a static pod the hash of its file."""
@@ -96,6 +96,10 @@ class NodePod:
     """It needs a volume from a storage driver or a server."""
     bound_at: Timestamp = NEVER
     """When the kubelet accepted it."""
+    started_at: Timestamp = NEVER
+    """The latest start among its running containers."""
+    awaits_mounts: bool = False
+    """It has volumes of any kind, such as a Secret, and nothing shows that they are mounted."""
     release: str = ""
     """`NAMESPACE/NAME` of the Helm release or the like that has deployed it; empty if none."""
     restarted_at: Timestamp = NEVER
@@ -115,13 +119,17 @@ class NodePod:
 class ClusterView:
     """The result of one poll of the API server."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"left_to_soak", "tasks", "agents"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"left_to_soak", "tasks", "agents", "hides_sandboxes"}
+    )
 
     is_of_this_boot: bool
     """The kubelet has reported in this boot. Until then the rest is empty, except `unready`."""
     unready: str = ""
     """Why the Node is not Ready; empty if it is."""
     is_cordoned: bool = False
+    hides_sandboxes: bool = False
+    """The runtime is CRI-O, whose sandboxes have no process."""
     resources: tuple[tuple[str, int], ...] = ()
     """Each allocatable extended resource, with its amount."""
     pods: tuple[NodePod, ...] = ()

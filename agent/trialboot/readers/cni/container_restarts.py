@@ -45,6 +45,8 @@ def with_container_age_and_restarts(host: Host, view: ClusterView) -> ClusterVie
             pod,
             containers=tuple(add_age_and_restarts(pod, one) for one in pod.containers),
             has_sandbox=pod.uid in sandboxes,
+            # The kubelet creates the folder for logs just before it asks for a sandbox.
+            awaits_mounts=pod.awaits_mounts and pod.uid not in logged,
         )
         for pod in view.pods
     )

@@ -6,7 +6,10 @@ import pytest
 
 from tests.unit.core.checks.samples import baseline
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
+from trialboot.core.checks.package_run_losses import (
+    has_package_run_followed_baseline,
+    list_times_of_package_runs,
+)
 from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.timestamp import Timestamp
 
@@ -40,3 +43,8 @@ RUN = Transaction(
 def test_run_counts_until_a_baseline_is_learned_five_minutes_after_it(run, learned, is_strict):
     newest = replace(baseline(), learned_at=Timestamp(f"2026-01-01T{learned}Z"))
     assert has_package_run_followed_baseline((run,), newest, "here") is is_strict
+
+
+def test_times_are_listed_for_the_runs_of_this_boot_that_changed_something():
+    journal = (replace(RUN, boot="earlier"), replace(RUN, changed=None), RUN)
+    assert list_times_of_package_runs(journal, "here") == ((RUN.time, "2026-01-01T06:10:00Z"),)

@@ -54,3 +54,10 @@ def test_starting_pod_shows_its_sandbox_and_the_cpu_time_of_its_children(tmp_pat
     seen = with_container_age_and_restarts(node.host, view(unready(VIEW.pods[0]), pod("other")))
     found = [(one.has_sandbox, one.containers[0].cpu_seconds) for one in seen.pods]
     assert found == [(True, 4.0), (False, 0.0)]
+
+
+def test_folder_for_logs_shows_that_the_volumes_are_mounted(tmp_path: Path) -> None:
+    node, waiting = Node(tmp_path), view(replace(VIEW.pods[0], awaits_mounts=True))
+    assert with_container_age_and_restarts(node.host, waiting).pods[0].awaits_mounts
+    (tmp_path / f"var/log/pods/ns_csi_{CILIUM}").mkdir(parents=True, exist_ok=True)
+    assert not with_container_age_and_restarts(node.host, waiting).pods[0].awaits_mounts

@@ -1,0 +1,141 @@
+"""Which stuck pods show that a package run has left a node that starts nothing."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.checks.cluster_views import crashing, down, pod, pulling, refused, view
+from tests.unit.core.checks.nodes import FLANNEL
+from tests.unit.core.checks.stories import learned_from
+from trialboot.core.baseline.baseline import NO_AMENDMENTS, BaselineAmendments
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.compare_with_baseline import compare_with_baseline
+from trialboot.core.checks.failed_work import list_failed_work
+from trialboot.core.checks.new_pods import has_container_started_since
+from trialboot.core.sample.network_facts import NodeSample
+
+BEFORE, BEGAN, DURING, ENDED, AFTER = (f"2026-01-01T06:0{x}:00Z" for x in range(5))
+RUN = (BEGAN, ENDED)
+NEXT_NIGHT = ("2026-01-02T06:01:00Z", "2026-01-02T06:03:00Z")
+STARTS = "containers: start"
+
+
+def application(name, bound_at=AFTER, **more):
+    return replace(pod(name, ""), application=name, bound_at=bound_at, **more)
+
+
+def without_sandbox(one, **more):
+    return replace(pulling(one), has_sandbox=False, **more)
+
+
+OLD, OLDER = application("old", BEFORE), application("older", BEFORE)
+NEW = A, B = application("a"), application("b")
+STUCK = tuple(map(without_sandbox, NEW))
+REFUSED = tuple(map(refused, NEW))
+RESTARTED = replace(OLDER, started_at=AFTER)
+
+
+def check(seen, runs=(RUN,), amendments=NO_AMENDMENTS, before=(OLD, OLDER)):
+    baseline = learned_from(replace(FLANNEL, cluster=view(*before)))
+    sample = NodeSample(network=FLANNEL.network, cni=FLANNEL.cni, modules=(), cluster=seen)
+    checks, _ = compare_with_baseline(
+        baseline, sample, amendments, on_trial=False, package_runs=runs
+    )
+    return next(one for one in checks if one.name == "workloads")
+
+
+FAILS = {
+    "no sandbox": STUCK,
+    "refused": REFUSED,
+    "not creatable": [down(x, "CreateContainerError", "runc failed") for x in NEW],
+    "one of each": (STUCK[0], refused(OLDER)),
+    "they came during the run": [replace(x, bound_at=DURING) for x in STUCK],
+    "restarts are refused": (refused(OLDER), REFUSED[0]),
+    "a restart needs no sandbox": (*STUCK, RESTARTED),
+    "a pod in the host's network needs no CNI": (*STUCK, application("c", in_host_network=True)),
+    "a pod started during the run": (*STUCK, application("c", DURING)),
+    "a container started during the run": (*REFUSED, replace(OLDER, started_at=DURING)),
+    "a sandbox is no container": (*REFUSED, pulling(application("c"))),
+    "the kubelet has yet to accept a pod": (*STUCK, without_sandbox(application("c", ""))),
+    "an old pod waits for a Secret": (*STUCK, without_sandbox(OLDER, awaits_mounts=True)),
+    "an old pod was always refused": (*REFUSED, refused(application("c", BEFORE))),
+}
+PASSES = {
+    "no pod has come": (),
+    "they start": NEW,
+    "slow pulls": [pulling(x) for x in NEW],
+    "no registry": [down(x, "ImagePullBackOff") for x in NEW],
+    "volumes": [replace(x, has_volumes=True) for x in STUCK],
+    "Secrets for volumes": [replace(x, awaits_mounts=True) for x in STUCK],
+    "Secrets for variables": [
+        down(x, "CreateContainerConfigError", 'secret "s" not found') for x in NEW
+    ],
+    "bad commands": [
+        down(x, trouble, 'exec: "x": executable file not found')
+        for x in NEW
+        for trouble in ("StartError", "CreateContainerError")
+    ],
+    "crashes": [crashing(x) for x in NEW],
+    "one application is refused": (REFUSED[0], replace(REFUSED[0], uid="second")),
+    "one application gets no sandbox": (STUCK[0], replace(STUCK[0], uid="second")),
+    "the addresses ran out before the run": (*STUCK, without_sandbox(OLDER)),
+    "a burst takes the last address": (*STUCK, pulling(application("c"))),
+    "another new pod runs": (*REFUSED, application("c")),
+    "an old pod has restarted": (*REFUSED, RESTARTED),
+    "they were refused before the run": [replace(x, bound_at=BEFORE) for x in REFUSED],
+}
+
+
+@pytest.mark.parametrize("pods", FAILS.values(), ids=FAILS)
+def test_stuck_pods_of_two_applications_are_failed_work_although_an_old_pod_runs(pods):
+    for runs in ((RUN,), (RUN, NEXT_NIGHT)):
+        found = check(view(OLD, *pods), runs)
+        assert (list_failed_work(found), found.clear) == ({STARTS}, (STARTS,))
+    assert check(view(OLD, *pods), runs=()).answer == "pass"
+
+
+@pytest.mark.parametrize("pods", PASSES.values(), ids=PASSES)
+def test_pods_that_wait_for_another_cause_blame_no_package_run(pods):
+    assert check(view(OLD, *pods)).answer == "pass"
+
+
+def test_reason_names_a_stuck_pod_and_its_fault():
+    start = "no pod starts since a package run, and 2 are stuck: ns/a-x7k2p"
+    assert check(view(OLD, *STUCK)).reasons == (f"{start} gets no sandbox",)
+    assert check(view(OLD, *REFUSED)).reasons == (
+        f"{start}: container main: CrashLoopBackOff: error loading seccomp filter",
+    )
+
+
+def test_node_that_was_empty_at_its_last_sound_verdict_fails_too():
+    assert check(view(*STUCK), before=()).broken == (STARTS,)
+
+
+def test_loss_is_named_once_if_the_old_pods_are_down_too():
+    assert check(view(refused(OLD), *REFUSED)).broken == (STARTS,)
+
+
+def test_sandbox_without_a_process_may_be_pulling():
+    assert check(replace(view(OLD, *STUCK), hides_sandboxes=True)).answer == "pass"
+
+
+def test_ignored_line_or_absent_api_server_fails_nothing():
+    assert check(view(OLD, *STUCK), amendments=BaselineAmendments(ignore=(STARTS,))).broken == ()
+    assert check(Unknown("no answer")).broken == ()
+
+
+@pytest.mark.parametrize(
+    ("one", "has_started"),
+    [
+        (OLD, False),
+        (RESTARTED, True),
+        (A, True),
+        (replace(A, containers=()), True),
+        (crashing(A), True),
+        (pulling(A), False),
+        (refused(A), False),
+    ],
+)
+@pytest.mark.parametrize("kind", ["pods", "tasks", "agents"])
+def test_any_container_that_has_started_tests_the_runtime(one, has_started, kind):
+    assert has_container_started_since(replace(view(), **{kind: (one,)}), ENDED) is has_started
