@@ -236,6 +236,8 @@ class Member(Node):
     def hear_of(self, news: set[tuple[str, str]]) -> None:
         """Play the next poll, if a soak has failed or the news is about a known application."""
         known = {
+            *self._list_own_losses(),
+            *self.work.worked,
             *list_application_results(self.work.usual),
             *list_application_results(self.work.earlier),
         }
@@ -243,6 +245,9 @@ class Member(Node):
         if any(key == "failed" or digest in known for key, digest in news):
             self._has_news = True
             self.wake()
+
+    def _list_own_losses(self) -> list[str]:
+        return []
 
     def resume_polls(self) -> None:
         """Poll at the product's pace again, because the board has changed."""
@@ -367,7 +372,7 @@ class Member(Node):
         was_missed = reserving.has_reboot_skipped_candidate(self.trial, now, uptime)
         calls = must_request_reboot(this, held, was_missed=was_missed) and not self._has_flag
         this = replace(this, must_call=calls, observed=seen, work=self.work, ends=self._ends)
-        this = replace(this, is_undrainable=self.is_undrainable)
+        this = self._with_packages_observed(replace(this, is_undrainable=self.is_undrainable))
         if self.baseline and has_soaked(self._api.board, this, now):
             self.baseline = add_passed_applications(self.baseline, seen)
         board = self._api.read(this, now)
@@ -389,6 +394,9 @@ class Member(Node):
         self._has_news = False
         self._note_open_reports()
         return replace(found.asked, must_reserve=needs_turn, was_missed=was_missed)
+
+    def _with_packages_observed(self, this: OwnNodeFacts) -> OwnNodeFacts:
+        return this
 
     def _store_poll(self, found: PollResult) -> None:
         self._reservation, self._last = found.reservation, found.looked

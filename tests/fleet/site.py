@@ -18,6 +18,7 @@ from tests.fleet.pod_objects import show_pod, view_of_pods
 from tests.fleet.pods import TOLERATION, App, Pod, Scheduler
 from tests.unit.core.trial.samples import target
 from trialboot.core.checks.application_health import START_SECONDS
+from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.desired_node_state import would_half_of_nodes_stay_in_service
 from trialboot.core.trial.how_boots_ended import BootEndKind
@@ -120,6 +121,7 @@ class Site:
         host = Host(name=name, is_server=is_server, runs=image, proven=image)
         go_back = partial(self.in_this_boot, host, 1, partial(self.reboot, host))
         host.node = self.make_node(host, like, go_back)
+        host.node.read_pods = partial(self._read_pods, host)
         self.hosts.append(host)
         if has_load:
             self.deploy_usual_load(host)
@@ -366,6 +368,12 @@ class Site:
         node, pods = host.node, tuple(show_pod(pod, self.agenda.seconds) for pod in host.pods)
         if isinstance(node, Member):
             node.learns(view_of_pods(pods, host.agent_since) if host.is_in_service else None)
+
+    def _read_pods(self, host: Host) -> tuple[ClusterView, tuple[str, ...]]:
+        """Return what the API server shows of a host, and the operator's `ignore`."""
+        pods = tuple(show_pod(pod, self.agenda.seconds) for pod in host.pods)
+        view = replace(view_of_pods(pods, host.agent_since), is_cordoned=not host.is_in_service)
+        return replace(view, unready="" if self.api.ready[host.name] else "down"), self.ignored
 
     def _observe_soak(self, host: Host) -> SoakObservation:
         """Judge a soak as `judge_soak` does, but with the applications' records in memory."""

@@ -21,7 +21,6 @@ from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board_answer_age import has_permission_expired, sentinel_poll_interval
 from trialboot.features.fleet.board_client import LARGE
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
-from trialboot.features.fleet.rules.poll_times import RECALL_WATCH
 
 VERSION_BYTES: Final = 1500
 ENTRY_TEXT: Final = 225
@@ -135,7 +134,7 @@ def _describe(nodes: int, rebooter: Rebooter) -> str:
     result = site.run()
     during = site.bytes.total()
     site.agenda.every(3600, 0, lambda: site.api.count_days_with_update(site.agenda.seconds))
-    site.agenda.run_for(RECALL_WATCH)
+    site.agenda.run_for(7 * 86400)
     parts = ", ".join(f"{why} {size / 1e9:.1f}" for why, size in site.bytes.most_common())
     return (
         f"{rebooter}: {result.proven} of {nodes} nodes in {result.hours / 24:.1f} days, "

@@ -18,16 +18,21 @@ from trialboot.core.rollout.package_results import (
     find_open_turn,
     name_version,
 )
+from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, Outcome
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.events import Event, Judgement, Retried
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_results import PackageResultTracker
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.package_soak import must_read_pods_for_packages
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import PollResult
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 from trialboot.records.package_result_records import TURN
 from trialboot.records.verdict_records import LAST_SOUND
+from trialboot.records.workload_records import WORK
 
 
 class UpgradingMember(CommandMember):
@@ -35,6 +40,7 @@ class UpgradingMember(CommandMember):
 
     verify_after: Callable[[float], None]
     """Makes a verification due after so many seconds."""
+    read_pods: Callable[[], tuple[ClusterView, tuple[str, ...]]]
     upgrade_pause = upgrade_question.PAUSE
     """Seconds after a no until «may-upgrade» asks again, which are more in a large cluster."""
     _turn: UpgradeTurn | None = None
@@ -51,6 +57,7 @@ class UpgradingMember(CommandMember):
         self._history = HistoryRecorder(self._disk, self.boot)
         due = SimpleNamespace(mark=self.verify_after)
         self._tracker = PackageResultTracker(self._disk, self._runs, due, lambda: None)
+        self._store_work()
         self._tracker.follow_journal()
         super()._start_daemon()
 
@@ -75,6 +82,7 @@ class UpgradingMember(CommandMember):
             settled=True,
         )
         self._runs.journal += (run,)
+        self._store_work()
         self._tracker.follow_journal()
         self._poll_soon()
 
@@ -91,6 +99,8 @@ class UpgradingMember(CommandMember):
         if event.verdict.outcome is Outcome.SOUND:
             self._learned_at = event.at
             LAST_SOUND.save(self._disk, event)
+        if event.verdict.outcome is Outcome.WORSE:
+            self._store_work()
         before, was = self._tracker._results, self.trial
         super()._advance(self._tracker.follow_verdict(self.trial, event))
         is_news = was.judged is None or was.judged.outcome is not event.verdict.outcome
@@ -99,6 +109,10 @@ class UpgradingMember(CommandMember):
             self._history.record(self.trial, None)
         if self._tracker._results != before:
             self._polled = ()
+
+    def _store_work(self) -> None:
+        """Write what each verification writes, where the daemon is about to need it."""
+        WORK.save(self._disk, self.work)
 
     def retries(self) -> None:
         self._advance(Retried(at=self._agenda.timestamp()))
@@ -117,12 +131,31 @@ class UpgradingMember(CommandMember):
         packages = PackageFacts(results=results, turn=turn, request=self._request)
         return replace(super()._known(), packages=packages)
 
+    def _list_own_losses(self) -> list[str]:
+        return [digest for digest, _ in self._tracker._results.onsets]
+
+    def _with_packages_observed(self, this: OwnNodeFacts) -> OwnNodeFacts:
+        if not must_read_pods_for_packages(this):
+            return this
+        view, ignored = self.read_pods()
+        seen = check_workloads_during_soak(
+            view,
+            SoakBaseline(),
+            usual=this.packages.results.watch.before,
+            ignored=ignored,
+            soak=self._api.board.rules.soak,
+            now=self._agenda.timestamp(),
+            booted=self.booted,
+        )
+        return replace(this, upgraded=seen)
+
     def _kind(self) -> Hashable:
         kind = super()._kind()
         return kind if kind == self.name else (kind, self._tracker._results)
 
     def _store_poll(self, found: PollResult) -> None:
         super()._store_poll(found)
+        self._tracker.follow_poll(found.asked)
         if found.upgrade_turn is None and self._turn:
             TURN.remove(self._disk)
         elif found.upgrade_turn != self._turn:
@@ -131,12 +164,16 @@ class UpgradingMember(CommandMember):
 
     def _note_open_reports(self) -> None:
         super()._note_open_reports()
-        self._is_open = self._is_open or self._turn is not None
+        has_failure = any(each.losses for each in self._tracker._results.failures)
+        self._is_open = self._is_open or self._turn is not None or has_failure
 
     def ask_for_upgrade(self, versions: Mapping[str, int]) -> bool:
         """Ask once, as «may-upgrade» does."""
         plan = tuple(name_version(name, str(version)) for name, version in versions.items())
-        self._request = UpgradeRequest(at=self._agenda.timestamp(), plan=plan)
+        since = self._request and (self._request.since or self._request.at)
+        self._request = UpgradeRequest(
+            at=self._agenda.timestamp(), plan=plan, taker="timer", since=since or NEVER
+        )
         asked = self.poll()
         is_yes = asked.upgrade_wait is None and asked.permission.answer is not BoardAnswer.AWAY
         if is_yes:

@@ -17,7 +17,7 @@ from trialboot.core.rollout.package_results import (
     name_version,
 )
 from trialboot.core.status_enums import BoardAnswer
-from trialboot.core.timestamp import seconds_between
+from trialboot.core.timestamp import NEVER, seconds_between
 from trialboot.host.host import Host
 from trialboot.readers.package_hook_notes import read_package_hook_notes
 from trialboot.readers.upgrade_plan import PlanInputs, read_plan_inputs, read_upgrade_plan
@@ -107,7 +107,8 @@ def _store_question(host: Host, versions: tuple[str, ...] | Unknown, taker: str)
     before, done_at = REQUEST.load(host), DONE.load(host)
     if isinstance(before, UpgradeRequest) and before.at == host.timestamp():
         host.sleep(1.0)
-    request = UpgradeRequest(at=host.timestamp(), plan=versions, taker=taker)
+    since = (before.since or before.at) if isinstance(before, UpgradeRequest) else NEVER
+    request = UpgradeRequest(at=host.timestamp(), plan=versions, taker=taker, since=since)
     if isinstance(done_at, str) and done_at > request.at:  # the clock was set back
         DONE.remove(host)
     REQUEST.save(host, request)

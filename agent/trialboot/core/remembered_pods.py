@@ -8,6 +8,11 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp
 
 
+def digest_text(text: str) -> str:
+    """Return the short form in which nodes ask each other about an application or a loss."""
+    return sha256(text.encode(errors="replace")).hexdigest()[:8]
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadyWorkload:
     """A DaemonSet's pod or a static pod that was ready."""
@@ -51,13 +56,12 @@ class Application:
     @property
     def digest(self) -> str:
         """Its name and revision in a short form that is the same on all nodes."""
-        text = " ".join((self.name, *self.revisions))
-        return sha256(text.encode()).hexdigest()[:8]
+        return digest_text(" ".join((self.name, *self.revisions)))
 
     @property
     def crash_digest(self) -> str:
         """The digest under which nodes ask whether it is steady, and not only whether it works."""
-        return sha256(f"{self.digest} is steady".encode()).hexdigest()[:8]
+        return digest_text(f"{self.digest} is steady")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,13 +87,19 @@ class KnownWorkloads:
     """What the verifications have seen of this node's pods."""
 
     STORED_AS: ClassVar[str] = "KnownWork"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"agents_awaited_until"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"agents_awaited_until", "worked", "last_start"}
+    )
 
     fingerprint: Fingerprint | None = None
     """The last boot set that was in service."""
     usual: UsualApplicationHealth | None = None
     earlier: UsualApplicationHealth | None = None
     """The work under the boot set before that one."""
+    worked: tuple[str, ...] = ()
+    """The digests that have ever had a good result here. No failure removes one."""
+    last_start: Timestamp = NEVER
+    """When a container last started here."""
     left_to_soak: tuple[str, ...] = ()
     agents_awaited_until: Timestamp = NEVER
     """When `usual` forgets its missing agents; empty if none is missing."""

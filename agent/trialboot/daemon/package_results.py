@@ -8,14 +8,18 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.rollout.package_failures import (
+    has_turn_brought_loss,
+    weaken_if_packages_explain,
+    with_finding,
+    with_package_runs,
+    with_package_verdict,
+)
 from trialboot.core.rollout.package_results import (
     PackageResults,
     UpgradeTurn,
-    has_turn_brought_loss,
-    weaken_if_packages_explain,
     with_accepted_losses,
-    with_package_runs,
-    with_package_verdict,
     with_retry,
 )
 from trialboot.core.trial.events import Judgement
@@ -28,6 +32,7 @@ from trialboot.features.history.history_file import HISTORY
 from trialboot.host.host import Host
 from trialboot.records.accepted_loss_records import load_accepted_losses
 from trialboot.records.package_result_records import RESULTS, TURN, load_package_facts
+from trialboot.records.workload_records import load_known_workloads
 
 
 class PackageResultTracker:
@@ -51,7 +56,17 @@ class PackageResultTracker:
         """Store the versions that new package runs have installed in this boot."""
         if self._journal is not self._runs.journal:
             self._journal = journal = self._runs.journal
-            self._store(with_package_runs(self._results, journal, self._host.boot_id()))
+            host, work = self._host, load_known_workloads(self._host).usual
+            self._store(
+                with_package_runs(
+                    self._results, journal, host.boot_id(), work=work, now=host.timestamp()
+                )
+            )
+
+    def follow_poll(self, asked: LastBoardAnswer | None) -> None:
+        """Store what a poll has seen of the applications, and what other nodes have answered."""
+        if asked and asked.package_finding:
+            self._store(with_finding(self._results, asked.package_finding))
 
     def follow_accepted_losses(self) -> None:
         """Mark failures as accepted, before a new baseline deletes the accepted losses."""
@@ -77,7 +92,13 @@ class PackageResultTracker:
         is_half = next_boot is None or bool(list_half_installed_packages(next_boot.condition))
         self._store(
             with_package_verdict(
-                self._results, turn, trial, judgement, journal, is_half_installed=is_half
+                self._results,
+                turn,
+                trial,
+                judgement,
+                journal,
+                is_half_installed=is_half,
+                last_start=load_known_workloads(self._host).last_start,
             )
         )
         if turn and self._results.sound_since:

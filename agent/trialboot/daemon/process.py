@@ -226,6 +226,7 @@ class Daemon:
     def _pass_on_news_of_poll(self) -> None:
         """Update the Node for a new wait, and request a snapshot if firmware has failed."""
         asked, before = self._fleet.last_answer, self._waits
+        self._packages.follow_poll(asked)
         waits = (asked.storage_waits, asked.package_wait, asked.upgrade_wait) if asked else ()
         self._waits = waits if any(waits) else None
         if self._waits != before:

@@ -14,8 +14,8 @@ from trialboot.core.verdict import Check
 from trialboot.host.host import Host
 from trialboot.readers.cni.container_restarts import with_container_age_and_restarts
 from trialboot.records.cluster_view_records import MORE_POLLS, VIEW
+from trialboot.records.workload_records import load_known_workloads
 from trialboot.verification.api_server_request import WORKER, poll_and_store_cluster_view
-from trialboot.verification.remember_pods import load_known_workloads
 from trialboot.verification.run_helper_service import run_worker_in_own_service
 
 _LIMIT: Final = 65.0

@@ -7,7 +7,6 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
 from trialboot.core.checks.cluster_checks import update_pods_checked_only_in_soak
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
@@ -15,13 +14,7 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import is_known_good
 from trialboot.host.host import Host
 from trialboot.records import trial_records
-from trialboot.records.workload_records import WORK
-
-
-def load_known_workloads(host: Host) -> KnownWorkloads:
-    """Return the record; an empty one if it is missing or damaged, which excuses nothing."""
-    known = WORK.load(host)
-    return known if isinstance(known, KnownWorkloads) else KnownWorkloads()
+from trialboot.records.workload_records import WORK, load_known_workloads
 
 
 def read_boot_time(host: Host, now: Timestamp) -> Timestamp:

@@ -40,6 +40,7 @@ from trialboot.features.fleet.read_storage import with_volumes
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.board_poll import without_stale_running_boot_set
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.package_soak import must_read_pods_for_packages
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     collect_own_node_facts,
@@ -60,8 +61,7 @@ from trialboot.features.fleet.rules.turn_reservation import (
     update_reservation,
     why_stop_requesting_reboots,
 )
-from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
-from trialboot.features.fleet.soak import judge_soak
+from trialboot.features.fleet.soak import judge_packages, judge_soak
 from trialboot.features.fleet.stored_board_answers import (
     LOOKED,
     RESERVATION,
@@ -85,7 +85,7 @@ from trialboot.records import (
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
 from trialboot.records.package_result_records import TURN, save_upgrade_stops
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.verification.remember_pods import load_known_workloads
+from trialboot.records.workload_records import load_known_workloads
 from trialboot.workers import service
 from trialboot.writers import reboot_required_file
 
@@ -227,9 +227,17 @@ def _with_node_health_if_soaking(
 ) -> OwnNodeFacts:
     """Add what the API server shows of this node's work, if it soaks or watches a change."""
     now, claim = api.server_time(), find_watched_update(board, member)
-    if claim is None or not must_read_pods_for_soak(board, member, now):
+    has_update = claim is not None and must_read_pods_for_soak(board, member, now)
+    watch = member.packages.results.watch if must_read_pods_for_packages(member) else None
+    if not (has_update or watch):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())
+    if watch:
+        member = replace(
+            member, upgraded=judge_packages(host, view, watch, soak=board.rules.soak, now=now)
+        )
+    if not (claim and has_update):
+        return member
     observed = judge_soak(
         host,
         view,
@@ -287,7 +295,6 @@ def _update_entry_and_reservation(
         was_missed=was_missed,
         has_given_up=bool(member.in_vain),
         lacks_budget=settled.rules.budget is None,
-        soak_trouble=find_own_soak_trouble(settled, member),
         spacing=decide_poll_spacing(
             settled, member, now, nodes=remember_cluster_size(host, board), received=received
         ),

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.checks.new_pods import find_last_container_start
 from trialboot.core.remembered_pods import (
     Application,
     KnownWorkloads,
@@ -48,6 +49,8 @@ def update_known_workloads(
     """Return what is known after one more view of the node; `view` is None during a trial."""
     if known.fingerprint in given_up:  # what failed there must not be excused under the next one
         known = replace(known, usual=known.earlier)
+    if view:
+        known = replace(known, last_start=max(known.last_start, find_last_container_start(view)))
     if view is None or view.is_cordoned or running in given_up:  # a drain begins with a cordon
         return replace(known, agents_awaited_until=NEVER)
     usual = learn_usual_application_health(view, now, known.usual, booted)
@@ -56,8 +59,10 @@ def update_known_workloads(
         is_update = known.fingerprint not in {running, *given_up}
         until = add_seconds(now, _AGENT_AWAITED_ON_UPDATE if is_update else _AGENT_AWAITED)
     awaited = list_missing_agents(known.usual, view, START_SECONDS, now) if now < until else []
+    good = sorted(digest for digest, works in list_application_results(usual).items() if works)
     return replace(
         known,
+        worked=(*(one for one in known.worked if one not in good), *good)[-_MAX_REMEMBERED:],
         fingerprint=running,
         usual=replace(usual, agents=(*usual.agents, *awaited)),
         earlier=known.before(running),

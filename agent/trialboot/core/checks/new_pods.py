@@ -19,16 +19,22 @@ from trialboot.core.checks.cluster_checks import (
 )
 from trialboot.core.checks.package_run_losses import RunTimes
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.verdict import Check, CheckAnswer
 
 
-def has_container_started_since(view: ClusterView, since: Timestamp) -> bool:
-    """Return whether a container has started since a time, in a new pod or in an old one."""
-    return any(
-        pod.started_at >= since or (pod.bound_at >= since and (pod.is_ready or has_run(pod)))
+def find_last_container_start(view: ClusterView) -> Timestamp:
+    """Return when a container has last started, in a new pod or in an old one."""
+    starts = (
+        max(pod.started_at, pod.bound_at if pod.is_ready or has_run(pod) else NEVER)
         for pod in (*view.pods, *view.tasks, *view.agents)
     )
+    return max(starts, default=NEVER)
+
+
+def has_container_started_since(view: ClusterView, since: Timestamp) -> bool:
+    """Return whether a container has started since a time."""
+    return find_last_container_start(view) >= since
 
 
 def add_failure_of_new_pods(

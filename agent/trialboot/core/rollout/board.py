@@ -219,6 +219,24 @@ class PackageWait:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class PackageFinding:
+    """What a poll has found out about this node's last package run, and its failures."""
+
+    at: Timestamp
+    excused: tuple[Timestamp, ...] = ()
+    """The failures whose losses other nodes have had too."""
+    run: Timestamp = NEVER
+    """The `PackageWatch.since` for which it has seen the node in service; or empty."""
+    failing: tuple[str, ...] = ()
+    """The digests of all applications that fail."""
+    holding: tuple[str, ...] = ()
+    """Those that have worked, and did not fail before the run. `why` names them."""
+    why: str = ""
+    is_blamed: bool = False
+    """They worked here until the run, and no other cause shows."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LastBoardAnswer:
     """The last answer, for people and metrics."""
 
@@ -247,6 +265,8 @@ class LastBoardAnswer:
             "package_wait",
             "upgrade_wait",
             "upgrade_asked_at",
+            "package_finding",
+            "failing_applications",
         }
     )
 
@@ -289,12 +309,15 @@ class LastBoardAnswer:
     upgrade_wait: PackageWait | None = None
     upgrade_asked_at: Timestamp = NEVER
     """`upgrade_wait` answers the question that `may-upgrade` asked at this time."""
+    package_finding: PackageFinding | None = None
     has_given_up: bool = False
     """Reboots keep missing the candidate, so this node asks for no more."""
     lacks_budget: bool = False
     """The board has no `budget`."""
     soak_trouble: str = ""
-    """What does not work on this node since it passed its trial; or empty."""
+    """What does not work on this node since its trial or upgrade, and holds that; or empty."""
+    failing_applications: tuple[str, ...] = ()
+    """The first applications that fail here and have worked, even if they hold nothing."""
     spacing: float = 0.0
     """Seconds until the next poll that nobody waits for. It is 0 in a small cluster."""
 

@@ -37,7 +37,7 @@ class StoredEntry:
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
         | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
-        | {"blamed_before", "suspects", "complete"}
+        | {"blamed_before", "suspects", "complete", "applications", "proven", "wanted"}
     )
 
     node: str
@@ -68,11 +68,15 @@ class StoredEntry:
     failing: tuple[str, ...] = ()
     blamed: tuple[str, ...] = ()
     blamed_before: tuple[str, ...] = ()
+    """Only records of 0.7.0 to 0.9.0 have it."""
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
     serves: bool = False
     suspects: tuple[str, ...] = ()
     complete: bool = False
+    applications: bool = False
+    proven: tuple[str, ...] = ()
+    wanted: tuple[str, ...] = ()
     earlier: tuple[Entry, ...] = ()
 
 
@@ -140,8 +144,6 @@ class Trying(Entry):
     """1 in a second trial."""
     doubted: Timestamp = NEVER
     """When the node's first trial failed inconclusively. Releases up to 0.5.0 omit it."""
-    blamed_before: tuple[str, ...] = ()
-    """The digests of the applications that failed the first trial's soak."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -170,8 +172,8 @@ class Passed(Entry):
     """The digests of the applications that fail here. Nodes without the update report on them."""
     blamed: tuple[str, ...] = ()
     """Those of them that count against the update."""
-    blamed_before: tuple[str, ...] = ()
-    """As in `Trying`; or those that were blamed earlier, and have failed on this update too."""
+    unwell: bool = False
+    """Applications that have worked fail here, or its last verdict is worse."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -202,8 +204,6 @@ class Proven(Passed):
     """For `idle`: the node has had no application for long, so none is expected."""
     rechecked: bool = False
     """For `idle`: the next node's drain has brought none either."""
-    unwell: bool = False
-    """Its last verdict is worse, or `why` names applications that the update may have broken."""
 
     @property
     def lacks_usual_work(self) -> bool:
@@ -286,7 +286,7 @@ class RollbackFinished(Entry):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ApplicationComparisonReport(Entry):
-    """How applications that fail on other nodes have fared here, without those nodes' update.
+    """What a node asks and answers beside its results.
 
     Releases up to 0.6.0 read it as an offer to try an update that no node has, and so ignore it.
     """
@@ -296,7 +296,14 @@ class ApplicationComparisonReport(Entry):
 
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
-    """Each value is the digest of an application. A control adds that of the update."""
+    """How what fails on other nodes has fared here. A control adds the digest of the update."""
+    failing: tuple[str, ...] = ()
+    """The applications that fail here since a package run. Has any node seen them work?"""
+    proven: tuple[str, ...] = ()
+    """The digests of the package versions that have passed their soak here, `since` that time."""
+    since: Timestamp = NEVER
+    wanted: tuple[str, ...] = ()
+    """The digests of the new versions for which this worker waits."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -350,6 +357,14 @@ class PackagesFailed(PackageReport):
     """1 if it has recovered with the same versions."""
     unwell: bool = False
     """It still has the loss, so no repair has narrowed the suspects."""
+    serves: bool = False
+    """Its work goes on."""
+    applications: bool = False
+    """What it has lost are applications."""
+    failing: tuple[str, ...] = ()
+    """The digests of its losses. Other nodes answer if they have had them too."""
+    blamed: tuple[str, ...] = ()
+    """As in `Passed`."""
 
 
 def _find_kind(stored: StoredEntry) -> type[Entry]:

@@ -7,6 +7,7 @@ from trialboot.core.baseline.baseline import Baseline, BaselineAmendments, apply
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ConfigError
+from trialboot.core.rollout.package_results import PackageWatch
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.soak import SoakObservation
@@ -17,9 +18,10 @@ from trialboot.features.fleet.rules.soak_checks import (
 )
 from trialboot.host.host import Host
 from trialboot.host.records import Record
+from trialboot.records.workload_records import load_known_workloads
 from trialboot.verification.baseline_amendments import read_baseline_amendments
 from trialboot.verification.baseline_store import load_newest_baseline
-from trialboot.verification.remember_pods import load_known_workloads, read_boot_time
+from trialboot.verification.remember_pods import read_boot_time
 
 _BASELINE: Final = Record(f"{STATE}/soak.json", SoakBaseline)
 
@@ -39,10 +41,7 @@ def judge_soak(
     With `has_soaked`, the applications that work are remembered as having passed. With `is_new`,
     those of an earlier trial are forgotten: a fault may show in some boots only.
     """
-    try:
-        ignored = read_baseline_amendments(host).ignore
-    except ConfigError:  # the verification reports it
-        ignored = ()
+    ignored = _read_ignored(host)
     soak_baseline = _load_or_create_baseline(host, fingerprint, ignored)
     if is_new and (soak_baseline.passed or soak_baseline.passed_agents):
         soak_baseline = replace(soak_baseline, passed=(), passed_agents=())
@@ -59,6 +58,28 @@ def judge_soak(
     if has_soaked and (after := add_passed_applications(soak_baseline, seen)) != soak_baseline:
         _BASELINE.save(host, after)
     return seen
+
+
+def judge_packages(
+    host: Host, view: ClusterView, watch: PackageWatch, *, soak: float, now: Timestamp
+) -> SoakObservation:
+    """Return what a view means for the last package run. The verdicts check the baseline."""
+    return check_workloads_during_soak(
+        view,
+        SoakBaseline(),
+        usual=watch.before,
+        ignored=_read_ignored(host),
+        soak=soak,
+        now=now,
+        booted=read_boot_time(host, now),
+    )
+
+
+def _read_ignored(host: Host) -> tuple[str, ...]:
+    try:
+        return read_baseline_amendments(host).ignore
+    except ConfigError:  # the verification reports it
+        return ()
 
 
 def _load_or_create_baseline(

@@ -10,8 +10,8 @@ from trialboot.core.rollout.board_entries import PackagesFailed
 from trialboot.core.rollout.package_results import get_source
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.evidence_on_update import DAY
-from trialboot.features.fleet.rules.node_summary import digest_version
 from trialboot.features.fleet.rules.package_reports import (
+    digest_version,
     find_failures_by_version,
     is_version_stopped,
     list_package_failures,

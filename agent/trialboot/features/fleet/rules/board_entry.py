@@ -77,10 +77,10 @@ from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     finalize_success_report,
     find_resumed_success,
-    is_success_watched,
     reset_success_age_after_crash,
     watch_without_rollback,
 )
+from trialboot.features.fleet.rules.storage import Replicas, is_reboot_a_repair
 from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
 from trialboot.features.fleet.rules.trial_report import (
     build_failure_report,
@@ -126,6 +126,8 @@ class OwnNodeFacts:
     """The candidate waits, and nothing on this host asks for a reboot any more."""
     observed: SoakObservation | None = None
     """What this poll has seen of the node's work; None outside a soak."""
+    upgraded: SoakObservation | None = None
+    """The same, compared with the time before its last package run."""
     is_control_plane: bool | None = None
     """None while the node's role is not known."""
     reserved: Timestamp = NEVER
@@ -155,6 +157,11 @@ class OwnNodeFacts:
     def has_replicas(self) -> bool:
         """Whether it is known to have a replica of a replicated volume."""
         return not isinstance(self.volumes, Unknown) and bool(self.volumes)
+
+    @property
+    def replicas(self) -> Replicas:
+        """What its reboot means for those volumes."""
+        return Replicas(self.volumes, self.is_storage_failing, is_reboot_a_repair(self.trial))
 
     @property
     def reset(self) -> BootEnd | None:
@@ -199,11 +206,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     if isinstance(result, Passed):
         result = reset_success_age_after_crash(result, this.reset)
     elif isinstance(result, Failed):  # the trial's record does not have the digests
-        before = (
-            each.blamed_before if isinstance(each, Trying) else list_blamed_applications(each)
-            for each in said
-            if each.boot_set == result.boot_set
-        )
+        before = (list_blamed_applications(e) for e in said if e.boot_set == result.boot_set)
         result = replace(result, blamed=next(before, ()))
     due = (
         reserved or _pending_reboot_request(said, trial, now),
@@ -212,7 +215,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
         else narrow_failure_to_allow_candidate(result, waits),
         this.refused,
     )
-    named = (_with_first_blame(replace(entry, node=node), said) for entry in due if entry)
+    named = (replace(entry, node=node) for entry in due if entry)
     new = list(_drop_redundant_reports(board, this, said, named, now))
     reboots = (
         own_report_on_non_trial_reboot(board, node, trial, now),
@@ -221,20 +224,10 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     )
     kept = list(select_still_valid_reports(said, new, board, trial, now))
     resumed = find_resumed_success(said, trial, this.claim)
-    if resumed and is_success_watched(board, resumed, now):
+    if resumed and board.rules.soak:
         watched = watch_without_rollback(resumed, this.observed)
         kept = [watched if each == finalize_success_report(resumed) else each for each in kept]
     return merge_reports_into_entry(*new, *kept, *filter(None, reboots))
-
-
-def _with_first_blame(report: Entry, said: Iterable[Entry]) -> Entry:
-    """Return the report of a second trial with the applications that have failed the first."""
-    if not (isinstance(report, Trying | Passed) and report.doubted):
-        return report
-    before = next((each for each in said if each.boot_set == report.boot_set), report)
-    if isinstance(before, Trying | Passed):
-        return replace(report, blamed_before=report.blamed_before or before.blamed_before)
-    return replace(report, blamed_before=list_blamed_applications(before))
 
 
 def find_watched_update(board: Board, this: OwnNodeFacts) -> LastTakenTurn | None:
@@ -244,19 +237,6 @@ def find_watched_update(board: Board, this: OwnNodeFacts) -> LastTakenTurn | Non
     if not (resumed and good):
         return this.claim
     return LastTakenTurn(fingerprint=good.fingerprint, candidate=resumed.candidate, at=resumed.at)
-
-
-def is_soaking(board: Board, node: str, claim: LastTakenTurn | None, now: Timestamp) -> bool:
-    """Return whether a node's success with an update is still soaking, or watched."""
-    own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
-    return any(
-        isinstance(each, Passed)
-        and (
-            is_success_watched(board, each, now)
-            or not is_confirmed_success(each, board.rules, now)
-        )
-        for each in own
-    )
 
 
 def _build_reservation_report(this: OwnNodeFacts, waits: BoardUpdate | None) -> Entry | None:
@@ -284,7 +264,6 @@ def build_entry_for_permitted_trial(
         if told
         else []
     )
-    entry = _with_first_blame(entry, before)
     turn = (
         [new_control_plane_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
     )
@@ -477,7 +456,7 @@ def _failure_from_stalled_soak(report: Entry) -> Entry:
     Without a kernel it is inconclusive, because such a change comes along with each later one.
     """
     doubts = 0 if find_kernel_part(report.candidate) else 1
-    return report.as_kind(Failed, boot_set="", doubts=doubts)
+    return report.as_kind(Failed, boot_set="", doubts=doubts, unwell=False)
 
 
 def _supersedes_report(new: Entry, before: Entry) -> bool:

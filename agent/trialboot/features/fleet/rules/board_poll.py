@@ -41,17 +41,17 @@ from trialboot.features.fleet.rules.broken_nodes import (
     is_broken,
     is_report_on_boot_without_trial,
 )
-from trialboot.features.fleet.rules.budget import OVERDUE, is_reboot_overdue, why_reboot_waits
+from trialboot.features.fleet.rules.budget import OVERDUE, find_broken_nodes, is_reboot_overdue
 from trialboot.features.fleet.rules.etcd_quorum import (
     is_control_plane_turn,
     keep_control_plane_turn,
     new_control_plane_turn,
-    why_control_plane_node_must_wait,
 )
 from trialboot.features.fleet.rules.evidence_on_update import gather_evidence
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.package_soak import with_notes_on_packages
 from trialboot.features.fleet.rules.package_turns import (
-    find_wait_of_reboot,
+    ask_for_reboot,
     must_reserve_for_packages,
 )
 from trialboot.features.fleet.rules.poll_state import (
@@ -64,7 +64,7 @@ from trialboot.features.fleet.rules.recall import (
     decide_non_trial_reboot_permission,
     is_report_on_non_trial_reboot,
 )
-from trialboot.features.fleet.rules.storage import is_leaving, why_storage_holds_reboot
+from trialboot.features.fleet.rules.storage import is_leaving
 from trialboot.features.fleet.rules.turn_decision import (
     decide_permission,
     find_worker_waiting_for_same_update,
@@ -95,8 +95,9 @@ def must_list_nodes(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     others = board.reports_by_others(this.node)
     if isinstance(this.wanted, BoardUpdate):
         return any(not isinstance(each, RebootRequested) for each in others)
-    needs_budget = this.packages.request or this.packages.results.unbooted
-    if needs_budget and any(not isinstance(each, RebootRequested | Proven) for each in others):
+    at_risk = (e for e in others if not isinstance(e, RebootRequested | Proven))
+    is_in_use = not all(map(is_comparison_report, at_risk))
+    if this.packages.request or (this.packages.results.unbooted and is_in_use):
         return True
     if any(e.is_proven and e.works_on for e in list_firmware_failures(board, this.node, now)):
         return True
@@ -125,9 +126,8 @@ def decide_entry_and_permission(
     board: Board, this: OwnNodeFacts, *, now: Timestamp
 ) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
-    storage = why_storage_holds_reboot(board, this, now)
-    package = find_wait_of_reboot(board, this, now)
-    why = storage or (package.why if package else "")
+    place, package = ask_for_reboot(board, this, now)
+    why = place.storage or (package.why if package else "")
     if why:  # it asks for nothing, because the node that it waits for may need the turn
         this = replace(this, must_call=False, reserved=NEVER, is_undrainable=True)
     result = _decide_candidate_permission(board, this, now)
@@ -143,17 +143,19 @@ def decide_entry_and_permission(
         if report
         else result.entry
     )
-    if answers := build_comparison_report(board, this, now):
-        entry = _with_report_replaced(entry, answers, is_comparison_report)
+    notes = with_notes_on_packages(build_comparison_report(board, this, now), board, this, now)
+    if notes.worked or notes.broken or notes.failing or notes.proven or notes.wanted:
+        entry = _with_report_replaced(entry, notes, is_comparison_report)
     if this.is_undrainable:  # no other node must wait for its reboot
         entry = _with_report_replaced(
             entry, None, lambda e: isinstance(e, RebootRequested | RollbackRequested)
         )
-    result = replace(result, entry=entry, return_turn=turn)
-    result = replace(result, reboot_waits=_why_reboot_waits(board, this, result, now))
+    result = replace(result, entry=entry, return_turn=turn, quorum_waits=place.servers)
+    if place.budget and find_broken_nodes(board, now) and not _has_place(this, result):
+        result = replace(result, reboot_waits=place.budget)
     if why:
         result = _as_refused(
-            replace(result, storage_waits=storage, package_wait=package), this, why
+            replace(result, storage_waits=place.storage, package_wait=package), this, why
         )
     result = _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
     return _with_reboot_announced(result, board, this, now)
@@ -196,14 +198,11 @@ def _may_reboot_follow(result: PollDecision, trial: Trial) -> bool:
     return not awaits_turn or is_exempt_from_permission(trial) or bool(trial.broken)
 
 
-def _why_reboot_waits(
-    board: Board, this: OwnNodeFacts, result: PollDecision, now: Timestamp
-) -> str:
-    """Return why broken nodes keep this node from a reboot, unless it has a turn already."""
+def _has_place(this: OwnNodeFacts, result: PollDecision) -> bool:
+    """Return whether a node has its turn already, or needs none."""
     turn = result.return_turn or (result.permission if candidate_if_armed(this.trial) else None)
-    if (turn and turn.is_granted) or is_exempt_from_permission(this.trial) or this.trial.broken:
-        return ""
-    return why_reboot_waits(board.with_entry(this.node, result.entry), this.node, now)
+    is_exempt = is_exempt_from_permission(this.trial) or this.trial.broken
+    return bool(is_exempt or (turn and turn.is_granted))
 
 
 def build_entry_for_plain_reboot(
@@ -228,7 +227,6 @@ def _with_quorum_turn(
     result: PollDecision, board: Board, this: OwnNodeFacts, now: Timestamp
 ) -> PollDecision:
     """Add the control plane's turn to the entry of a node that takes or keeps it."""
-    result = replace(result, quorum_waits=why_control_plane_node_must_wait(board, this.node))
     returns = result.return_turn is not None and result.return_turn.is_granted
     is_due = ((result.calls or returns) and not this.is_undrainable) or bool(this.reserved)
     turn = (

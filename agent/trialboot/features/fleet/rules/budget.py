@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.rollout.board import Board, Gate, is_soak_confirmation_overdue
+from trialboot.core.rollout.board import Board, is_soak_confirmation_overdue
 from trialboot.core.rollout.board_entries import (
-    ANY,
     ControlPlaneTurn,
     Entry,
     Failed,
+    PackagesFailed,
     Proven,
     Rebooting,
     Soaking,
@@ -29,7 +29,6 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     is_confirmed_success,
     is_entry_about_any_part,
 )
-from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 OVERDUE: Final = 900.0
 """Seconds from its permission after which a node that is not Ready counts as silent."""
@@ -43,6 +42,7 @@ class AtRiskReason(TextEnum):
     BROKEN = "broken"
     SILENT = "not reporting"
     UNWELL = "unhealthy"
+    FAILED = "has failed with it"
     TRYING = "trying"
     REBOOTING = "rebooting"
     UPGRADING = "upgrading"
@@ -117,21 +117,6 @@ def is_reboot_overdue(report: Entry, now: Timestamp) -> bool:
     return is_reboot and seconds_between(report.at, now) >= OVERDUE
 
 
-def why_reboot_waits(board: Board, node: str, now: Timestamp) -> str:
-    """Return why a node must not reboot, whatever for; empty if it may.
-
-    Once a node is broken, any reboot may break the next, and so needs room in the budget.
-    """
-    if board.rules.gate is Gate.OPEN or not find_broken_nodes(board, now):
-        return ""
-    users, size = find_nodes_at_risk(board, ANY, now), budget_size(board)
-    if users.pop(node, None) in OUT_OF_ORDER or len(users) < max(1, size):
-        return ""
-    return BoardWaitReason.BROKEN.describe(
-        describe_nodes_at_risk(users), f"{len(users)} of {size}"
-    )
-
-
 def describe_nodes_at_risk(users: Mapping[str, AtRiskReason], most: int = 3) -> str:
     """Return the first nodes at risk with their reasons, the most urgent first."""
     names = sorted(users, key=lambda name: ([*AtRiskReason].index(users[name]), name))
@@ -159,7 +144,8 @@ def _find_exposure(
         case Proven():
             exposure = _find_exposure_after_soak(board, report, candidate, now)
         case _:
-            exposure = None
+            is_blamed = isinstance(report, PackagesFailed) and report.unwell and report.blamed
+            exposure = AtRiskReason.UNWELL if is_blamed and _is_recent(report, now) else None
     return exposure
 
 

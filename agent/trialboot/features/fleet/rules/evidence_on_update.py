@@ -8,6 +8,7 @@ from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate
 from trialboot.core.rollout.board_entries import (
     Entry,
     Failed,
+    PackagesFailed,
     Passed,
     Proven,
     RebootRequested,
@@ -182,13 +183,7 @@ def count_inconclusive_failures(report: Entry) -> int:
 
 def list_blamed_applications(report: Entry) -> tuple[str, ...]:
     """Return the digests of the applications that a report holds against its change."""
-    return report.blamed if isinstance(report, Passed | Failed) else ()
-
-
-def list_suspected_applications(report: Entry) -> tuple[str, ...]:
-    """Return the digests that a report holds against its change, or did in its first trial."""
-    before = report.blamed_before if isinstance(report, Trying | Passed) else ()
-    return tuple(sorted({*list_blamed_applications(report), *before}))
+    return report.blamed if isinstance(report, Passed | Failed | PackagesFailed) else ()
 
 
 def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
@@ -213,7 +208,7 @@ def _report_of_deleted_node(report: Entry) -> Entry:
     if isinstance(report, Trying | Soaking):
         why = "its Node was deleted before it had a result"
         doubts = 2 if count_inconclusive_failures(report) or report.doubted else 1
-        return report.as_kind(Failed, why=why, boot_set="", doubts=doubts)
+        return report.as_kind(Failed, why=why, boot_set="", doubts=doubts, unwell=False)
     return replace(report, retries=False) if isinstance(report, Failed) else report
 
 

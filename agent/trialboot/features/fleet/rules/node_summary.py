@@ -30,6 +30,7 @@ from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.core.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.package_reports import digest_version
 
 PHASE: Final = "trialboot.io/phase"
 KNOWN_GOOD: Final = "trialboot.io/known-good"
@@ -153,11 +154,6 @@ def build_node_summary(
         since=trial.armed_at,
         late=int(late),
     )
-
-
-def digest_version(version: str) -> str:
-    """Return a package version in a few characters, so that a summary has room for hundreds."""
-    return sha256(version.encode()).hexdigest()[:6]
 
 
 def _find_pending_or_failed_boot_set(

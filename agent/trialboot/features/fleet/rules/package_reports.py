@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
+from trialboot.core.remembered_pods import digest_text
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import (
     PACKAGES,
@@ -11,7 +12,7 @@ from trialboot.core.rollout.board_entries import (
     PackagesFailed,
     Upgrading,
 )
-from trialboot.core.rollout.package_results import PackageFacts, with_retry
+from trialboot.core.rollout.package_results import PackageFacts, PackageFailure, with_retry
 from trialboot.core.safe_text import shorten_text
 from trialboot.core.trial.state import Trial
 
@@ -23,19 +24,38 @@ _LONGEST_WHY: Final = 160
 def build_package_reports(node: str, facts: PackageFacts, trial: Trial) -> Iterator[PackageReport]:
     """Yield a node's turn for an upgrade, and its failures that no retry has withdrawn."""
     if turn := facts.turn:
-        yield Upgrading(node=node, at=turn.at, candidate=UPGRADE, suspects=_fit(turn.plan))
+        named = _fit(dict.fromkeys((*turn.new, *turn.plan)))
+        is_whole = bool(turn.plan) and len(named) == len(turn.plan)
+        yield Upgrading(
+            node=node, at=turn.at, candidate=UPGRADE, suspects=named, complete=is_whole
+        )
     for failure in with_retry(facts.results, trial).failures:
-        if failure.is_certain:
-            yield PackagesFailed(
-                node=node,
-                at=failure.at,
-                candidate=PACKAGES,
-                why=shorten_text(failure.why, _LONGEST_WHY),
-                suspects=_fit(failure.suspects),
-                complete=len(_fit(failure.suspects)) == len(failure.suspects),
-                doubts=int(failure.in_doubt),
-                unwell=bool(failure.losses),
-            )
+        yield build_report_on_failure(node, failure)
+
+
+def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFailed:
+    """Return a failure as the board has it. It asks other nodes only what they could excuse."""
+    named, is_of_applications = _fit(failure.suspects), failure.is_of_applications
+    is_open = bool(failure.losses) and (is_of_applications or not failure.is_certain)
+    return PackagesFailed(
+        node=node,
+        at=failure.at,
+        candidate=PACKAGES,
+        why=shorten_text(failure.why, _LONGEST_WHY),
+        suspects=named,
+        complete=failure.is_complete and len(named) == len(failure.suspects),
+        doubts=int(failure.in_doubt),
+        unwell=bool(failure.losses),
+        serves=bool(failure.losses) and not failure.stops_work,
+        applications=is_of_applications,
+        failing=failure.digests if is_open or failure.in_doubt else (),
+        blamed=failure.digests if is_of_applications and failure.is_certain else (),
+    )
+
+
+def digest_version(version: str) -> str:
+    """Return a package version in a few characters, so that there is room for many."""
+    return digest_text(version)[:6]
 
 
 def _fit(versions: Iterable[str]) -> tuple[str, ...]:

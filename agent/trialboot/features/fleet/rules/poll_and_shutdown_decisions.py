@@ -6,7 +6,7 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
-from trialboot.core.rollout.board_entries import Entry, Passed
+from trialboot.core.rollout.board_entries import Entry, Passed, Soaking
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.package_results import UpgradeTurn
 from trialboot.core.status_enums import BoardAnswer
@@ -18,7 +18,6 @@ from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.application_comparison import (
     compare_with_nodes_without_update,
     is_last_update_long_settled,
-    withdraw_excuses_of_blamed_applications,
 )
 from trialboot.features.fleet.rules.bad_soak import (
     why_bad_soak_rolls_back,
@@ -30,13 +29,13 @@ from trialboot.features.fleet.rules.board_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
     find_watched_update,
-    is_soaking,
 )
 from trialboot.features.fleet.rules.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.package_soak import follow_packages
 from trialboot.features.fleet.rules.package_turns import decide_upgrade, must_reserve_for_packages
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
@@ -52,6 +51,7 @@ from trialboot.features.fleet.rules.turn_reservation import (
     update_reservation,
     why_stop_requesting_reboots,
 )
+from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -126,7 +126,8 @@ def must_reserve_turn(
 def must_read_pods_for_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a poll needs this node's pods, because it soaks or watches a change."""
     after = board.with_entry(this.node, build_own_entry(board, this, now=now))
-    return is_soaking(after, this.node, find_watched_update(after, this), now)
+    successes = _list_successes(after, this.node, find_watched_update(after, this))
+    return any(board.rules.soak or isinstance(each, Soaking) for each in successes)
 
 
 def has_soaked(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -157,8 +158,6 @@ def decide_poll(
 ) -> PollResult:
     """Decide a poll. With `renews` it reserves the turn. `now` is the API server's time."""
     trial, armed = this.trial, candidate_if_armed(this.trial)
-    packages, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
-    this = replace(this, packages=packages)
     interrupted = why_reset_in_soak_rolls_back(
         board, this.node, trial, this.reset, second_trial=this.second_trial
     )
@@ -167,11 +166,15 @@ def decide_poll(
     elif this.observed and (watched := find_watched_update(board, this)):
         seen = compare_with_nodes_without_update(
             board,
+            this,
             watched.candidate,
-            withdraw_excuses_of_blamed_applications(board, this, this.observed),
+            this.observed,
             is_past_stale=watched != this.claim or is_last_update_long_settled(board, this, now),
         )
         this = replace(this, observed=seen)
+    this, finding = follow_packages(board, this, clock=clock, now=now)
+    packages, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
+    this = replace(this, packages=packages)
     found = decide_entry_and_permission(board, this, now=now)
     renews = renews and not this.is_storage_unread
     if renews or this.reserved:
@@ -202,6 +205,12 @@ def decide_poll(
         has_replicas=this.has_replicas,
         upgrade_wait=upgrade_wait,
         upgrade_asked_at=packages.request.at if packages.request else NEVER,
+        package_finding=finding,
+        soak_trouble=find_own_soak_trouble(settled, this),
+        failing_applications=next(
+            (each.reported for each in (this.observed, this.upgraded) if each and each.reported),
+            (),
+        ),
     )
     return PollResult(
         entry=found.entry,

@@ -11,7 +11,11 @@ from typing import Final
 
 from trialboot.core.rollout.board import Board, Gate
 from trialboot.core.rollout.board_answer_age import FRESH
-from trialboot.core.rollout.board_entries import Proven, RollbackFinished
+from trialboot.core.rollout.board_entries import (
+    ApplicationComparisonReport,
+    Proven,
+    RollbackFinished,
+)
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.state import is_exempt_from_permission
@@ -41,7 +45,7 @@ def _is_urgent(board: Board, this: OwnNodeFacts) -> bool:
     """Return whether this node needs a repair, or other nodes or the operator may wait for it."""
     trial = this.trial
     is_settled = all(
-        isinstance(each, RollbackFinished)
+        isinstance(each, RollbackFinished | ApplicationComparisonReport)
         or (isinstance(each, Proven) and not (each.unwell or is_soak_waiting_for_load(each)))
         for each in board.reports_by(this.node)
     )

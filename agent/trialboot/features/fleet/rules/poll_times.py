@@ -1,10 +1,9 @@
 """Decides when a node next polls the fleet's board.
 
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
-have been created or deleted in the meantime. For a week after a trial it polls each hour, because
-the change may be recalled. A node that has rolled back does so for as long as others may watch the
-change, because it is their control. If the change has broken applications, both go on until their
-next one. In a large cluster `poll_spacing.py` stretches these pauses.
+have been created or deleted in the meantime. After a trial it polls each hour: the update may be
+recalled, or break an application that arrives later. In a large cluster `poll_spacing.py`
+stretches these pauses.
 """
 
 from collections.abc import Iterator
@@ -54,11 +53,7 @@ from trialboot.features.fleet.rules.poll_state import (
     PollState,
     has_own_entry_changed,
 )
-from trialboot.features.fleet.rules.soak import (
-    WATCH_LASTS,
-    can_success_still_fail,
-    has_broken_applications,
-)
+from trialboot.features.fleet.rules.soak import can_success_still_fail
 from trialboot.features.fleet.rules.turn_reservation import (
     TurnReservation,
     reservation_time_if_still_valid,
@@ -66,10 +61,9 @@ from trialboot.features.fleet.rules.turn_reservation import (
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
-RECALL_WATCH: Final = 7 * DAY
-"""Seconds after its permission for which a node that has accepted a change polls each hour."""
 SHORTEST: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
+_IN_PACKAGE_SOAK: Final = 150.0
 _SOAK: Final = BoardSettings().soak
 
 
@@ -153,17 +147,26 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot or known.packages.turn:
         yield SOON
-    if known.asked and (known.asked.upgrade_wait or has_broken_applications(known.asked.entries)):
+    if claim or (known.asked and known.asked.upgrade_wait):
         yield max(spacing, RARELY)
+    yield from _poll_intervals_for_packages(known, now)
     if known.asked and any(list_cluster_holds(trial, known.asked)):
         yield max(spacing, SOON)
     if last and last.has_quorum_turn:
         yield _WITH_QUORUM_TURN
-    has_accepted = claim and trial.known_good and claim.fingerprint == trial.known_good.fingerprint
-    if claim and seconds_between(claim.at, now) < (RECALL_WATCH if has_accepted else WATCH_LASTS):
-        yield max(spacing, RARELY)
     if last:
         yield from _poll_intervals_for_reports(known, last, now)
+
+
+def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
+    turn, results = known.packages.turn, known.packages.results
+    if turn and turn.new and turn.at <= results.last_run:  # other nodes wait for its soak
+        yield max(SHORTEST, min(_IN_PACKAGE_SOAK, turn.sound_for))
+    if results.watch and known.has_failing_application:
+        yield SOON if seconds_between(results.watch.since, now) < DAY else RARELY
+    for each in results.failures:  # other nodes may yet say that they have had the loss too
+        if each.losses or (each.in_doubt and seconds_between(each.at, now) < DAY):
+            yield SOON if seconds_between(each.at, now) < DAY / 4 else RARELY
 
 
 def _poll_intervals_for_reports(

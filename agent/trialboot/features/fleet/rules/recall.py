@@ -33,9 +33,8 @@ from trialboot.core.trial.state_machine.probation import why_cannot_recall_now
 from trialboot.core.update.part import kernel_part_without_build
 from trialboot.features.fleet.rules.bad_soak import find_idle_node_about_to_roll_back
 from trialboot.features.fleet.rules.board_settings import find_recalled_change_part
-from trialboot.features.fleet.rules.budget import why_reboot_waits
-from trialboot.features.fleet.rules.etcd_quorum import why_control_plane_node_must_wait
 from trialboot.features.fleet.rules.evidence_on_update import count_distinct_nodes
+from trialboot.features.fleet.rules.place import ask_for_place
 from trialboot.features.fleet.rules.trial_report import is_rolling_back_after_soak
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
@@ -113,14 +112,13 @@ def decide_non_trial_reboot_permission(
     """Return whether a node may have the reboot that it wants, and a new report that says so."""
     if not trial.wants_reboot or trial.known_good is None:
         return None, None
-    if control_plane and (why := why_control_plane_node_must_wait(board, node)):
-        return Permission(answer=BoardAnswer.WAIT, why=why), None
+    place = ask_for_place(board, node, now, is_server=control_plane)
     target = BoardUpdate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
     is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
     unwell = is_worse or any(
         is_rolling_back_after_soak(trial, each) for each in trial.condemned[-1:]
     )
-    if not unwell and (why := why_reboot_waits(board, node, now)):
+    if why := place.servers or ("" if unwell else place.budget):
         return Permission(answer=BoardAnswer.WAIT, why=why), None
     is_open = board.rules.gate is Gate.OPEN
     if not is_open and (first := _find_node_to_return_first(board, node, now, unwell=unwell)):

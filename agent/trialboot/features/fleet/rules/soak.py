@@ -10,7 +10,7 @@ from hashlib import sha256
 from typing import Final, TypeVar
 
 from trialboot.core.rollout.board import Board, BoardSettings, LastTakenTurn
-from trialboot.core.rollout.board_entries import Entry, Failed, Passed, Proven, Soaking, Stalled
+from trialboot.core.rollout.board_entries import Entry, Passed, Proven, Soaking, Stalled
 from trialboot.core.status_enums import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.how_boots_ended import BootEnd
@@ -21,7 +21,6 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     RECENT_DAYS,
     find_next_trial_of_other_node,
     is_soak_waiting_for_load,
-    reports_for_change_parts,
 )
 
 WATCH_LASTS: Final = 15 * DAY
@@ -42,8 +41,8 @@ class FailingApplication:
     awaits_volume: bool = False
     is_crash: bool = False
     """`digest` and `worked_before` are about running without crashes."""
-    is_suspected: bool = False
-    """The board has blamed its failure on this update, or on a neighbouring one of this node."""
+    failed_before: bool = False
+    """It also failed on this node before the update."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,12 +61,14 @@ class SoakObservation:
     """The digests of the applications that work, and of those that are steady."""
     working_agents: tuple[str, ...] = ()
     failing: tuple[FailingApplication, ...] = ()
-    failed_before: tuple[FailingApplication, ...] = ()
-    """Those that also failed on this node before the update. That usually excuses them."""
     blamed: tuple[str, ...] = ()
-    """As in `Passed`. `compare_with_nodes_without_update` sets it, and `risk`."""
+    """As in `Passed`. `compare_with_nodes_without_update` sets it, and the next three."""
+    reported: tuple[str, ...] = ()
+    """The names of the first failing applications that have worked on any node."""
+    holding: tuple[str, ...] = ()
+    """The digests of those that are not known to fail without the update."""
     risk: str = ""
-    """Which applications the update may have broken. They keep the node at risk."""
+    """The same in words."""
 
 
 def advance_soak(
@@ -76,30 +77,33 @@ def advance_soak(
     seen: SoakObservation | None,
     rules: BoardSettings,
     now: Timestamp,
+    *,
+    has_passed: bool = False,
 ) -> Passed:
-    """Return a success after one more poll of its soak; `seen` is None if nothing was observed."""
+    """Return a success after one more poll of its soak; `seen` is None if nothing was observed.
+
+    With `has_passed`, what the node's verdict finds is known to be older than the update.
+    """
     if not rules.soak:
-        return report.as_kind(Proven, why="", idle=False, failing=(), blamed=())
+        return report.as_kind(Proven, why="", idle=False, failing=(), blamed=(), unwell=False)
     why = _why_change_not_running(trial) or (seen.out_of_service if seen else "")
     if seen is None or (why and isinstance(report, Stalled)):  # a drain does not end a trouble
         return report
     if why:
         at = report.at if isinstance(report, Soaking) and not report.boot else now
-        return report.as_kind(Soaking, boot="", at=at, why=why, days=0, blamed=())
+        return report.as_kind(Soaking, boot="", at=at, why=why, days=0, blamed=(), unwell=False)
     boot = boot_id_on_board(trial)
     if report.boot != boot:
-        return report.as_kind(Soaking, boot=boot, at=now, why="", days=0, blamed=())
+        return report.as_kind(Soaking, boot=boot, at=now, why="", days=0, blamed=(), unwell=False)
     report = _with_failing_applications(report, seen)
     if seconds_between(report.at, now) < rules.soak:
         return report.as_kind(Soaking, why="")
-    return _end_soak(report, trial, seen, add_seconds(now, -rules.soak))
+    why = seen.trouble if has_passed or _is_sound(trial) else "its last verdict is not sound"
+    return _end_soak(report, why, seen, add_seconds(now, -rules.soak))
 
 
-def _end_soak(
-    report: Passed, trial: Trial, seen: SoakObservation, one_soak_ago: Timestamp
-) -> Passed:
+def _end_soak(report: Passed, why: str, seen: SoakObservation, one_soak_ago: Timestamp) -> Passed:
     """Return the result of a soak. Both the start and the end of a trouble date it anew."""
-    why = seen.trouble if _is_sound(trial) else "its last verdict is not sound"
     at = report.at if bool(why) == isinstance(report, Stalled) else one_soak_ago
     if why:
         relapsed = isinstance(report, Stalled) and report.relapsed and not seen.blamed
@@ -108,7 +112,6 @@ def _end_soak(
         Proven,
         at=at,
         why=seen.risk,
-        unwell=bool(seen.risk),
         idle=bool(seen.missing_work) or seen.is_vacant,
         vacant=seen.is_vacant,
         rechecked=seen.is_vacant,
@@ -118,11 +121,7 @@ def _end_soak(
 
 def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Report:
     failing = tuple(sorted(one.digest for one in seen.failing))
-    # A suspicion is handed on from update to update, for as long as the application fails.
-    suspected = {one.digest for one in seen.failing if one.is_suspected} - {*seen.blamed}
-    is_known = suspected <= {*report.blamed_before}
-    before = report.blamed_before if is_known else tuple(sorted(suspected))
-    return replace(report, failing=failing, blamed=seen.blamed, blamed_before=before)
+    return replace(report, failing=failing, blamed=seen.blamed, unwell=bool(seen.risk))
 
 
 def finalize_success_report(report: Proven) -> Proven:
@@ -149,7 +148,7 @@ def watch_without_rollback(report: Proven, seen: SoakObservation | None) -> Prov
     """
     if seen is None:
         return report
-    return replace(_with_failing_applications(report, seen), unwell=bool(seen.risk), why=seen.risk)
+    return replace(_with_failing_applications(report, seen), why=seen.risk)
 
 
 def reset_success_age_after_crash(report: Passed, reset: BootEnd | None) -> Passed:
@@ -164,23 +163,6 @@ def can_success_still_fail(report: Passed, rules: BoardSettings, now: Timestamp)
     return bool(rules.soak and report.boot) and is_recent
 
 
-def is_success_watched(board: Board, report: Passed, now: Timestamp) -> bool:
-    """Return whether a node still reads its pods for a success.
-
-    An update that has failed a soak leaves nodes behind on it, and any drain can send them the
-    application that it breaks. So their watch has no end.
-    """
-    return can_success_still_fail(report, board.rules, now) or (
-        bool(board.rules.soak)
-        and has_broken_applications(reports_for_change_parts(board, report.candidate.parts))
-    )
-
-
-def has_broken_applications(reports: Iterable[Entry]) -> bool:
-    """Return whether applications have failed a soak, according to the reports on an update."""
-    return any(isinstance(each, Failed) and each.blamed for each in reports)
-
-
 def recheck_success(
     board: Board, report: Proven, trial: Trial, seen: SoakObservation | None, now: Timestamp
 ) -> Passed:
@@ -193,7 +175,7 @@ def recheck_success(
     runs = not _why_change_not_running(trial)
     if not can_success_still_fail(report, board.rules, now):
         report = replace(report, days=days) if runs and report.since > report.at else report
-        if runs and is_success_watched(board, report, now):
+        if runs and board.rules.soak:
             return watch_without_rollback(replace(report, rechecked=report.idle), seen)
         return finalize_success_report(report)
     if seen is None or not runs:

@@ -44,7 +44,7 @@ class SoakBaseline:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"passed", "passed_agents"})
 
-    fingerprint: Fingerprint
+    fingerprint: Fingerprint | None = None
     workloads: tuple[BaselineWorkload, ...] = ()
     resources: tuple[ExtendedResource, ...] = ()
     passed: tuple[str, ...] = ()
@@ -122,8 +122,7 @@ def check_workloads_during_soak(
             *(one.crash_digest for one in present if one.is_steady),
         ),
         working_agents=tuple(one.name for one in list_working_agents(view, patience, now)),
-        failing=tuple(one for one in failing if before.get(one.digest, True)),
-        failed_before=tuple(one for one in failing if not before.get(one.digest, True)),
+        failing=tuple(replace(x, failed_before=not before.get(x.digest, True)) for x in failing),
     )
 
 

@@ -18,7 +18,7 @@ from trialboot.features.fleet.rules.board_poll import decide_entry_and_permissio
 from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.package_turns import decide_upgrade
 from trialboot.features.fleet.rules.soak import WATCH_LASTS
-from trialboot.features.fleet.rules.storage import is_reboot_a_repair, why_storage_holds_reboot
+from trialboot.features.fleet.rules.storage import is_reboot_a_repair, why_storage_holds
 
 READING_LASTS: Final = DAY / 2
 """Seconds for which a reading is shown, so that it is no older than that of a node at rest."""
@@ -72,11 +72,11 @@ def must_read_volumes(
         return True
     before = with_reading(board, this, last, is_new=False)
     if is_asked or _does_turn_depend_on_volumes(board, this, clock, now):
-        is_waiting = why_storage_holds_reboot(board, before, now)
+        is_waiting = why_storage_holds(board, this.node, before.replicas, now)
         pause = min(HOLD_LASTS, last.received // WAITING_RATE)
         return not is_waiting or is_reboot_a_repair(this.trial) or age >= pause
     alone = replace(board, entries=())  # the board itself shows when other nodes are back
-    return age >= HOLD_LASTS and bool(why_storage_holds_reboot(alone, before, now))
+    return age >= HOLD_LASTS and bool(why_storage_holds(alone, this.node, before.replicas, now))
 
 
 def _is_on_trial(this: OwnNodeFacts) -> bool:

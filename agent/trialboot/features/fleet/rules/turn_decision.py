@@ -7,6 +7,7 @@ first rule that has an answer gives it.
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import cached_property
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import ENOUGH, Board, BoardSettings, Gate, Permission
@@ -32,15 +33,9 @@ from trialboot.features.fleet.rules.board_without_budget import (
     is_budget_unlimited,
 )
 from trialboot.features.fleet.rules.budget import (
-    OUT_OF_ORDER,
     AtRiskReason,
-    budget_size,
-    describe_nodes_at_risk,
-    find_nodes_at_risk,
     is_node_report_overdue,
-    why_reboot_waits,
 )
-from trialboot.features.fleet.rules.etcd_quorum import why_control_plane_node_must_wait
 from trialboot.features.fleet.rules.evidence_on_update import (
     ReportsOnUpdate,
     count_distinct_nodes,
@@ -63,12 +58,13 @@ from trialboot.features.fleet.rules.failures_that_stop_update import (
     will_same_node_retry,
 )
 from trialboot.features.fleet.rules.new_update_limit import limit_nodes_on_new_update
+from trialboot.features.fleet.rules.place import PlaceWait, ask_for_place
 from trialboot.features.fleet.rules.recall import find_rollbacks_of_broken_nodes
 from trialboot.features.fleet.rules.server_majority import wait_for_majority_of_servers
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class _Question:
     """The arguments of `decide_permission`, with what the board says about the candidate."""
 
@@ -92,6 +88,20 @@ class _Question:
         """The inconclusive failures after which the node group has no success under load."""
         last = max((each.at for each in self.evidence.proven if not each.idle), default=NEVER)
         return [each for each in self.doubts if each.at >= last]
+
+    @cached_property
+    def place(self) -> PlaceWait:
+        others = self.board.reports_by_others(self.node) if self.calls else ()
+        first = (each.node for each in others if _has_requested_reboot_first(self, each))
+        has_budget = self.board.rules.budget is not None
+        return ask_for_place(
+            self.board,
+            self.node,
+            self.now,
+            update=self.candidate if has_budget else None,
+            is_server=self.control_plane,
+            also_at_risk=dict.fromkeys(first if has_budget else (), AtRiskReason.REQUESTED),
+        )
 
     @property
     def failure_limit(self) -> int:
@@ -137,11 +147,7 @@ def decide_permission(
         rules += [_wait_for_second_trial, _start_singly, _keep_budget, _keep_majority_of_servers]
     answers = (answer for rule in rules for answer in rule(asked))
     permission = next(answers, None) or _grant(asked, reserved=reserved)
-    why = (
-        why_control_plane_node_must_wait(board, node)
-        if control_plane and permission.is_granted
-        else ""
-    )
+    why = asked.place.servers if control_plane and permission.is_granted else ""
     return Permission(answer=BoardAnswer.WAIT, why=why) if why else permission
 
 
@@ -227,7 +233,9 @@ def _describe_failure(entry: Entry, node: str) -> str:
 
 def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
     others = [each for each in asked.evidence.against if each.node != asked.node]
-    stalled = [each for each in others if _is_unwell_in_soak(each, asked.board.rules)]
+    stalled = [each for each in others if _is_unwell_in_soak(each)]
+    if any(map(_is_unwell_in_soak, asked.board.reports_by(asked.node))):  # it may need the fix
+        stalled = [each for each in stalled if not isinstance(each, Proven)]
     if count_distinct_nodes(stalled) >= asked.failure_limit:
         yield _wait_for_node(asked, stalled[0])
     for each in others:
@@ -239,11 +247,12 @@ def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
         yield BoardWaitReason.REQUESTED.answer(cures[0].node)
 
 
-def _is_unwell_in_soak(report: Entry, rules: BoardSettings) -> bool:
-    """Return whether a node's work holds its change. A mere risk does so without a budget."""
+def _is_unwell_in_soak(report: Entry) -> bool:
+    """Return whether what fails on a node holds its change."""
     if isinstance(report, Proven):
-        return rules.budget is None and report.unwell and bool(report.why)
-    return isinstance(report, Stalled) or (isinstance(report, Soaking) and bool(report.blamed))
+        return report.unwell and bool(report.why)
+    is_soaking = isinstance(report, Soaking) and (report.unwell or bool(report.blamed))
+    return is_soaking or isinstance(report, Stalled)
 
 
 def _wait_for_node(asked: _Question, other: Entry) -> Permission:
@@ -261,6 +270,8 @@ def _wait_for_node(asked: _Question, other: Entry) -> Permission:
             wait = BoardWaitReason.SILENT
         case Proven(idle=True, why=""):
             wait = BoardWaitReason.RECHECK
+        case Proven() if other.why:
+            wait = BoardWaitReason.UNHEALTHY
         case _:
             wait = BoardWaitReason.STALLED if other.why else BoardWaitReason.SOAK
     return wait.answer(other.node, other.why)
@@ -354,26 +365,12 @@ def is_named_as_canary(rules: BoardSettings, node: str) -> bool:
 
 
 def _keep_budget(asked: _Question) -> Iterator[Permission]:
-    board = asked.board
-    if why := why_reboot_waits(board, asked.node, asked.now):
-        yield Permission(answer=BoardAnswer.WAIT, why=why)
-    if board.rules.budget is None:
-        return
-    users = find_nodes_at_risk(board, asked.candidate, asked.now)
-    if users.pop(asked.node, None) in OUT_OF_ORDER:
-        users = {
-            n: why
-            for n, why in users.items()
-            if why in {AtRiskReason.TRYING, AtRiskReason.SOAKING}
-        }
-    for other in board.reports_by_others(asked.node):
-        if _has_requested_reboot_first(asked, other):
-            users.setdefault(other.node, AtRiskReason.REQUESTED)
-    if len(users) >= (size := budget_size(board)):
-        yield BoardWaitReason.BUDGET.answer(
-            describe_nodes_at_risk(users), f"{len(users)} of {size}"
+    if why := asked.place.budget:
+        yield Permission(
+            answer=BoardAnswer.WAIT, why=why, is_queued=bool(asked.board.rules.budget)
         )
-    yield from limit_nodes_on_new_update(board, asked.node, asked.candidate, asked.now)
+    if asked.board.rules.budget:
+        yield from limit_nodes_on_new_update(asked.board, asked.node, asked.candidate, asked.now)
 
 
 # --- 7. a majority of the control plane goes last -----------------------------------------------

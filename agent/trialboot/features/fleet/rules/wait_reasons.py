@@ -23,6 +23,7 @@ class BoardWaitReason(Enum):
     FAULT = "{node} has a fault whose cause is not known yet: {why}"
     SOAK = "{node} has passed its trial, and is still in its soak"
     STALLED = "{node} cannot confirm its soak: {why}"
+    UNHEALTHY = "{node} has got it, and is unhealthy: {why}"
     SILENT = "{node} is not reporting: it has not confirmed its soak, and may hang"
     NOT_BACK = "{node} is not reporting: it is not back from its trial, and may hang"
     BUDGET = "the budget is in use by {node}: {why}"
@@ -48,6 +49,4 @@ class BoardWaitReason(Enum):
         )
 
 
-_QUEUED: Final = frozenset(
-    {BoardWaitReason.BUDGET, BoardWaitReason.TRYING, BoardWaitReason.SOAK, BoardWaitReason.RECHECK}
-)
+_QUEUED: Final = frozenset({BoardWaitReason.TRYING, BoardWaitReason.SOAK, BoardWaitReason.RECHECK})

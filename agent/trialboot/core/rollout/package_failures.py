@@ -1,0 +1,351 @@
+"""Decides what counts against a package run, and what frees its versions again.
+
+A failure begins with a new loss after a run or at its first boot, and outlasts the repair. If the
+operator has put suspects back, the others are cleared. Any other recovery is inconclusive.
+"""
+
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.baseline.cluster_items import RunningPods
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
+from trialboot.core.menus.bls import compare_versions
+from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
+from trialboot.core.packages.suspect_packages import list_changed_packages
+from trialboot.core.packages.transaction import Journal, PackageRunState
+from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
+from trialboot.core.rollout.board import PackageFinding
+from trialboot.core.rollout.package_results import (
+    PackageFailure,
+    PackageResults,
+    PackageWatch,
+    UpgradeTurn,
+    get_source,
+    list_versions,
+    name_version,
+    with_retry,
+    without_failures,
+)
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.state import Trial, is_network_drill_active, summarize_verdict_reasons
+from trialboot.core.verdict import (
+    Verdict,
+    does_work_fail,
+    has_own_loss,
+    is_verdict_without_api_server,
+    names_of_broken_items,
+)
+
+MAX_FAILURES: Final = 3
+MAX_FAILING: Final = 16
+"""The most digests that a report asks about: entries are small."""
+AFTERMATH: Final = 1800.0
+"""Seconds for which a run stays a suspect, with or without a turn."""
+NO_VERDICT: Final = "no verdict"
+"""What a node has lost if its verdict is unsure."""
+_RECENT_RUNS: Final = 32
+_NEEDED_BY_PODS: Final = frozenset(
+    {
+        CheckName.RESOURCES,
+        CheckName.MOUNTS,
+        CheckName.WORKLOADS,
+        CheckName.CLUSTER,
+        CheckName.PROOF,
+    }
+)
+
+
+def list_losses(verdict: Verdict | None) -> set[str]:
+    """Return the subjects that a verdict has found broken."""
+    if verdict is None or verdict.outcome is Outcome.SOUND:
+        return set()
+    is_worse = verdict.outcome is Outcome.WORSE
+    return names_of_broken_items(verdict.checks) if is_worse else {NO_VERDICT}
+
+
+def has_turn_brought_loss(
+    results: PackageResults, turn: UpgradeTurn | None, verdict: Verdict
+) -> bool:
+    """Return whether a package run has used a turn, and the node has a new loss since."""
+    if turn is None or results.last_run < turn.at:
+        return False
+    return not list_losses(verdict).issubset(turn.losses)
+
+
+def weaken_if_packages_explain(results: PackageResults, verdict: Verdict) -> Verdict:
+    """Return a verdict as inconclusive for a trial or soak, if its losses came with packages."""
+    explained = {loss for each in results.failures for loss in each.losses} - {NO_VERDICT}
+    new = list_losses(verdict).difference(results.old_losses)
+    return replace(verdict, in_doubt=True) if new and new <= explained else verdict
+
+
+def with_package_runs(
+    results: PackageResults,
+    journal: Journal,
+    boot: str,
+    *,
+    work: UsualApplicationHealth | None,
+    now: Timestamp,
+) -> PackageResults:
+    """Return the results with the journal's latest runs. `work` is what runs on the node now."""
+    last, watch = journal[-1].time if journal else NEVER, results.watch
+    own = tuple(run for run in journal if run.boot == boot)
+    changed = list_changed_packages(own, _find_start_of_last_runs(own), last)
+    if results.unbooted and not own:
+        watch = PackageWatch(since=now, versions=results.unbooted, follows_boot=True, before=work)
+    elif own and last != results.last_run:
+        is_sequel = watch and abs(seconds_between(watch.since, last)) < AFTERMATH
+        watch = PackageWatch(
+            since=last, versions=(), before=watch.before if watch and is_sequel else work
+        )
+    if own and watch:
+        watch = replace(
+            watch, versions=list_versions(changed.rows), is_complete=not changed.why_incomplete
+        )
+    if last != results.last_run:
+        results = replace(results, last_run=last, sound_since=NEVER, first_verdict=NEVER)
+    return replace(
+        results,
+        failures=tuple(_with_put_back(each, journal) for each in results.failures),
+        unbooted=list_versions(list_changed_packages(own, NEVER, last).rows),
+        recent=tuple(sorted(set(_list_versions_of_runs(journal[-_RECENT_RUNS:])))),
+        booted_run=_find_last_booted_run(journal, boot)
+        if results.booted_run is None
+        else results.booted_run,
+        watch=watch,
+    )
+
+
+def _find_start_of_last_runs(journal: Journal) -> Timestamp:
+    last = journal[-1].time if journal else NEVER
+    return last and find_start_of_finished_runs(journal, add_seconds(last, -AFTERMATH), last)
+
+
+def _find_last_booted_run(journal: Journal, boot: str) -> Timestamp:
+    return max((run.time for run in journal if run.boot != boot), default=NEVER)
+
+
+def _list_versions_of_runs(runs: Journal) -> Iterator[str]:
+    for run in runs:
+        yield from () if isinstance(run.changes, Unknown) else list_versions(run.changes)
+
+
+def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure:
+    later = _list_versions_of_runs(tuple(run for run in journal if run.time > failure.at))
+    now = {get_source(version): version for version in later}
+    put_back = (
+        each
+        for each in failure.suspects
+        if each in failure.put_back or _is_put_back(each, now.get(get_source(each), each))
+    )
+    return replace(failure, put_back=tuple(put_back)) if failure.losses else failure
+
+
+def _is_put_back(suspect: str, now: str) -> bool:
+    is_removal = name_version(get_source(suspect), "") in {suspect, now}
+    return now != suspect and (is_removal or compare_versions(now, suspect) < 0)
+
+
+def with_package_verdict(
+    results: PackageResults,
+    turn: UpgradeTurn | None,
+    trial: Trial,
+    event: Judgement,
+    journal: Journal,
+    *,
+    is_half_installed: bool = False,
+    last_start: Timestamp = NEVER,
+) -> PackageResults:
+    """Return the results after a verdict. In a trial only the known-good's verdict counts.
+
+    `last_start` is when a container has last started on the node.
+    """
+    if trial.phase is Phase.TRIAL or is_network_drill_active(trial):
+        return results
+    # What a run has changed is known only after its end, which another verdict follows.
+    if not all(run.settled for run in journal[-1:]):
+        return replace(results, sound_since=NEVER)
+    verdict, losses = event.verdict, list_losses(event.verdict)
+    is_blind = NO_VERDICT in losses or is_verdict_without_api_server(verdict)
+    results = with_retry(results, trial)
+    if results.are_old_losses_unknown:  # nobody knows when they began
+        results = replace(
+            results, old_losses=tuple(sorted(losses)), are_old_losses_unknown=is_blind
+        )
+    known = (x for each in results.failures for x in each.losses)
+    new = losses.difference(known, results.old_losses, turn.losses if turn else ())
+    runs = _select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
+    results = _with_new_losses(results, event, runs if trial.pinned else (), new)
+    results = replace(results, first_verdict=results.first_verdict or event.at)
+    if not is_blind:
+        failures = tuple(filter(None, (_recover_by_verdict(x, verdict) for x in results.failures)))
+        results = replace(
+            results,
+            failures=failures,
+            old_losses=tuple(sorted(losses.difference(*(each.losses for each in failures)))),
+            booted_run=_find_last_booted_run(journal, event.boot),
+        )
+    # A run that has only failed may fail each night, so it must not keep its turn for good.
+    was_cut_short = any(run.state is PackageRunState.INTERRUPTED for run in journal[-1:])
+    has_failed = any(each.losses and not each.is_of_applications for each in results.failures)
+    is_unused = turn and results.last_run < turn.at
+    if is_blind or has_failed or is_unused or (was_cut_short and is_half_installed):
+        return replace(results, sound_since=NEVER)
+    since = min(results.sound_since, event.at)  # the clock may have been set back
+    is_due = turn and turn.at != results.passed_turn
+    if turn and is_due and not (since and seconds_between(since, event.at) >= turn.sound_for):
+        return replace(results, sound_since=since or event.at)
+    return replace(
+        results,
+        failures=tuple(_clear_suspects(results.failures, journal, event.boot)),
+        sound_since=NEVER,
+        passed_turn=turn.at if turn else results.passed_turn,
+    )
+
+
+def _select_suspect_runs(
+    results: PackageResults,
+    event: Judgement,
+    journal: Journal,
+    new: Collection[str],
+    last_start: Timestamp,
+    *,
+    has_turn: bool,
+) -> Journal:
+    """Return the runs against which new losses count. A mere difference must follow at once."""
+    verdict, first = event.verdict, results.first_verdict
+    needed = names_of_broken_items(x for x in verdict.checks if x.name in _NEEDED_BY_PODS)
+    matters = does_work_fail(verdict) or not {NO_VERDICT, *needed}.isdisjoint(new)
+    is_fresh = has_turn or abs(seconds_between(first or results.last_run, event.at)) < AFTERMATH
+    since = _find_start_of_last_runs(journal)
+    if RunningPods.SUBJECT in new and last_start < results.last_run:
+        is_fresh, since = True, min(since, last_start)
+    return tuple(
+        run
+        for run in journal
+        if (
+            run.time >= since and (first == NEVER or (matters and is_fresh))
+            if run.boot == event.boot
+            else matters and run.time > (results.booted_run or NEVER)
+        )
+    )
+
+
+def _with_new_losses(
+    results: PackageResults, event: Judgement, runs: Journal, new: Collection[str]
+) -> PackageResults:
+    """Count new losses against these runs; without any, remember them for other nodes."""
+    if not new:
+        return results
+    verdict, losses = event.verdict, tuple(sorted(new))
+    digests = tuple(map(digest_text, losses[:MAX_FAILING]))
+    changed = list_changed_packages(runs, runs[0].time if runs else NEVER, event.at, verdict)
+    if not changed.rows:
+        onsets = (*results.onsets, *((digest, event.at) for digest in digests))
+        old = (*results.old_losses, *losses)
+        return replace(results, old_losses=old, onsets=onsets[-2 * MAX_FAILING :])
+    failure = PackageFailure(
+        at=event.at,
+        why=summarize_verdict_reasons(verdict),
+        suspects=list_versions(changed.rows),
+        is_complete=not changed.why_incomplete,
+        losses=losses,
+        digests=digests,
+        is_certain=does_work_fail(verdict) or (has_own_loss(verdict) and not results.old_losses),
+        stops_work=does_work_fail(verdict) or NO_VERDICT in new,
+        followed_boot=any(run.boot != event.boot for run in runs),
+    )
+    return _add_failure(results, failure)
+
+
+def _add_failure(results: PackageResults, new: PackageFailure) -> PackageResults:
+    """Add a failure, or join it to one with the same suspects. What proves least makes room."""
+    others = []
+    for old in results.failures:
+        if {*old.suspects} != {*new.suspects} or old.is_of_applications != new.is_of_applications:
+            others.append(old)
+        elif old.losses or old.in_doubt:
+            new = replace(
+                old if old.is_certain and old.losses else new,
+                losses=tuple(sorted({*old.losses, *new.losses})),
+                digests=tuple(sorted({*old.digests, *new.digests}))[:MAX_FAILING],
+                is_certain=old.is_certain or new.is_certain,
+                stops_work=old.stops_work or new.stops_work,
+            )
+        else:
+            others.append(old)
+    kept = sorted((*others, new), key=lambda each: each.is_certain and not each.in_doubt)
+    return replace(results, failures=tuple(sorted(kept[-MAX_FAILURES:], key=lambda x: x.at)))
+
+
+def _recover_by_verdict(failure: PackageFailure, verdict: Verdict) -> PackageFailure | None:
+    if failure.is_of_applications or not failure.losses:
+        return failure
+    is_only_elsewhere = failure.is_certain and not has_own_loss(verdict)
+    is_back = is_only_elsewhere or list_losses(verdict).isdisjoint(failure.losses)
+    return _end_failure(failure) if is_back else failure
+
+
+def _end_failure(failure: PackageFailure) -> PackageFailure | None:
+    """Return a failure after the node's recovery; None if it is withdrawn."""
+    ended = replace(failure, losses=(), is_certain=True, stops_work=False)
+    if failure.put_back:
+        return replace(ended, suspects=failure.put_back, is_complete=True)
+    has_no_control = failure.is_of_applications and not failure.is_certain
+    return None if failure.is_accepted or has_no_control else replace(ended, in_doubt=True)
+
+
+def _clear_suspects(
+    failures: Collection[PackageFailure], journal: Journal, boot: str
+) -> Iterator[PackageFailure]:
+    """Yield the failures of a sound node without the suspects that it has installed again.
+
+    If it has all of them again, somebody has made them harmless here, but perhaps nowhere else.
+    """
+    failing = {x for each in failures if each.in_doubt or each.losses for x in each.suspects}
+    for failure in failures:
+        latest = {
+            get_source(version): "" if failure.followed_boot and run.boot == boot else version
+            for run in journal
+            if run.time > failure.at
+            for version in _list_versions_of_runs((run,))
+        }
+        cleared = set(latest.values()) - failing
+        left = tuple(each for each in failure.suspects if each not in cleared)
+        yield replace(failure, suspects=left or failure.suspects)
+
+
+def with_finding(results: PackageResults, found: PackageFinding) -> PackageResults:
+    """Return the results after a poll. It reports them at once, and the daemon stores them."""
+    results = without_failures(results, [x for x in results.failures if x.at in found.excused])
+    watch = results.watch
+    if watch is None or watch.since != found.run:
+        return results
+    failures = (
+        _end_failure(x)
+        if x.is_of_applications and x.losses and {*x.losses}.isdisjoint(found.failing)
+        else x
+        for x in results.failures
+    )
+    results = replace(results, failures=tuple(filter(None, failures)))
+    known = (
+        x for each in results.failures if each.is_certain >= found.is_blamed for x in each.losses
+    )
+    new = tuple(sorted({*found.holding}.difference(known, watch.released)))
+    failure = PackageFailure(
+        at=found.at,
+        why=found.why,
+        suspects=watch.versions,
+        is_complete=watch.is_complete,
+        losses=new,
+        digests=new,
+        is_of_applications=True,
+        is_certain=found.is_blamed,
+        stops_work=False,
+        followed_boot=watch.follows_boot,
+    )
+    return _add_failure(results, failure) if new and watch.versions else results

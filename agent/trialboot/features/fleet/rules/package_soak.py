@@ -1,0 +1,196 @@
+"""Lets the first node with a new package version go alone and soak, and each node watch its pods.
+
+The soak and the comparison of applications are those of a kernel. A node that has passed the soak
+says so in its `ApplicationComparisonReport`.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import Board, PackageFinding
+from trialboot.core.rollout.board_entries import (
+    UPGRADE,
+    ApplicationComparisonReport,
+    PackagesFailed,
+    Passed,
+    Proven,
+    Soaking,
+    Stalled,
+    Upgrading,
+)
+from trialboot.core.rollout.package_failures import with_finding
+from trialboot.core.rollout.package_results import (
+    ASKER_WAITS,
+    PackageFacts,
+    UpgradeRequest,
+    UpgradeTurn,
+)
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.features.fleet.rules.application_comparison import (
+    compare_with_nodes_without_update,
+    is_loss_shared,
+)
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.package_reports import (
+    build_report_on_failure,
+    digest_version,
+    list_package_failures,
+)
+from trialboot.features.fleet.rules.soak import advance_soak
+from trialboot.features.fleet.rules.turn_decision import is_named_as_canary
+from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
+
+HOUR: Final = 3600.0
+LONGEST_SOAK: Final = 3 * HOUR
+"""Seconds. With a longer soak, each night's new versions would keep all but one node waiting."""
+CANARY_AWAITED: Final = 6 * HOUR
+"""Seconds for which a node leaves a version to one that has not begun: half of a timer's wait."""
+_MAX_NEW: Final = 64
+"""The longest list that the board takes."""
+_AGENTS: Final = "agents"
+"""Stands for a DaemonSet or an agent that does not work at the end of a soak."""
+
+
+def list_new_versions(board: Board, plan: Iterable[str]) -> tuple[str, ...]:
+    """Return the versions that no node has soaked since their last failure. One node is alone."""
+    failures = list_package_failures(board)
+    notes = [each for each in board.reports if isinstance(each, ApplicationComparisonReport)]
+
+    def is_proven(version: str) -> bool:
+        failed = max((each.at for each in failures if version in each.suspects), default=NEVER)
+        return any(digest_version(version) in each.proven for each in notes if each.since > failed)
+
+    sample = sorted(plan, key=digest_version)[:_MAX_NEW] if board.nodes.count != 1 else ()
+    return tuple(version for version in sample if not is_proven(version))
+
+
+def why_other_node_goes_first(
+    board: Board, this: OwnNodeFacts, request: UpgradeRequest, new: Sequence[str], now: Timestamp
+) -> str:
+    """Return why a node must not be the first with new versions. No wait lasts more than a day."""
+    others = [x for x in board.reports_by_others(this.node) if x.node not in board.nodes.gone]
+    failed = {
+        x.node for x in others if isinstance(x, PackagesFailed) and x.unwell and not x.serves
+    }
+    for turn in others:
+        if isinstance(turn, Upgrading) and turn.node not in failed:
+            has_them = not (turn.complete and {*new}.isdisjoint(turn.suspects))
+            if has_them and abs(seconds_between(turn.at, now)) < DAY:
+                return BoardWaitReason.TRYING.describe(turn.node)
+    waited = abs(seconds_between(request.since or request.at, request.at))
+    if waited >= CANARY_AWAITED or is_named_as_canary(board.rules, this.node):
+        return ""
+    if board.rules.first:
+        return BoardWaitReason.FIRST.describe(", ".join(board.rules.first))
+    if not this.is_control_plane:
+        return ""
+    if worker := _find_waiting_worker(board, this.node, new):
+        return BoardWaitReason.WORKER_FIRST.describe(worker)
+    servers = board.nodes.servers
+    has_workers = not isinstance(servers, Unknown) and (board.nodes.count or 0) > len(servers)
+    is_early = has_workers and request.taker and waited < HOUR  # their timers fire within that
+    return "the workers have an hour to go before the control plane" if is_early else ""
+
+
+def _find_waiting_worker(board: Board, node: str, new: Iterable[str]) -> str:
+    digests, others = {*map(digest_version, new)}, board.reports_by_others(node)
+    notes = (each for each in others if isinstance(each, ApplicationComparisonReport))
+    return next((each.node for each in notes if digests.intersection(each.wanted)), "")
+
+
+def must_read_pods_for_packages(this: OwnNodeFacts) -> bool:
+    """Return whether a poll needs this node's pods: its turn may end, or an application fails."""
+    results = this.packages.results
+    has_failure = any(each.is_of_applications and each.losses for each in results.failures)
+    had_turn = this.last and any(isinstance(each, Upgrading) for each in this.last.all_reports)
+    is_due = had_turn or this.work.has_failing_application
+    return bool(results.watch and this.trial.pinned and (is_due or has_failure))
+
+
+def follow_packages(
+    board: Board, this: OwnNodeFacts, *, clock: Timestamp, now: Timestamp
+) -> tuple[OwnNodeFacts, PackageFinding | None]:
+    """Return a node's facts after one more poll, and what its daemon has to store."""
+    facts, seen, watch = this.packages, this.upgraded, this.packages.results.watch
+    reports = (build_report_on_failure(this.node, each) for each in facts.results.failures)
+    found = PackageFinding(
+        at=clock, excused=tuple(each.at for each in reports if is_loss_shared(board, each))
+    )
+    turn = facts.turn and _advance_soak(board, this, facts.turn, now)
+    if seen and watch and board.rules.soak and not seen.out_of_service:
+        is_late = abs(seconds_between(watch.since, clock)) > board.rules.soak + HOUR / 4
+        trouble = seen.trouble
+        seen = compare_with_nodes_without_update(board, this, UPGRADE, seen, is_past_stale=is_late)
+        is_stalled = bool(turn and isinstance(turn.soak, Stalled) and trouble)
+        kernels = {*this.observed.blamed} if this.observed else set()
+        found = replace(
+            found,
+            run=watch.since,
+            failing=(*(one.digest for one in seen.failing), *(_AGENTS,) * bool(trouble)),
+            holding=seen.holding or (_AGENTS,) * is_stalled,
+            why=seen.risk or trouble,
+            is_blamed=is_stalled or not kernels.issuperset(seen.blamed),
+        )
+    results = with_finding(facts.results, found)
+    after = _end_soak(replace(facts, results=results, turn=turn))
+    return replace(
+        this, upgraded=seen, packages=after
+    ), None if results == facts.results else found
+
+
+def _end_soak(facts: PackageFacts) -> PackageFacts:
+    """End a soak that has passed or failed, and a turn that has only lasted for it."""
+    turn, results = facts.turn, facts.results
+    if turn is None:
+        return facts
+    if any(each.at >= turn.at for each in results.failures):
+        turn = replace(turn, new=(), soak=None)
+    elif isinstance(turn.soak, Proven):
+        facts = replace(facts, proven=tuple(x for x in turn.new if x in results.recent))
+        turn = replace(turn, new=(), soak=None)
+    return replace(facts, turn=turn if turn.new or turn.at != results.passed_turn else None)
+
+
+def _advance_soak(
+    board: Board, this: OwnNodeFacts, turn: UpgradeTurn, now: Timestamp
+) -> UpgradeTurn:
+    """Return a turn after one more poll. A node that stays cordoned leaves the soak to another."""
+    results, soak = this.packages.results, min(board.rules.soak, LONGEST_SOAK)
+    if not turn.new or results.last_run < turn.at:
+        return turn
+    begun = Soaking(node=this.node, at=now, candidate=UPGRADE)
+    report = turn.soak if isinstance(turn.soak, Passed) else begun
+    has_passed, rules = turn.at == results.passed_turn, replace(board.rules, soak=soak)
+    after = advance_soak(report, this.trial, this.upgraded, rules, now, has_passed=has_passed)
+    if isinstance(after, Proven) and not has_passed:
+        after = report
+    if isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR:
+        return replace(turn, new=(), soak=None)
+    return replace(turn, soak=after)
+
+
+def with_notes_on_packages(
+    report: ApplicationComparisonReport, board: Board, this: OwnNodeFacts, now: Timestamp
+) -> ApplicationComparisonReport:
+    """Add the versions that this node has soaked or waits for, and the applications that fail."""
+    facts, request = this.packages, this.packages.request
+    if facts.proven:
+        report = replace(report, proven=_digest_versions(facts.proven), since=now)
+    wanted: tuple[str, ...] = ()
+    is_waiting = request and abs(seconds_between(request.at, now)) < 5 * ASKER_WAITS
+    if request and is_waiting and not (facts.turn or this.is_control_plane):
+        new = list_new_versions(board, () if isinstance(request.plan, Unknown) else request.plan)
+        wanted = () if _find_waiting_worker(board, this.node, new) else new
+    failing = (one.digest for one in (this.upgraded.failing if this.upgraded else ()))
+    return replace(
+        report,
+        wanted=_digest_versions(wanted),
+        failing=tuple(sorted({*failing}.difference(this.work.worked))),
+    )
+
+
+def _digest_versions(versions: Iterable[str]) -> tuple[str, ...]:
+    return tuple(sorted({*map(digest_version, versions)}))[:_MAX_NEW]
