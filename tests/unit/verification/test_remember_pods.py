@@ -12,6 +12,7 @@ from tests.unit.core.checks.stories import learned_from as item
 from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.samples import condemned, target
 from tests.unit.features.fleet.rules.applications import FALL, apps, broken
+from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.sample.cluster_view import ClusterView
@@ -25,7 +26,8 @@ from trialboot.features.fleet.soak import judge_soak
 from trialboot.host.host import Host
 from trialboot.records import trial_records
 from trialboot.records.baseline_records import BASELINES
-from trialboot.verification.remember_pods import load_known_workloads, remember_workloads
+from trialboot.records.workload_records import load_known_workloads
+from trialboot.verification.remember_pods import remember_workloads
 
 
 @pytest.fixture
@@ -42,7 +44,9 @@ def verify(host: Host, kernel: str, seen: ClusterView, **changes: object) -> Non
 
 def soak(host: Host, kernel: str, seen: ClusterView) -> SoakObservation:
     found = judge_soak(host, seen, target(kernel).boot_set.fingerprint, soak=1800, now=at(50))
-    return compare_with_nodes_without_update(board(), NEW, replace(found, working=()))
+    return compare_with_nodes_without_update(
+        board(), this_node(BLESSED), NEW, replace(found, working=())
+    )
 
 
 def test_soak_compares_with_the_work_before_the_drain(host: Host) -> None:
@@ -100,3 +104,11 @@ def test_failures_under_a_withdrawn_kernel_excuse_none_under_the_next(host, betw
     withdrawn = (replace(condemned(target("new")), recalled=True),)
     verify(host, between, failing if between == "new" else view(), condemned=withdrawn)
     assert soak(host, "newer", failing).trouble == f"{FALL}a, b"
+
+
+def test_node_remembers_what_has_ever_worked_and_when_a_container_last_started(host: Host) -> None:
+    verify(host, "old", view(*apps("a", bound_at=at(20))))
+    worked = load_known_workloads(host).worked
+    verify(host, "old", view(*broken("a", bound_at=at(10))))
+    known = load_known_workloads(host)
+    assert (len(worked), known.worked, known.last_start) == (1, worked, at(20))

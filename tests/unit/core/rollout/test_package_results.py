@@ -6,21 +6,25 @@ import pytest
 
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY, TRYING, UNSURE, WORSE
 from trialboot.core.packages.package_changes import PackageChange
-from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.rollout.package_results import (
+from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
+from trialboot.core.rollout.board import PackageFinding
+from trialboot.core.rollout.package_failures import (
     MAX_FAILURES,
+    has_turn_brought_loss,
+    list_losses,
+    weaken_if_packages_explain,
+    with_finding,
+    with_package_runs,
+    with_package_verdict,
+)
+from trialboot.core.rollout.package_results import (
     UNUSED_TURN_LASTS,
     PackageResults,
     UpgradeTurn,
     find_open_turn,
-    has_turn_brought_loss,
-    list_losses,
     name_version,
-    weaken_if_packages_explain,
     with_accepted_losses,
-    with_package_runs,
-    with_package_verdict,
     with_retry,
 )
 from trialboot.core.secret_masking import mask_secrets
@@ -38,6 +42,7 @@ def lost(*names, **more):
 
 
 NO_ROUTES, NO_RAID = lost("routes"), lost("raids", is_bearable=True)
+ONE_ROUTE = lost("routes", is_bearable=True)
 NO_GPU = lost("resources", elsewhere=True)
 NO_DAEMONSET, CUT_OFF = lost("workloads", elsewhere=True), lost("cluster", elsewhere=True)
 
@@ -46,7 +51,7 @@ class Node:
     """Passes runs and verdicts to the rules, a minute apart, as the daemon does."""
 
     def __init__(self, trial=STEADY):
-        self.trial, self.now, self.last_sound = trial, START, START
+        self.trial, self.now, self.boot, self.work = trial, START, HERE, None
         self.results, self.journal, self.turn = PackageResults(), (), None
 
     def wait(self, seconds=60):
@@ -58,21 +63,41 @@ class Node:
     def open_turn(self, done_at=""):
         return self.turn and find_open_turn(self.turn, self.results, self.trial, done_at, self.now)
 
-    def install(self, *, settled=True, boot=HERE, **versions):
+    def install(self, *, settled=True, **versions):
         self.wait()
         changes = tuple(
             PackageChange(name=name, architecture="amd64", before=str(old), after=str(new))
             for name, (old, new) in versions.items()
         )
-        run = Transaction(key=self.now, manager="apt", boot=boot, opened_at=0, time=self.now)
+        run = Transaction(key=self.now, manager="apt", boot=self.boot, opened_at=0, time=self.now)
         self.journal += (replace(run, changes=changes, settled=settled),)
-        self.results = with_package_runs(self.results, self.journal, HERE)
+        self._follow_journal()
+
+    def _follow_journal(self):
+        self.results = with_package_runs(
+            self.results, self.journal, self.boot, work=self.work, now=self.now
+        )
+
+    def reboot(self):
+        self.wait(3600)
+        self.boot += "+"
+        self._follow_journal()
+
+    def sees(self, *failing, is_blamed=False):
+        """Take what a poll has seen of the applications."""
+        self.wait()
+        found = PackageFinding(
+            at=self.now,
+            run=self.results.watch.since,
+            failing=failing,
+            holding=failing,
+            is_blamed=is_blamed,
+        )
+        self.results = with_finding(self.results, found)
 
     def judge(self, verdict, **more):
         self.wait()
-        rows = list_changed_packages(self.journal, self.last_sound, self.now).rows
-        event = Judgement(boot=HERE, at=self.now, verdict=verdict, packages=rows)
-        self.last_sound = self.now if verdict == SOUND else self.last_sound
+        event = Judgement(boot=self.boot, at=self.now, verdict=verdict)
         self.results = with_package_verdict(
             self.results, self.open_turn(), self.trial, event, self.journal, **more
         )
@@ -99,20 +124,18 @@ def upgraded(trial=STEADY, *, has_turn=False):
     return node
 
 
-@pytest.mark.parametrize("verdict", [NO_ROUTES, NO_RAID, NO_GPU])
-def test_any_loss_of_the_nodes_own_is_a_failure(verdict):
+@pytest.mark.parametrize("verdict", [NO_ROUTES, ONE_ROUTE, NO_GPU, NO_DAEMONSET, UNSURE])
+def test_any_loss_in_the_first_verdict_after_a_run_is_a_failure(verdict):
     node = upgraded()
     node.judge(verdict)
     node.judge(verdict)
-    assert node.failures == [(BOTH, "open")]
+    assert [x for x, _ in node.failures] == [BOTH]
 
 
 @pytest.mark.parametrize(
     ("trial", "verdict"),
     [
         (STEADY, SOUND),
-        (STEADY, UNSURE),
-        (STEADY, NO_DAEMONSET),
         (TRYING, NO_ROUTES),
         (Trial(), NO_ROUTES),
     ],
@@ -128,10 +151,9 @@ def test_loss_that_was_there_before_the_run_blames_no_package():
     node.judge(NO_RAID)
     node.install(systemd=(1, 2))
     node.judge(NO_RAID)
-    node.judge(lost("raids", "workloads", is_bearable=True))
     assert node.failures == []
-    node.judge(lost("raids", "routes"))
-    assert node.failures == [(("systemd@2",), "open")]
+    node.judge(lost("raids", "resources", is_bearable=True))
+    assert node.failures == [(("systemd@2",), "uncertain")], "an old loss hides no new one"
 
 
 def test_loss_that_was_repaired_can_come_again_with_a_package():
@@ -152,8 +174,8 @@ def test_verdict_during_a_run_does_not_make_its_loss_an_old_one():
     assert node.failures == [(("systemd@2",), "open")]
 
 
-@pytest.mark.parametrize("version", [1, 3, ""])
-def test_repair_narrows_the_suspects_to_what_the_node_no_longer_has(version):
+@pytest.mark.parametrize("version", [1, "1+b1", "2~rc1", ""])
+def test_putting_a_package_back_clears_the_others(version):
     node = upgraded()
     node.judge(NO_ROUTES)
     node.install(systemd=(2, version), vim=(1, 2))
@@ -167,7 +189,8 @@ def test_recovery_with_the_same_versions_is_inconclusive(verdict):
     node = upgraded()
     node.judge(lost("routes", "workloads"))
     node.judge(verdict)
-    assert node.failures == [(("systemd@2",), "doubt")]
+    node.judge(verdict)
+    assert node.failures == [(BOTH, "doubt")]
 
 
 def test_verdict_without_the_api_server_is_no_recovery():
@@ -254,15 +277,13 @@ def test_losses_from_under_0_8_0_blame_no_package_but_later_ones_do(first):
 @pytest.mark.parametrize(
     ("repair", "then", "failures"),
     [
-        ({}, SOUND, []),
+        ({}, SOUND, [(BOTH, "doubt")]),
         ({}, CUT_OFF, [(BOTH, "uncertain")]),
         ({}, NO_ROUTES, [(BOTH, "open")]),
         ({"systemd": (2, 1)}, SOUND, [(("systemd@2",), "final")]),
     ],
 )
-def test_node_that_its_upgrade_has_cut_off_blames_only_what_the_repair_shows(
-    repair, then, failures
-):
+def test_failure_of_a_node_that_was_cut_off_outlasts_the_repair(repair, then, failures):
     node = upgraded(has_turn=True)
     node.judge(CUT_OFF)
     node.install(**repair)
@@ -291,6 +312,7 @@ def test_loss_that_came_with_packages_is_no_conclusive_failure_of_a_kernel(verdi
 def test_only_the_last_failures_are_kept():
     node = Node()
     for version in range(1, 6):
+        node.wait(3600)
         node.install(systemd=(version - 1, version))
         node.judge(NO_ROUTES)
         node.judge(SOUND)
@@ -370,8 +392,9 @@ def test_turn_without_a_run_ends_only_with_the_upgrade_or_after_hours():
 
 def test_only_versions_of_this_boot_are_unbooted():
     node = Node()
-    assert with_package_runs(node.results, (), HERE) == node.results
-    node.install(boot="earlier", runc=(1, 2))
+    node.reboot()
+    node.install(runc=(1, 2))
+    node.reboot()
     node.install(systemd=(1, 2), vim=(1, 2), nano=(1, ""))
     node.install(vim=(2, 1))
     assert node.results.unbooted == ("systemd@2", "nano@removed")
@@ -392,13 +415,16 @@ def test_no_version_is_masked(source):
     assert mask_secrets(name) == name
 
 
-def undone(boot=HERE):
+def undone(*, at_boot=False):
     """Return a node that has failed with two versions, and works again without them."""
     node = Node()
-    node.install(systemd=(1, 2), tzdata=(1, 2), boot=boot)
+    node.install(systemd=(1, 2), tzdata=(1, 2))
+    if at_boot:
+        node.reboot()
     node.judge(NO_ROUTES)
     node.install(systemd=(2, 1), tzdata=(2, 1))
     node.judge(SOUND)
+    node.wait(3600)
     return node
 
 
@@ -416,12 +442,14 @@ def test_suspect_is_cleared_when_the_node_has_passed_a_turn_with_it():
     assert node.failures == [(("tzdata@2",), "final")]
 
 
-@pytest.mark.parametrize(("boot", "suspects"), [(HERE, BOTH), ("earlier", ("systemd@2",))])
-def test_only_a_boot_clears_a_suspect_of_a_fault_that_came_with_a_boot(boot, suspects):
-    node = undone(boot="first")
-    node.install(tzdata=(1, 2), boot=boot)
+def test_only_a_boot_clears_a_suspect_of_a_fault_that_came_with_a_boot():
+    node = undone(at_boot=True)
+    node.install(tzdata=(1, 2))
     node.judge(SOUND)
-    assert node.failures == [(suspects, "final")]
+    assert node.failures == [(BOTH, "final")]
+    node.reboot()
+    node.judge(SOUND)
+    assert node.failures == [(("systemd@2",), "final")]
 
 
 def test_failure_stands_if_the_node_works_with_all_suspects_again():
@@ -431,14 +459,17 @@ def test_failure_stands_if_the_node_works_with_all_suspects_again():
     assert node.failures == [(BOTH, "final")]
 
 
-@pytest.mark.parametrize(("repair", "second"), [({}, "doubt"), ({"systemd": (2, 1)}, "final")])
+@pytest.mark.parametrize(
+    ("repair", "second"),
+    [({}, (("systemd@2", "tzdata@3"), "doubt")), ({"systemd": (2, 1)}, (("systemd@2",), "final"))],
+)
 def test_suspect_that_breaks_the_node_again_is_not_cleared(repair, second):
     node = undone()
     node.install(systemd=(1, 2), tzdata=(1, 3))
     node.judge(NO_ROUTES)
     node.install(**repair)
     node.judge(SOUND)
-    assert node.failures == [(BOTH, "final"), (("systemd@2",), second)]
+    assert node.failures == [(BOTH, "final"), second]
 
 
 def test_repair_outweighs_what_seemed_to_fit():
@@ -457,3 +488,156 @@ def test_downgrade_outweighs_an_upgrade_that_the_broken_node_got_meanwhile():
     node.install(tzdata=(2, 1))
     node.judge(SOUND)
     assert node.failures == [(("tzdata@2",), "final")]
+
+
+def test_newer_version_clears_no_other_suspect():
+    node = upgraded()
+    node.judge(NO_ROUTES)
+    node.install(tzdata=(2, 3))
+    node.judge(SOUND)
+    assert node.failures == [(BOTH, "doubt")]
+
+
+def test_package_counts_as_put_back_although_its_fix_follows_before_the_verdict():
+    node = upgraded()
+    node.judge(NO_ROUTES)
+    node.install(systemd=(2, 1))
+    node.install(systemd=(1, 3))
+    node.judge(SOUND)
+    assert node.failures == [(("systemd@2",), "final")]
+
+
+@pytest.mark.parametrize(
+    ("verdict", "counts"),
+    [(ONE_ROUTE, False), (NO_RAID, False), (NO_ROUTES, True), (NO_GPU, True), (UNSURE, True)],
+)
+@pytest.mark.parametrize("at_boot", [False, True])
+def test_later_or_at_the_first_boot_only_what_pods_need_counts(verdict, counts, at_boot):
+    node = upgraded()
+    node.judge(SOUND)
+    if at_boot:
+        node.reboot()
+    node.judge(verdict)
+    assert [(x.suspects, x.followed_boot) for x in node.results.failures] == [
+        (BOTH, at_boot)
+    ] * counts
+
+
+@pytest.mark.parametrize("boots", [0, 1, 2])
+def test_loss_after_the_turn_or_the_first_boot_is_only_remembered_for_other_nodes(boots):
+    node = upgraded()
+    node.judge(SOUND)
+    for _ in range(boots):
+        node.reboot()
+        node.judge(SOUND)
+    node.wait(1800)
+    node.judge(NO_ROUTES)
+    assert (node.failures, node.results.onsets) == ([], ((digest_text("routes"), node.now),))
+
+
+def test_results_of_0_9_0_blame_no_run_that_has_been_booted():
+    node = upgraded()
+    node.results = PackageResults(last_run=node.now)
+    node.reboot()
+    node.judge(NO_ROUTES)
+    assert node.failures == []
+
+
+@pytest.mark.parametrize(
+    ("last_start", "suspects"), [(START, [BOTH]), ("2026-01-01T09:00:00Z", [])]
+)
+def test_pods_that_cannot_start_count_against_all_runs_since_one_has_started(last_start, suspects):
+    node = Node()
+    for name in ("systemd", "tzdata"):
+        node.install(**{name: (1, 2)})
+        node.judge(SOUND)
+        node.wait(3600)
+    check = Check(name="workloads", answer=CheckAnswer.FAIL, broken=("containers: start",))
+    node.judge(replace(WORSE, checks=(check,)), last_start=last_start)
+    assert [x for x, _ in node.failures] == suspects
+
+
+def test_loss_that_comes_and_goes_in_one_turn_is_one_failure():
+    node = upgraded(has_turn=True)
+    for verdict in (NO_DAEMONSET, SOUND, NO_DAEMONSET, SOUND):
+        node.judge(verdict)
+    assert node.failures == [(BOTH, "doubt")]
+
+
+def test_inconclusive_failures_do_not_displace_a_conclusive_one():
+    node = undone()
+    for version in range(1, 6):
+        node.wait(3600)
+        node.install(vim=(version - 1, version))
+        node.judge(NO_ROUTES)
+        node.judge(SOUND)
+    assert node.failures[0] == (BOTH, "final")
+
+
+def test_same_versions_that_fail_again_after_they_were_put_back_are_a_second_failure():
+    node = undone()
+    node.install(systemd=(1, 2), tzdata=(1, 2))
+    node.judge(NO_ROUTES)
+    assert node.failures == [(BOTH, "final"), (BOTH, "open")]
+
+
+def test_list_of_suspects_is_incomplete_if_changes_were_dropped():
+    node = upgraded()
+    node.journal = (replace(node.journal[0], changed=900),)
+    node.judge(NO_ROUTES)
+    assert not node.results.failures[0].is_complete
+
+
+@pytest.mark.parametrize(
+    ("is_blamed", "repair", "failures"),
+    [
+        (False, {}, []),
+        (True, {}, [(BOTH, "doubt")]),
+        (False, {"systemd": (2, 1)}, [(("systemd@2",), "final")]),
+    ],
+)
+def test_failure_of_an_application_lasts_only_with_a_control(is_blamed, repair, failures):
+    node = upgraded()
+    node.sees("db", is_blamed=is_blamed)
+    node.judge(SOUND)
+    node.sees("db", is_blamed=is_blamed)
+    assert node.failures == [(BOTH, "open" if is_blamed else "uncertain")]
+    if repair:
+        node.install(**repair)
+    node.sees()
+    assert node.failures == failures
+
+
+def test_application_that_goes_on_failing_holds_no_later_run():
+    node = upgraded()
+    node.sees("db")
+    node.wait(86400)
+    node.install(vim=(1, 2))
+    node.sees("db")
+    assert node.failures == [(BOTH, "uncertain")]
+
+
+def test_retry_releases_an_application_that_still_fails():
+    node = upgraded()
+    node.sees("db")
+    retry(node)
+    node.sees("db")
+    assert node.failures == []
+
+
+def test_finding_about_an_earlier_run_is_ignored():
+    node = upgraded()
+    found = PackageFinding(at=node.now, run=START, failing=("db",), holding=("db",))
+    assert with_finding(node.results, found) == node.results
+
+
+def test_applications_are_compared_with_the_time_before_the_runs_or_their_first_boot():
+    node, before = Node(), UsualApplicationHealth(at=START)
+    node.work = before
+    node.install(systemd=(1, 2))
+    node.work = after = UsualApplicationHealth(at=node.now)
+    node.install(tzdata=(1, 2))
+    assert (node.results.watch.before, node.results.watch.versions) == (before, BOTH)
+    node.reboot()
+    watch = node.results.watch
+    assert (watch.before, watch.versions, watch.follows_boot) == (after, BOTH, True)

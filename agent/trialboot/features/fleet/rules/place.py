@@ -61,7 +61,8 @@ def _why_budget_is_full(
     now: Timestamp,
 ) -> str:
     """Return who uses up the budget. A node that only waits for load delays nothing but trials."""
-    if update is None and not find_broken_nodes(board, now):
+    is_any_broken = bool(find_broken_nodes(board, now))
+    if update is None and not is_any_broken:
         return ""
     is_trial = update not in {None, ANY}
     found = find_nodes_at_risk(board, update or ANY, now, with_reboots=not is_trial)
@@ -72,6 +73,6 @@ def _why_budget_is_full(
         busy = {AtRiskReason.TRYING, AtRiskReason.SOAKING, AtRiskReason.REQUESTED}
         users = {name: why for name, why in users.items() if is_trial and why in busy}
     size = budget_size(board)
-    reason = BoardWaitReason.BUDGET if update else BoardWaitReason.BROKEN
+    reason = BoardWaitReason.BROKEN if is_any_broken else BoardWaitReason.BUDGET
     why = reason.describe(describe_nodes_at_risk(users), f"{len(users)} of {size}")
     return why if len(users) >= max(1, size) else ""

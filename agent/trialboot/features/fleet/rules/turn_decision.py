@@ -34,6 +34,7 @@ from trialboot.features.fleet.rules.board_without_budget import (
 )
 from trialboot.features.fleet.rules.budget import (
     AtRiskReason,
+    find_broken_nodes,
     is_node_report_overdue,
 )
 from trialboot.features.fleet.rules.evidence_on_update import (
@@ -366,9 +367,8 @@ def is_named_as_canary(rules: BoardSettings, node: str) -> bool:
 
 def _keep_budget(asked: _Question) -> Iterator[Permission]:
     if why := asked.place.budget:
-        yield Permission(
-            answer=BoardAnswer.WAIT, why=why, is_queued=bool(asked.board.rules.budget)
-        )
+        is_queued = not find_broken_nodes(asked.board, asked.now)
+        yield Permission(answer=BoardAnswer.WAIT, why=why, is_queued=is_queued)
     if asked.board.rules.budget:
         yield from limit_nodes_on_new_update(asked.board, asked.node, asked.candidate, asked.now)
 

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from tests.unit.core.checks.cluster_views import crashing, pod, view
+from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.baseline.cluster_items import BaselineWorkload, ExtendedResource
 from trialboot.core.boot_set import Fingerprint
@@ -26,7 +27,7 @@ def seen(found: ClusterView, *ignored: str, past: Pods | None = ()) -> SoakObser
     observed = check_workloads_during_soak(
         found, BASELINE, usual=usual, ignored=ignored, soak=1800, now=at(50)
     )
-    return compare_with_nodes_without_update(board(), NEW, observed)
+    return compare_with_nodes_without_update(board(), this_node(BLESSED), NEW, observed)
 
 
 def app(name: str, *, volumes: bool = False, minute: int = 20) -> NodePod:

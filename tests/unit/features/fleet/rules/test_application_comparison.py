@@ -1,4 +1,4 @@
-"""An application counts against an update if its revision has worked without that update."""
+"""A failing application that has worked is reported, holds the update, and may be blamed on it."""
 
 from dataclasses import replace
 
@@ -7,20 +7,19 @@ import pytest
 from tests.unit.core.checks.cluster_views import view
 from tests.unit.features.fleet.rules.applications import BASELINE, FALL, apps, broken
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, this_node, waiting_node
-from tests.unit.features.fleet.rules.own_entries import SOUND, TRYING
+from tests.unit.features.fleet.rules.own_entries import SOUND
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled, Trying
+from trialboot.core.rollout.package_failures import MAX_FAILING
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.features.fleet.rules.application_comparison import (
-    MAX_FAILING,
     build_comparison_report,
 )
 from trialboot.features.fleet.rules.board_entry import (
-    build_entry_for_permitted_trial,
     find_watched_update,
 )
 from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
@@ -33,7 +32,7 @@ from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     is_soak_new,
     must_read_pods_for_soak,
 )
-from trialboot.features.fleet.rules.soak import boot_id_on_board, finalize_success_report
+from trialboot.features.fleet.rules.soak import boot_id_on_board
 from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
@@ -56,11 +55,26 @@ def poll(this, *entries, now=NOW):
     return decide_poll(found, this, None, renews=False, boot="b", clock=now, now=now).entry
 
 
-def canary(*entries, failing="d", past=None, now=NOW):
-    """Return the entry of a node with the update, on which some applications fail."""
+def canary_with(failing="d", past=None, **more):
+    """Return a node with the update, on which some applications fail."""
     pods = view(*broken(failing), *apps("xyz"), gpus=2)
     seen = check_workloads_during_soak(pods, BASELINE, usual=past, ignored=(), soak=1800, now=NOW)
-    return poll(this_node(BLESSED, observed=seen), *entries, now=now)
+    return this_node(BLESSED, observed=seen, **more)
+
+
+def canary(*entries, failing="d", past=None, now=NOW):
+    return poll(canary_with(failing, past), *entries, now=now)
+
+
+def answer_of(this, *entries):
+    return decide_poll(
+        shipped(*entries), this, None, renews=False, boot="b", clock=NOW, now=NOW
+    ).asked
+
+
+def is_held(*entries):
+    proofs = (replace(PASSED, node=name) for name in "pq")
+    return not decide_permission(shipped(*entries, *proofs), "x", NEW, now=NOW).is_granted
 
 
 def control(name, usual, *entries):
@@ -86,22 +100,6 @@ def test_one_application_that_works_elsewhere_stalls_even_an_old_success():
     assert canary(found) == found, "the answer may leave the board"
 
 
-@pytest.mark.parametrize("before", [replace(ASKING, days=6), canary(ASKING, YES)])
-def test_application_that_also_fails_without_the_update_only_keeps_the_node_at_risk(before):
-    found = canary(before, YES, NO)
-    assert (type(found), found.why, found.blamed) == (Proven, f"{FALL}d", ())
-    assert find_nodes_at_risk(shipped(replace(found, days=6)), NEW, NOW) == {
-        "me": AtRiskReason.UNWELL
-    }
-    answers = [decide_permission(b(found), "x", NEW, now=NOW) for b in (shipped, board)]
-    assert [each.is_granted for each in answers] == [True, False]
-    assert not find_nodes_at_risk(shipped(canary(found, failing="")), NEW, NOW)
-
-
-def test_application_that_failed_on_this_node_before_does_not_count():
-    assert canary(ASKING, YES, past=BROKEN) == PASSED
-
-
 def test_blamed_application_holds_the_update_and_the_next_one_before_the_soak_ends():
     found = shipped(canary(SOAKING, YES), *(replace(PASSED, node=name) for name in "pq"))
     assert not decide_permission(found, "x", NEW, now=NOW).is_granted
@@ -112,7 +110,7 @@ def test_blamed_application_holds_the_update_and_the_next_one_before_the_soak_en
 def test_answer_is_given_once_and_only_for_its_update():
     assert control("c", WORKED, ASKING, YES) is None
     assert control("a", WORKED, ASKING, replace(YES, at=at(1))) == replace(YES, at=at(1))
-    assert canary(ASKING, control("a", WORKED, replace(ASKING, candidate=NEXT))) == ASKING
+    assert not canary(ASKING, control("a", WORKED, replace(ASKING, candidate=NEXT))).blamed
 
 
 def test_answer_stays_through_a_reboot_and_hides_no_trial_from_older_releases():
@@ -142,7 +140,7 @@ WITNESSES = {
 def test_only_what_ran_without_the_update_is_a_control(this, part, counts):
     asking = replace(ASKING, node="a", candidate=replace(NEW, parts=(part,)))
     found = build_comparison_report(board(asking), replace(this, work=WORK), NOW)
-    assert (found and (len(found.worked), len(found.broken))) == counts
+    assert (len(found.worked), len(found.broken)) == (counts or (0, 0))
 
 
 @pytest.mark.parametrize("own", [SOAKING, SOAKING.as_kind(Failed, unwell=True)])
@@ -154,64 +152,6 @@ def test_two_kernels_with_one_bug_do_not_excuse_each_other(own):
 (DB,) = ASKING.failing
 PREVIOUS = replace(NEW, parts=(f"kernel {BLESSED.previous.release} #1",))
 FAILED = SOAKING.as_kind(Failed, node="a", blamed=(DB,), boot_set="other")
-
-
-def test_failure_on_a_kernel_that_another_node_blames_is_no_answer():
-    running = replace(NEW, parts=(f"kernel {BLESSED.known_good.release} #1",))
-    found = board(replace(FAILED, candidate=running), replace(ASKING, node="b", candidate=NEXT))
-    assert not build_comparison_report(found, this_node(BLESSED, work=WORK), NOW).broken
-
-
-@pytest.mark.parametrize(("blamed", "answer"), [((), 1), ((DB,), None)])
-def test_past_on_a_blamed_kernel_is_no_answer(blamed, answer):
-    found = board(replace(FAILED, candidate=PREVIOUS, blamed=blamed), replace(ASKING, node="b"))
-    this = this_node(BLESSED, work=replace(WORK, earlier=BROKEN))
-    report = build_comparison_report(found, this, NOW)
-    assert (report and len(report.broken)) == answer
-
-
-def test_past_on_a_blamed_kernel_excuses_nothing():
-    earlier = replace(FAILED, candidate=PREVIOUS)
-    alone = canary(PASSED, earlier, past=BROKEN)
-    assert (alone.unwell, alone.blamed) == (True, ())
-    assert canary(alone, earlier, control("b", WORKED, ASKING), past=BROKEN).blamed == (DB,)
-
-
-def test_suspicion_outlasts_an_update_on_which_the_application_has_failed_too():
-    unwell = canary(PASSED, replace(FAILED, candidate=PREVIOUS), past=BROKEN)
-    left = replace(finalize_success_report(unwell), node="a", candidate=PREVIOUS)
-    assert canary(PASSED, left, past=BROKEN).unwell
-
-
-def test_failure_on_a_node_without_any_blamed_update_ends_the_suspicion():
-    found = canary(PASSED, replace(FAILED, candidate=PREVIOUS), NO, past=BROKEN)
-    assert found == ASKING
-
-
-def test_blame_of_an_unrelated_kernel_withdraws_no_excuse():
-    assert canary(PASSED, replace(FAILED, candidate=NEXT), past=BROKEN) == PASSED
-
-
-def test_application_that_failed_the_first_trial_keeps_the_node_at_risk_in_the_second():
-    second = TRYING.as_kind(Trying, doubts=1, doubted=at(5), blamed_before=(DB,))
-    found = canary(canary(second, past=BROKEN, now=at(60)), past=BROKEN, now=at(60))
-    found = canary(found, YES, past=BROKEN)
-    assert (type(found), found.why, found.blamed) == (Proven, f"{FALL}d", ())
-    assert not canary(found, failing="", past=BROKEN).unwell
-
-
-def test_second_trial_remembers_what_has_failed_the_first():
-    doubt = Recalled(
-        at=at(60), fingerprint=CLAIM.fingerprint, why="x", in_soak=True, in_doubt=True
-    )
-    trial = step(BLESSED, doubt, TrialSettings(armed=True, second_trial=True)).trial
-    failed = poll(this_node(trial), replace(SOAKING, blamed=(DB,)))
-    second = build_entry_for_permitted_trial(
-        shipped(failed), this_node(trial), replace(CLAIM, at=NOW)
-    )
-    assert second.blamed_before == (DB,)
-    assert poll(this_node(trial), second).blamed == (DB,), "the reboot was called off"
-    assert poll(this_node(trial, claim=None), failed).blamed == (DB,), "it outlasts the turn"
 
 
 LATER = replace(CLAIM, fingerprint="given up", candidate=NEXT, at=at(70))
@@ -241,18 +181,12 @@ def test_node_watches_the_update_that_it_has_returned_to():
 @pytest.mark.parametrize(
     "change",
     [
-        {"now": "2026-01-17T00:00:00Z"},
         {"trial": replace(BLESSED, forgiven_at=at(80))},
         {"trial": replace(BLESSED, judged=None)},
     ],
 )
-def test_that_watch_ends_with_time_or_retry_and_needs_a_verdict(change):
+def test_that_watch_ends_with_retry_and_needs_a_verdict(change):
     assert not returned(returned(PASSED), **change).unwell
-
-
-def test_that_watch_has_no_end_if_the_update_has_broken_an_application():
-    failed = PASSED.as_kind(Failed, node="other", why="x", blamed=(DB,))
-    assert returned(PASSED, failed, now="2026-03-01T00:00:00Z").unwell
 
 
 def test_applications_pass_only_after_the_time_of_this_updates_soak():
@@ -273,7 +207,7 @@ def test_soak_is_new_until_the_node_has_reported_its_trial_as_passed():
 
 def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed():
     later, updated = "2026-01-03T00:10:00Z", this_node(BLESSED, node="a", work=WORK)
-    assert build_comparison_report(board(ASKING), updated, later) is None
+    assert not build_comparison_report(board(ASKING), updated, later).worked
     assert build_comparison_report(board(ASKING), replace(updated, trial=WAITING), later).worked
     alone = canary(ASKING, past=WORKED, now=later)
     assert (alone.unwell, alone.blamed) == (True, ())
@@ -281,21 +215,69 @@ def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed()
     assert canary(SOAKING, past=WORKED, now=later).blamed, "a first soak may be late, or long"
 
 
-def test_application_that_works_only_on_other_updated_nodes_keeps_the_node_at_risk():
-    work = KnownWorkloads(fingerprint=CLAIM.fingerprint, usual=WORKED)
-    answer = build_comparison_report(board(ASKING), this_node(BLESSED, node="a", work=work), NOW)
-    found = canary(ASKING, answer)
-    assert (type(found), found.why, found.blamed) == (Proven, f"{FALL}d", ())
-    assert canary(found, answer, NO) == ASKING, "it fails without the update too"
-    had_passed = replace(BASELINE, passed=(DB,))
-    seen = check_workloads_during_soak(
-        view(*broken("d"), *apps("x"), gpus=2), had_passed, ignored=(), soak=1800, now=NOW
-    )
-    assert poll(this_node(BLESSED, observed=seen), ASKING, answer) == ASKING
-
-
 def test_answers_of_a_control_are_not_displaced_by_the_others():
     usual = learn_usual_application_health(view(*apps([*map(str, range(200))])), NOW)
     asking = replace(ASKING, failing=(DB, *(one.digest for one in usual.applications)))
-    this = this_node(BLESSED, node="a", work=replace(WORK, usual=usual))
+    this = this_node(BLESSED, node="a", work=replace(WORK, usual=usual, worked=asking.failing))
     assert YES.worked[0] in build_comparison_report(board(asking), this, NOW).worked
+
+
+@pytest.mark.parametrize("before", [replace(ASKING, days=6), canary(ASKING, YES)])
+def test_failure_without_the_update_releases_the_hold_and_is_still_reported(before):
+    found, asked = canary(before, YES, NO), answer_of(canary_with(), before, YES, NO)
+    assert (type(found), found.unwell, found.blamed, is_held(found)) == (Proven, False, (), False)
+    assert (asked.soak_trouble, asked.failing_applications) == ("", ("d",))
+
+
+def test_application_that_failed_on_this_node_before_is_only_reported():
+    this = canary_with(past=BROKEN)
+    assert poll(this, ASKING, YES) == ASKING
+    assert answer_of(this, ASKING, YES).failing_applications == ("d",)
+
+
+def test_application_that_has_worked_nowhere_is_not_reported():
+    assert answer_of(canary_with(), ASKING).failing_applications == ()
+
+
+@pytest.mark.parametrize("own", [ASKING, SOAKING])
+def test_application_that_has_worked_on_any_node_holds_the_update_without_a_rollback(own):
+    updated = this_node(BLESSED, node="a", work=KnownWorkloads(worked=(DB,)))
+    answer = build_comparison_report(board(ASKING), updated, NOW)
+    found, asked = canary(own, answer), answer_of(canary_with(), own, answer)
+    assert (type(found), found.blamed, is_held(found)) == (type(own), (), True)
+    assert (asked.soak_trouble, asked.recall) == (f"{FALL}d", None)
+    assert not is_held(canary(found, failing=""))
+
+
+def test_application_that_has_only_worked_here_holds_the_update_too():
+    assert is_held(poll(canary_with(work=KnownWorkloads(worked=(DB,))), PASSED))
+
+
+def test_hold_names_the_application_and_spares_other_updates_and_unhealthy_nodes():
+    held = replace(PASSED, node="a", unwell=True, why=f"{FALL}d")
+    found = shipped(held)
+    why = decide_permission(found, "x", NEW, now=NOW).why
+    assert why == f"a has got it, and is unhealthy: {FALL}d"
+    assert decide_permission(found, "x", NEXT, now=NOW).is_granted
+    own = replace(held, node="x", candidate=PREVIOUS)
+    assert decide_permission(shipped(held, own), "x", NEW, now=NOW).is_granted
+
+
+def test_failure_that_the_node_blames_on_its_earlier_update_releases_nothing():
+    earlier = replace(FAILED, node="me", candidate=PREVIOUS)
+    found = canary(replace(ASKING, earlier=(earlier,)), YES, past=BROKEN)
+    report = next(each for each in found.all_reports if each.candidate == NEW)
+    assert (report.unwell, report.blamed) == (True, ())
+
+
+def test_report_of_a_failed_soak_keeps_the_blamed_applications():
+    doubt = Recalled(
+        at=at(60), fingerprint=CLAIM.fingerprint, why="x", in_soak=True, in_doubt=True
+    )
+    trial = step(BLESSED, doubt, TrialSettings(armed=True, second_trial=True)).trial
+    failed = poll(this_node(trial), replace(SOAKING, blamed=(DB,)))
+    assert poll(this_node(trial, claim=None), failed).blamed == failed.blamed == (DB,)
+
+
+def test_watch_has_no_end():
+    assert returned(PASSED, now="2026-03-01T00:00:00Z").unwell

@@ -33,8 +33,8 @@ from trialboot.features.fleet.rules.board_poll import (
     must_list_nodes,
 )
 from trialboot.features.fleet.rules.broken_nodes import build_boot_reports
-from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node_table
+from trialboot.features.fleet.rules.place import ask_for_place
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import decide_poll
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
@@ -103,12 +103,15 @@ TURN = ControlPlaneTurn(node="b", at=at(0), candidate=QUORUM)
     ],
 )
 def test_reboot_needs_room_in_the_budget_once_a_node_is_broken(found, waits):
-    assert bool(why_reboot_waits(found, "x", at(20))) is waits
+    assert bool(ask_for_place(found, "x", at(20)).budget) is waits
 
 
 def test_node_that_cannot_list_nodes_counts_a_reboot_after_an_hour():
     found = cluster(rebooting("a"), rebooting("b"), count=None)
-    assert [bool(why_reboot_waits(found, "x", at(minute))) for minute in (59, 60)] == [False, True]
+    assert [bool(ask_for_place(found, "x", at(minute)).budget) for minute in (59, 60)] == [
+        False,
+        True,
+    ]
 
 
 FULL = cluster(broken("a"), broken("b"))

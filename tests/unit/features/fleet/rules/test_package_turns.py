@@ -17,9 +17,11 @@ from trialboot.core.rollout.board import (
     NodeObjectFacts,
 )
 from trialboot.core.rollout.board_entries import (
+    CONTROL,
     PACKAGES,
     REBOOT,
     UPGRADE,
+    ApplicationComparisonReport,
     Broken,
     Failed,
     PackagesFailed,
@@ -41,10 +43,11 @@ from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_poll import must_list_nodes
-from trialboot.features.fleet.rules.budget import why_reboot_waits
 from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
 from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.package_reports import digest_version
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
+from trialboot.features.fleet.rules.place import ask_for_place
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
@@ -64,7 +67,7 @@ PLAN = ("tzdata@2", "systemd@2")
 ASKS = PackageFacts(request=UpgradeRequest(at=NOW, plan=PLAN))
 HAS = PackageFacts(results=PackageResults(unbooted=PLAN))
 TURN = UpgradeTurn(at=at(10), plan=PLAN, takers=("",))
-FAILURE = PackageFailure(at=at(5), why="no routes", suspects=("systemd@2",))
+FAILURE = PackageFailure(at=at(5), why="no routes", suspects=("systemd@2",), is_complete=True)
 REPLACED = replace(FAILURE, suspects=("systemd@1", "tzdata@2"))
 BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])
 
@@ -74,7 +77,8 @@ def with_failures(facts, *failures):
 
 
 def upgrading(node, minute=19):
-    return Upgrading(node=node, at=at(minute), candidate=UPGRADE, suspects=tuple(sorted(PLAN)))
+    versions = tuple(sorted(PLAN))
+    return Upgrading(node=node, at=at(minute), candidate=UPGRADE, suspects=versions, complete=True)
 
 
 def failed(node, doubts=0, version="systemd@2"):
@@ -84,12 +88,23 @@ def failed(node, doubts=0, version="systemd@2"):
         candidate=PACKAGES,
         why="no routes",
         suspects=(version,),
+        complete=True,
         doubts=doubts,
     )
 
 
-def fleet(*entries, rules=TWO, **nodes):
-    return replace(board(*entries, rules=rules), nodes=NodeObjectFacts(**nodes))
+PROOF = ApplicationComparisonReport(
+    node="p",
+    at=at(6),
+    candidate=CONTROL,
+    proven=tuple(map(digest_version, (*PLAN, "curl@2"))),
+    since=at(6),
+)
+
+
+def fleet(*entries, rules=TWO, proof=(PROOF,), **nodes):
+    """Return a board on which the versions of these tests have passed their soak."""
+    return replace(board(*entries, *proof, rules=rules), nodes=NodeObjectFacts(**nodes))
 
 
 def this(facts, trial=HEALTHY, **more):
@@ -144,7 +159,7 @@ def test_silent_nodes_keep_counting_against_everything():
     )
     asks = PackageFacts(request=UpgradeRequest(at=later, plan=PLAN))
     assert "a (not reporting)" in wait(silent, asks, now=later).why
-    assert why_reboot_waits(silent, "x", later)
+    assert ask_for_place(silent, "x", later).budget
     assert not decide_permission(
         fleet(upgrading("a"), upgrading("b")), "x", NEW, now=NOW
     ).is_granted
@@ -188,73 +203,49 @@ def test_another_version_is_not_stopped(facts):
     assert wait(fleet(failed("a", version="systemd@1")), facts) is None
 
 
-@BOTH_WAYS
-def test_only_a_node_that_has_failed_tries_a_newer_version_of_one_suspect(facts):
-    other = replace(failed("a"), suspects=REPLACED.suspects)
-    assert wait(fleet(other), facts).is_stopped
-    own, facts = replace(other, node="x"), with_failures(facts, REPLACED)
-    assert wait(fleet(own, other), facts) is None
-    assert "one at a time" in wait(fleet(own, other, upgrading("c")), facts).why
-    assert wait(fleet(own, replace(other, unwell=True)), facts).is_stopped
-    assert wait(fleet(own, failed("a", version="tzdata@2")), facts).is_stopped
-
-
-@pytest.mark.parametrize(
-    ("failures", "tries"),
-    [
-        ([replace(FAILURE, suspects=("runc@2", "tzdata@2"), likely=("runc@2",))], True),
-        ([replace(FAILURE, suspects=("runc@2", "tzdata@2"), likely=("tzdata@2",))], False),
-        ([replace(FAILURE, suspects=("runc@2", "tzdata@2"))], False),
-        ([REPLACED, replace(FAILURE, suspects=(*PLAN, "runc@2"))], False),
-        ([REPLACED, REPLACED], True),
-        ([REPLACED, REPLACED, REPLACED], False),
-        ([REPLACED, replace(FAILURE, suspects=("vim@2",))], True),
-    ],
-)
-def test_failed_node_tries_again_only_a_few_times_and_after_a_fix_or_a_hold(failures, tries):
-    on = fleet(replace(failed("x"), suspects=failures[0].suspects))
-    assert (wait(on, with_failures(ASKS, *failures)) is None) is tries
-
-
-@BOTH_WAYS
-@pytest.mark.parametrize(("doubts", "gone"), [(1, ""), (0, "ab")])
-def test_any_node_tries_a_possible_fix_if_the_failed_ones_cannot(facts, doubts, gone):
-    both = [
-        replace(failed(x, doubts), suspects=REPLACED.suspects, unwell=not doubts) for x in "ab"
-    ]
-    assert wait(fleet(*both, gone=frozenset(gone)), facts) is None
-    assert "one at a time" in wait(fleet(*both, upgrading("c"), gone=frozenset(gone)), facts).why
-
-
 def test_node_does_not_install_again_what_has_failed_on_it():
     assert wait(fleet(failed("x")), replace(ASKS, turn=TURN)).is_stopped
 
 
 @BOTH_WAYS
-@pytest.mark.parametrize(
-    ("budget", "others", "pace"), [(1, "b", "one"), (2, "b", "one"), (4, "bcd", 3)]
-)
-def test_node_keeps_its_place_in_the_budget_after_an_inconclusive_failure(
-    facts, budget, others, pace
-):
+@pytest.mark.parametrize(("budget", "others"), [(1, "b"), (2, "b"), (4, "bcd")])
+def test_node_keeps_its_place_in_the_budget_after_an_inconclusive_failure(facts, budget, others):
     rules, busy = replace(TWO, budget=Budget(budget)), [*map(upgrading, others)]
     assert wait(fleet(failed("a", 1), *busy[1:], rules=rules), facts) is None
     waits = wait(fleet(failed("a", 1), *busy, rules=rules), facts)
-    assert (f"{pace} at a time, and b is not done" in waits.why, waits.is_stopped) == (True, False)
+    assert (waits.why.endswith(f"{budget} of {budget}"), waits.is_stopped) == (True, False)
+
+
+@BOTH_WAYS
+@pytest.mark.parametrize("node", ["a", "x"])
+def test_newer_version_of_one_suspect_frees_no_other_on_any_node(facts, node):
+    report = replace(failed(node), suspects=REPLACED.suspects)
+    assert wait(fleet(report), with_failures(facts, REPLACED)).package == "tzdata"
+
+
+HOLD = replace(failed("a"), unwell=True, serves=True, applications=True, failing=("0123abcd",))
+
+
+def test_failing_application_holds_upgrades_but_needs_a_control_to_hold_reboots():
+    assert wait(fleet(HOLD), ASKS).is_stopped
+    assert wait(fleet(HOLD), HAS) is None
+    assert wait(fleet(replace(HOLD, blamed=HOLD.failing)), HAS).is_stopped
 
 
 @pytest.mark.parametrize(
-    ("servers", "hours", "waits"),
-    [
-        (frozenset("ax"), 1, True),
-        (Unknown("no right"), 1, True),
-        (frozenset("ax"), 25, False),
-        (frozenset("x"), 1, False),
-    ],
+    ("blamed", "days", "waits"),
+    [((), 0, False), (HOLD.failing, 0, True), (HOLD.failing, 2, False)],
 )
-def test_server_leaves_what_may_have_broken_a_server_to_the_workers(servers, hours, waits):
-    on, now = fleet(failed("a", 1), servers=servers), add_seconds(NOW, 3600 * hours)
-    assert bool(wait(on, HAS, now=now, is_control_plane=True)) is waits
+def test_other_versions_go_on_within_the_budget(blamed, days, waits):
+    now = add_seconds(NOW, days * DAY)
+    other = PackageFacts(request=UpgradeRequest(at=now, plan=("curl@2",)))
+    on = fleet(replace(HOLD, blamed=blamed), upgrading("b"))
+    assert bool(wait(on, other, now=now)) is waits
+
+
+def test_version_whose_list_of_suspects_is_cut_off_is_marked():
+    on = fleet(replace(failed("a"), complete=False), failed("b", version="curl@2"))
+    assert find_upgrade_stops(on).incomplete == ("systemd@2",)
 
 
 def test_node_that_is_deleted_in_its_turn_is_an_inconclusive_failure():
@@ -380,7 +371,11 @@ def test_unknown_plan_takes_a_turn_unless_a_version_is_stopped(days):
         (FAILURE, "", failed("x")),
         (replace(FAILURE, in_doubt=True), "", failed("x", 1)),
         (replace(FAILURE, losses=("routes",)), "", replace(failed("x"), unwell=True)),
-        (replace(FAILURE, is_certain=False), "", None),
+        (
+            replace(FAILURE, losses=("gpu",), digests=("1",), is_certain=False, stops_work=False),
+            "",
+            replace(failed("x"), unwell=True, serves=True, failing=("1",)),
+        ),
         (FAILURE, at(5), None),
     ],
 )
@@ -399,14 +394,15 @@ def test_largest_reports_fit_the_board_and_are_read_as_written():
     text = serialize_entry(entry)
     assert (len(entry.all_reports), len(text) <= MAX_BYTES) == (4, True)
     assert all(many[0] in each.suspects for each in entry.all_reports)
+    assert not any(each.complete for each in entry.all_reports)
     assert parse_board({"node.x": text}, "").entries == (entry,)
 
 
-@BOTH_WAYS
-def test_nodes_are_counted_only_if_the_budget_is_in_use(facts):
-    node = replace(this(facts), wanted=Unknown("nothing is armed"))
-    assert must_list_nodes(fleet(upgrading("a")), node, NOW)
-    assert not must_list_nodes(fleet(Proven(node="a", at=at(0), candidate=NEW)), node, NOW)
+def test_nodes_are_counted_for_an_upgrade_and_for_a_reboot_if_the_budget_is_in_use():
+    asks, has = (replace(this(x), wanted=Unknown("nothing is armed")) for x in (ASKS, HAS))
+    assert must_list_nodes(fleet(), asks, NOW)
+    assert must_list_nodes(fleet(upgrading("a")), has, NOW)
+    assert not must_list_nodes(fleet(Proven(node="a", at=at(0), candidate=NEW)), has, NOW)
 
 
 def seconds_to_poll(on, facts, later=None):

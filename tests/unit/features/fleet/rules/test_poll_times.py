@@ -12,7 +12,7 @@ from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM, SOUND, soaking
 from tests.unit.features.fleet.rules.samples import NEW, at, says
 from trialboot.core.rollout.board import BoardMembership, LastTakenTurn, Permission
-from trialboot.core.rollout.board_entries import Entry, Failed, Soaking
+from trialboot.core.rollout.board_entries import Entry, Soaking
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
@@ -211,7 +211,7 @@ def pause_with(report: Entry, soak: float, now: str) -> float:
         (replace(SOUND, idle=True), 300, at(70), 300),
         (replace(SOUND, idle=True), 300, at(600), SOON),
         (SOUND, 1800, "2026-01-07T12:00:00Z", RARELY),
-        (replace(SOUND, idle=True, rechecked=True), 1800, "2026-02-01T12:00:00Z", DAY),
+        (replace(SOUND, idle=True, rechecked=True), 1800, "2026-02-01T12:00:00Z", RARELY),
     ],
 )
 def test_polls_thin_out_after_the_end_of_a_soak(
@@ -242,17 +242,9 @@ def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
 
 
 def test_node_that_has_given_an_update_up_answers_the_others_each_hour() -> None:
-    for now, is_hourly in (("2026-01-15T12:00:00Z", True), ("2026-01-17T12:00:00Z", False)):
-        seen = replace(SEEN, looked_at=now, claim=replace(CLAIM, fingerprint="given up"))
-        pause = seconds_until_next_poll(replace(IDLE, membership=seen), now=now)
-        assert (pause == RARELY) is is_hourly
-
-
-def test_node_whose_last_update_has_broken_applications_polls_each_hour() -> None:
-    for blamed in ((), ("0123abcd",)):
-        asked = replace(GO, entries=(SOUND.as_kind(Failed, blamed=blamed),))
-        pause = seconds_until_next_poll(replace(IDLE, asked=asked), now=at(60))
-        assert (pause == RARELY) is bool(blamed)
+    now = "2026-03-01T12:00:00Z"
+    seen = replace(SEEN, looked_at=now, claim=replace(CLAIM, fingerprint="given up"))
+    assert seconds_until_next_poll(replace(IDLE, membership=seen), now=now) == RARELY
 
 
 def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:

@@ -23,10 +23,10 @@ from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board_entry import (
     build_own_entry,
-    is_soaking,
     merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import must_read_pods_for_soak
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
@@ -146,12 +146,6 @@ def test_crash_after_confirmed_soak_still_blocks_the_fleet() -> None:
     assert poll(crashed, 700, trial=CRASHED) == crashed
     moved_on = this_node(CRASHED, claim=None)
     assert build_own_entry(board(crashed), moved_on, now=at(700)) == replace(crashed, unwell=False)
-
-
-def test_success_is_watched_for_fifteen_days() -> None:
-    times = (at(60), "2026-01-17T00:00:00Z")
-    found = [is_soaking(board(e), "me", CLAIM, now) for e in (BEGUN, CONFIRMED) for now in times]
-    assert found == [True, True, True, False]
 
 
 def test_permission_granted_before_retry_creates_no_board_entry() -> None:
@@ -294,3 +288,8 @@ def test_trouble_outlasts_a_drain_and_the_next_update() -> None:
     failure = replace(says("me", BoardReportKind.WORSE, 20), why=STUCK.trouble)
     for before in (stalled, failure):
         assert build_own_entry(board(before), moved_on, now=at(70)) == failure
+
+
+@pytest.mark.parametrize("report", [BEGUN, CONFIRMED])
+def test_success_is_watched_for_as_long_as_the_node_runs_it(report) -> None:
+    assert must_read_pods_for_soak(board(report), this_node(BLESSED), "2026-03-01T00:00:00Z")

@@ -5,13 +5,12 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial import samples as trials
-from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, this_node
-from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, TRYING, soaking
-from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, altered, at, board
+from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
+from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, soaking
+from tests.unit.features.fleet.rules.samples import altered, at, board
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.rollout.board import BoardSettings
-from trialboot.core.rollout.board_entries import Failed
-from trialboot.features.fleet.rules.board_entry import build_own_entry, is_soaking
+from trialboot.features.fleet.rules.board_entry import build_own_entry
 from trialboot.features.fleet.rules.soak import (
     SoakObservation,
     advance_soak,
@@ -92,34 +91,16 @@ def test_fault_after_the_watch_is_not_blamed_on_an_idle_success():
     assert build_own_entry(board(idle), this_node(BROKEN), now="2026-02-01T00:00:00Z") == idle
 
 
-@pytest.mark.parametrize(
-    "own", [TRYING, altered(BEGUN, candidate=replace(NEW, parts=(FIRMWARE,)))]
-)
-def test_only_a_success_with_the_last_change_soaks(own):
-    assert not is_soaking(board(own), "me", CLAIM, NOW)
-
-
 WEEKS_LATER = "2026-02-01T00:00:00Z"
-BLAMES = SOUND.as_kind(Failed, node="other", why="db fails", blamed=("0123abcd",))
 DB_FAILS = SoakObservation(trouble="db fails", risk="db fails")
 
 
-def test_node_left_on_an_update_that_breaks_applications_reports_them_without_rollback():
-    assert is_soaking(board(CONFIRMED, BLAMES), "me", CLAIM, WEEKS_LATER)
-    found = recheck_success(board(BLAMES), CONFIRMED, BLESSED, DB_FAILS, WEEKS_LATER)
+def test_node_reports_applications_without_a_rollback_after_weeks():
+    found = recheck_success(board(), CONFIRMED, BLESSED, DB_FAILS, WEEKS_LATER)
     assert found == replace(CONFIRMED, unwell=True, why="db fails")
-    assert recheck_success(board(BLAMES), found, BLESSED, WELL, WEEKS_LATER) == CONFIRMED
+    assert recheck_success(board(), found, BLESSED, WELL, WEEKS_LATER) == CONFIRMED
 
 
-@pytest.mark.parametrize(
-    ("others", "trial"),
-    [
-        (board(replace(BLAMES, blamed=())), BLESSED),
-        (board(replace(BLAMES, candidate=replace(NEW, parts=(FIRMWARE,)))), BLESSED),
-        (board(replace(CONFIRMED, blamed=BLAMES.blamed)), BLESSED),
-        (board(BLAMES, rules=BoardSettings(soak=0)), BLESSED),
-        (board(BLAMES), replace(REBOOTED, running=trials.GOOD)),
-    ],
-)
-def test_any_other_watch_has_ended_by_then(others, trial):
-    assert recheck_success(others, CONFIRMED, trial, DB_FAILS, WEEKS_LATER) == CONFIRMED
+def test_watch_ends_when_the_node_does_not_run_the_update():
+    trial = replace(BLESSED, running=None)
+    assert recheck_success(board(), CONFIRMED, trial, DB_FAILS, WEEKS_LATER) == CONFIRMED

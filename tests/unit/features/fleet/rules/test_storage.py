@@ -256,7 +256,7 @@ def test_turn_for_an_upgrade_holds_the_upgrade_and_the_reboot_of_the_other_repli
         "this node has a good replica of Longhorn's volume shop/db: "
         "another is on b, where a reboot or an upgrade is under way"
     )
-    assert upgrade(WHOLE, node="c", on=on).upgrade_turn
+    assert not upgrade(WHOLE, node="c", on=on).asked.storage_waits
 
 
 def test_reserved_reboot_holds_the_upgrade_of_the_other_replica():

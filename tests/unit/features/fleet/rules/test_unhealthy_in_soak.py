@@ -5,7 +5,7 @@ import pytest
 from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
 from tests.unit.features.fleet.rules.samples import altered, board, says
 from trialboot.core.status_enums import BoardReportKind
-from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
+from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
 
 STALLED = altered(says("me", BoardReportKind.SOUND), soaking=True, boot="b", why="db fails")
@@ -29,8 +29,6 @@ def test_only_failing_work_on_the_last_update_is_trouble(report, trouble):
 
 
 def test_blamed_application_is_named_before_the_soak_ends():
-    seen = SoakObservation(
-        failing=(FailingApplication(name="a/db", digest="1", worked_before=True),)
-    )
+    seen = SoakObservation(risk="applications fail: a/db")
     found = board(altered(STALLED, why="", blamed=("1",)))
     assert find_own_soak_trouble(found, this_node(BLESSED, observed=seen)).endswith("a/db")
