@@ -6,7 +6,7 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
-from trialboot.core.rollout.board_entries import Entry, Passed, Soaking
+from trialboot.core.rollout.board_entries import Entry, PackageReport, Passed, Soaking
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.package_results import UpgradeTurn
 from trialboot.core.status_enums import BoardAnswer
@@ -29,12 +29,14 @@ from trialboot.features.fleet.rules.board_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
     find_watched_update,
+    merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.package_reports import build_package_reports
 from trialboot.features.fleet.rules.package_soak import follow_packages
 from trialboot.features.fleet.rules.package_turns import decide_upgrade, must_reserve_for_packages
 from trialboot.features.fleet.rules.poll_state import PollState
@@ -173,6 +175,10 @@ def decide_poll(
         )
         this = replace(this, observed=seen)
     this, finding = follow_packages(board, this, clock=clock, now=now)
+    if finding:  # it counts in this poll's own answers
+        rest = (e for e in board.reports_by(this.node) if not isinstance(e, PackageReport))
+        own = build_package_reports(this.node, this.packages, trial)
+        board = board.with_entry(this.node, merge_reports_into_entry(*own, *rest))
     packages, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
     this = replace(this, packages=packages)
     found = decide_entry_and_permission(board, this, now=now)
