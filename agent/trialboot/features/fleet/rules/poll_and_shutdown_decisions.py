@@ -173,6 +173,8 @@ def decide_poll(
             this.observed,
             is_past_stale=watched != this.claim or is_last_update_long_settled(board, this, now),
         )
+        if watched.at < trial.forgiven_at:  # after «retry» they are only reported
+            seen = replace(this.observed, reported=seen.reported, failing=seen.failing)
         this = replace(this, observed=seen)
     this, finding = follow_packages(board, this, clock=clock, now=now)
     if finding:  # it counts in this poll's own answers

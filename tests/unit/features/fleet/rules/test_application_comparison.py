@@ -281,3 +281,12 @@ def test_report_of_a_failed_soak_keeps_the_blamed_applications():
 
 def test_watch_has_no_end():
     assert returned(PASSED, now="2026-03-01T00:00:00Z").unwell
+
+
+def test_retry_ends_a_hold_for_good_and_the_application_is_still_reported():
+    this = canary_with(work=KnownWorkloads(worked=(DB,)))
+    entry, this = poll(this, PASSED), replace(this, trial=replace(BLESSED, forgiven_at=at(99)))
+    for _ in range(3):
+        entry = poll(this, entry)
+        assert not is_held(entry)
+    assert answer_of(this, entry).failing_applications == ("d",)
