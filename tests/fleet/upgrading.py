@@ -18,6 +18,7 @@ from trialboot.core.rollout.package_results import (
     find_open_turn,
     name_version,
 )
+from trialboot.core.rollout.upgrade_stops import UpgradeStops, select_versions_to_leave_out
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, Outcome
 from trialboot.core.timestamp import NEVER
@@ -26,6 +27,7 @@ from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.package_soak import must_read_pods_for_packages
+from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import PollResult
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
@@ -181,6 +183,17 @@ class UpgradingMember(CommandMember):
         else:
             self.upgrade_pause = self._find_upgrade_pause()
         return is_yes
+
+    def list_stopped_versions(self) -> tuple[str, ...]:
+        return (find_upgrade_stops(self._api.board) or UpgradeStops()).versions
+
+    def list_sources_to_leave_out(self, versions: Mapping[str, int]) -> set[str]:
+        """Return what apt's automatic upgrade drops from its plan after the last answer."""
+        wait, stops = self.asked and self.asked.upgrade_wait, find_upgrade_stops(self._api.board)
+        if not (wait and wait.is_stopped and stops):
+            return set()
+        plan = {name_version(name, str(version)): name for name, version in versions.items()}
+        return {plan[each] for each in select_versions_to_leave_out(stops, plan)}
 
     def _find_upgrade_pause(self) -> float:
         board, nodes = self._api.board, len(self._api.ready)
