@@ -13,30 +13,19 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from tests.fleet import changing_worlds as changes
-from tests.fleet import package_worlds as packages
 from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
-from tests.fleet.ordinary import OrdinaryWorld, draw_ordinary_layout, play_world, summarize_results
+from tests.fleet.drawing import draw_mixed_layout
+from tests.fleet.figures import summarize_results
+from tests.fleet.mixed_world import play_mixed_layout, play_world
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.traffic import describe_traffic
-from tests.fleet.true_site import summarize_world_results
 from tests.fleet.year import PERIOD, STRAY, Year, draw_plans
 
 _AWAY: Final = ((2.0, 14.0), (30.0, 34.0))
 _ROW: Final = "{:48}{:>8}{:>11}{:>17}{:>14}"
 _REBOOTERS: Final = (Rebooter.KURED, Rebooter.TIMER, Rebooter.KURED_WINDOW)
-_TRUE_WORLDS: Final = {
-    "changes": (changes.draw_changing_layout, changes.play_changing_layout, changes.LAWS),
-    "packages": (packages.draw_package_layout, packages.play_package_layout, packages.LAWS),
-    "good-packages": (
-        partial(packages.draw_package_layout, is_good=True),
-        packages.play_package_layout,
-        packages.LAWS,
-    ),
-}
-"""How each of these kinds of worlds is drawn and played, and its laws."""
 
 
 def rollouts() -> Iterator[tuple[str, Story]]:
@@ -101,47 +90,22 @@ def _print_years(pool: Executor, count: int) -> bool:
     return bool(broken)
 
 
-def _print_worlds(pool: Executor, first: int, count: int, late: int) -> bool:
-    """Print each broken law; return whether there is one. `late` more have a late fault."""
-    has_failed = False
-    for is_late, number in ((False, count), (True, late)):
-        results, seeds = [], range(first, first + number)
-        played = pool.map(partial(play_world, is_late=is_late), seeds)
-        for seed, result in zip(seeds, played, strict=True):
-            results.append(result)
-            for law in result.laws:
-                has_failed = True
-                print(f"world {seed}{' --late' * is_late}: {law}", flush=True)
-        when = "after the soak" if is_late else "in trial or soak"
-        print(f"{len(seeds)} simulated worlds with faults {when}, from seed {first}")
-        print(*summarize_results(results), "", sep="\n", flush=True)
-    return has_failed
-
-
-def _print_world(seed: int, *, is_late: bool) -> bool:
-    played = OrdinaryWorld(draw_ordinary_layout(seed, is_late=is_late))
-    laws = played.play().laws
-    print(played.trace(), played.layout, *laws, sep="\n")
-    return bool(laws)
-
-
-def _print_true_worlds(pool: Executor, name: str, first: int, count: int) -> bool:
-    """Print each broken law, and then the sums; return whether there is a broken law."""
-    (draw, play_layout, laws), results = _TRUE_WORLDS[name], []
-    seeds = range(first, first + count)
-    for seed, (result, _) in zip(seeds, pool.map(play_layout, map(draw, seeds)), strict=True):
+def _print_worlds(pool: Executor, asked: argparse.Namespace) -> bool:
+    """Print each broken law, and then the figures; return whether there is a broken law."""
+    results, seeds = [], range(asked.first_seed, asked.first_seed + asked.worlds)
+    for result in pool.map(partial(play_world, leaves_out=not asked.skip_whole), seeds):
         results.append(result)
         for law in result.laws:
-            print(f"{name} --seed {seed}: {law}", flush=True)
-    print(f"{count} simulated worlds with {name}, from seed {first}")
-    print(*summarize_world_results(results, laws), "", sep="\n", flush=True)
+            print(f"world {result.seed}: {law}", flush=True)
+    print(f"\n{len(seeds)} simulated worlds, from seed {seeds.start}")
+    print(*summarize_results(results), sep="\n", flush=True)
     return any(result.laws for result in results)
 
 
-def _print_true_world(name: str, seed: int) -> bool:
-    draw, play_layout, _ = _TRUE_WORLDS[name]
-    result, trace = play_layout(draw(seed))
-    print(trace, draw(seed), result.figures, *result.notes, *result.laws, sep="\n")
+def _print_world(seed: int, *, leaves_out: bool) -> bool:
+    layout = draw_mixed_layout(seed)
+    result, trace = play_mixed_layout(layout, leaves_out=leaves_out)
+    print(trace, layout, *result.answers.items(), *result.notes, *result.laws, sep="\n")
     return bool(result.laws)
 
 
@@ -154,27 +118,21 @@ def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None
 def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests.fleet", description=__doc__)
     parser.add_argument("--seeds", type=int, default=4, help="years of each small cluster")
-    parser.add_argument("--worlds", type=int, default=2000, help="drawn worlds")
-    parser.add_argument("--late-worlds", type=int, help="with a late fault; by default a tenth")
-    parser.add_argument("--count", type=int, default=500, help="worlds with changes or packages")
+    parser.add_argument("--worlds", type=int, default=1000, help="drawn worlds")
+    parser.add_argument(
+        "--skip-whole", action="store_true", help="apt never leaves out the stopped versions"
+    )
     parser.add_argument("--first-seed", type=int, default=0, help="of the drawn worlds")
     parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
     parts = parser.add_subparsers(dest="part")
     for name in ("worlds", "years", "rollouts", "late"):
         parts.add_parser(name)
-    for name in _TRUE_WORLDS:
-        parts.add_parser(name).add_argument("--seed", type=int, help="show this one world")
     trace = parts.add_parser("trace")
     for name in ("nodes", "rebooter", "seed", "kernel"):
         trace.add_argument(name, type=Rebooter if name == "rebooter" else int)
-    world = parts.add_parser("world")
-    world.add_argument("seed", type=int)
-    world.add_argument("--late", action="store_true")
+    parts.add_parser("world").add_argument("seed", type=int)
     parts.add_parser("traffic").add_argument("nodes", type=int)
-    asked = parser.parse_args()
-    if asked.late_worlds is None:
-        asked.late_worlds = asked.worlds // 10
-    return asked
+    return parser.parse_args()
 
 
 def _print_many(asked: argparse.Namespace) -> bool:
@@ -184,12 +142,7 @@ def _print_many(asked: argparse.Namespace) -> bool:
             if asked.part in {None, name}:
                 _print_stories(pool, dict(stories()))
         has_failed = asked.part in {None, "years"} and _print_years(pool, asked.seeds)
-        has_failed |= asked.part in {None, "worlds"} and _print_worlds(
-            pool, asked.first_seed, asked.worlds, asked.late_worlds
-        )
-        for name in _TRUE_WORLDS:
-            if asked.part in {None, name}:
-                has_failed |= _print_true_worlds(pool, name, asked.first_seed, asked.count)
+        has_failed |= asked.part in {None, "worlds"} and _print_worlds(pool, asked)
     return has_failed
 
 
@@ -200,9 +153,7 @@ def main() -> int:
         print(describe_traffic(asked.nodes))
         return 0
     if asked.part == "world":
-        return int(_print_world(asked.seed, is_late=asked.late))
-    if asked.part in _TRUE_WORLDS and asked.seed is not None:
-        return int(_print_true_world(asked.part, asked.seed))
+        return int(_print_world(asked.seed, leaves_out=not asked.skip_whole))
     if asked.part == "trace":
         _print_trace(asked.nodes, asked.rebooter, asked.seed, asked.kernel)
         return 0

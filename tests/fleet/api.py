@@ -45,6 +45,8 @@ class Api:
     members: dict["Member", None] = field(default_factory=dict)
     """The nodes that are up."""
     has_storage: bool = False
+    volumes_seen: int = 0
+    """Grows when the storage's objects change."""
     read_volumes: Callable[..., tuple[ReplicatedVolume, ...]] = lambda _node, **_: ()
     """As `read_replicated_volumes`, with a node's name and `is_repair`."""
 

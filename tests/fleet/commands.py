@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.fakes.folder import Clock, folder_host, write
+from tests.fleet.agenda import HOUR
 from tests.fleet.member import Member
 from trialboot.cli.kured import kured_command
 from trialboot.cli.may_reboot import may_reboot_command
@@ -23,8 +24,23 @@ class CommandMember(Member):
 
     root: Path
     """Its files: only those that the commands read."""
+    _refused: object = None
+    """What the sentinel's last no has followed from."""
 
     def answers_kured(self, command: str) -> bool:
+        """Run kured's command, unless a cheaper question shows that the sentinel says no."""
+        if "--no-reserve" not in command:
+            return self._run_for_kured(command)
+        if not self.is_reboot_requested:
+            return self.may_reboot() and self._run_for_kured(command)
+        api, now = self._api, self._agenda.seconds
+        known = api.board.entries, [*api.ready.values()], api.volumes_seen, self.trial, now // HOUR
+        if known != self._refused and self._run_for_kured(command):
+            return True
+        self._refused = known
+        return False
+
+    def _run_for_kured(self, command: str) -> bool:
         words = command.split("trialboot kured ")[1].split()
         run = partial(
             kured_command,

@@ -43,15 +43,22 @@ class Fault(str, Enum):
     NO_FORWARDING = "the kernel does not forward packets"
     NO_ROUTES = "the routes to other nodes' pods are gone"
     NO_UPLINK = "the uplink is down"
+    NO_NAMES = "the host resolves no name, and so finds no API server"
+    NO_NEW_PODS = "the runtime starts no new pod"
+    RESTARTED_APP = "one application crashes once it is restarted"
     PANIC = "the kernel panics while it starts"
     KILLS = "the node never comes back"
 
 
 UNDER_CORDON: Final = frozenset({Fault.NEEDS_DRAINED, Fault.EXITS_DRAINED, Fault.DNS_DRAINED})
 OF_DAEMONSET: Final = UNDER_CORDON | {Fault.BUILD, Fault.PULL, Fault.BACKEND_DOWN}
-OF_SOME_PODS: Final = frozenset(
-    {Fault.ONE_APP, Fault.NOW_AND_THEN, Fault.VOLUMES, Fault.STORAGE_AGENT}
-)
+OF_NEW_PODS: Final = frozenset({Fault.NO_NEW_PODS, Fault.RESTARTED_APP})
+OF_SOME_PODS: Final = OF_NEW_PODS | {
+    Fault.ONE_APP,
+    Fault.NOW_AND_THEN,
+    Fault.VOLUMES,
+    Fault.STORAGE_AGENT,
+}
 OF_APPLICATIONS: Final = OF_SOME_PODS - {Fault.STORAGE_AGENT} | {Fault.APPS_CRASH}
 STARTS_NO_POD: Final = frozenset({Fault.RUNTIME, Fault.KUBELET, Fault.NO_UPLINK})
 _WITHOUT_NETWORK: Final = STARTS_NO_POD | {Fault.NO_POD_NETWORK}

@@ -46,6 +46,8 @@ class Host:
     menu: dict[str, Update] = field(default_factory=dict)
     faults: dict[Fault, float] = field(default_factory=dict)
     """When each fault ends."""
+    faulty_since: float = 0.0
+    """When a package last brought one of them."""
     learned: verdicts.Learned = ()
     judged_on: tuple[Update | None, Update | None] = (None, None)
     """The last two kernels that came up."""
@@ -74,6 +76,11 @@ class Host:
     def is_in_service(self) -> bool:
         is_cordoned = self.is_drained or (self.node.trial.cordon and not self.node.lacks_room)
         return self.is_up and not is_cordoned
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether it reaches neither the API server nor a mirror."""
+        return Fault.NO_UPLINK in self.faults or Fault.NO_NAMES in self.faults
 
     @property
     def runs_pods(self) -> bool:

@@ -52,6 +52,7 @@ class Shown(NamedTuple):
     state: str
     restarts: int
     last: Exit | None
+    started: float
 
 
 def show_pod(pod: Pod, seconds: float) -> Shown:
@@ -79,6 +80,7 @@ def show_pod(pod: Pod, seconds: float) -> Shown:
         state,
         restarts,
         last,
+        max(pod.started, last.ended) if last else pod.started,
     )
 
 
@@ -150,7 +152,8 @@ def build_pod(pod: Shown) -> Body:
 def _build_status(pod: Shown) -> Body:
     has_started = pod.state in {"", SEALED, CRASHES}
     phase = "Running" if has_started else "Pending"
-    main: Body = {"name": "main", "state": {"running": {}}, "restartCount": pod.restarts}
+    running = {"running": {"startedAt": _stamp(pod.started)}}
+    main: Body = {"name": "main", "state": running, "restartCount": pod.restarts}
     if pod.state not in {"", SEALED}:
         message = 'secret "key" not found' * (pod.state == NO_SECRET)
         main["state"] = {"waiting": {"reason": pod.state, "message": message}}

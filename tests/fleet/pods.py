@@ -33,7 +33,7 @@ class App:
     has_budget: bool = False
     """A PodDisruptionBudget allows one unavailable pod."""
     is_sensitive: bool = False
-    """`Fault.ONE_APP` and `Fault.NOW_AND_THEN` hit it."""
+    """The faults of one application hit it."""
     database: App | None = None
     """It fails while that has no working pod."""
     revision: int = 1
@@ -107,6 +107,21 @@ class Pod:
         return CRASHES * is_hit
 
     @property
+    def package_trouble(self) -> str:
+        """How a package on its node breaks it; empty if none does."""
+        if not (self.host and (faults := self.host.faults)):
+            return ""
+        is_new = self.started >= self.host.faulty_since
+        if is_new and Fault.NO_NEW_PODS in faults:
+            return UNMOUNTED
+        hits_one = Fault.ONE_APP in faults or (is_new and Fault.RESTARTED_APP in faults)
+        return CRASHES * (Fault.APPS_CRASH in faults or (hits_one and self.app.is_sensitive))
+
+    @property
+    def is_broken_by_package(self) -> bool:
+        return bool(self.package_trouble) and not self.own_trouble
+
+    @property
     def own_trouble(self) -> str:
         return self.trouble or self.app.trouble * (self.started >= self.app.breaks_from)
 
@@ -117,6 +132,7 @@ class Pod:
         lacks_database = database is not None and all(pod.state for pod in database.pods)
         return (
             self.kernel_trouble
+            or self.package_trouble
             or self.own_trouble
             or CRASHES * lacks_database
             or SEALED * self.is_sealed
@@ -185,6 +201,11 @@ class Scheduler:
         while len(app.pods) < replicas:
             app.pods.append(Pod(app, app.serving))
             self._pending.append(app.pods[-1])
+        self.place()
+
+    def look_at(self, host: Host) -> None:
+        """Report a host's pods, if a fault that has come or gone has changed them."""
+        self._touched.add(host)
         self.place()
 
     def restart_pods(self, host: Host, *, is_first_boot: bool) -> None:

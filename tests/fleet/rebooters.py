@@ -123,6 +123,8 @@ class Kured:
     The minute after each change is played, and ever fewer of those in which nothing is new.
     """
 
+    asks_outside_window = True
+
     def __init__(self, site: Site, *, has_window: bool, has_prometheus: bool = True) -> None:
         self._site = site
         self._has_prometheus = has_prometheus
@@ -226,7 +228,7 @@ class Kured:
         if site.agenda.seconds < self._due:
             return
         self._due = inf
-        if self._lock:
+        if self._lock or not (self._is_open or self.asks_outside_window):
             return
         hosts = list(_outdated(site))
         if not hosts:
@@ -239,7 +241,7 @@ class Kured:
             self._pause = min(3 * self._pause, HOUR if self._is_open and is_recent else 12 * HOUR)
 
     def _ask_sentinel(self, host: Host) -> bool:
-        is_cut_off = Fault.NO_UPLINK in host.faults or self._site.api.is_away()
+        is_cut_off = host.is_cut_off or self._site.api.is_away()
         if not host.is_at_rest or host.is_drained or is_cut_off:
             return False
         if must_pause_after_blocked_drain(self._given_up.get(host), self._site.agenda.timestamp()):
@@ -340,7 +342,7 @@ class Kured:
         """Yield the alerts that a host's state fires."""
         trial = host.node.trial
         yield "Watchdog"
-        if not host.is_up or host.faults.keys() & {Fault.KUBELET, Fault.NO_UPLINK}:
+        if not host.is_up or host.is_cut_off or Fault.KUBELET in host.faults:
             yield "RebootGateNodeNotReady"
         if self._site.scene(host).faults & (OF_DAEMONSET | {Fault.RUNTIME}):
             yield "RebootGateDaemonSetIncomplete"

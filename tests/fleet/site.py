@@ -250,7 +250,7 @@ class Site:
     def scene(self, host: Host) -> Scene:
         now, is_cordoned = self.agenda.seconds, not host.is_in_service
         faults = {fault for fault, end in host.faults.items() if end > now}
-        faults |= {host.runs.fault} - OF_SOME_PODS if host.runs.fault else set()
+        faults = (faults | {host.runs.fault}) - OF_SOME_PODS - {None}
         return Scene(
             faults=frozenset(faults if is_cordoned else faults - UNDER_CORDON),
             is_cordoned=is_cordoned,

@@ -181,6 +181,7 @@ class Storage:
         for volume, own in zip(self.volumes, replicas, strict=True):
             self._objects.set_volume(volume.name, *own, numberOfReplicas=volume.wanted)
         site.api.refused.clear()
+        site.api.volumes_seen += 1
         site.changed(None)
 
     def request(self, _method: str, target: str, **_: object) -> Any:

@@ -5,21 +5,16 @@ from dataclasses import replace
 import pytest
 
 from tests.fleet.agenda import DAY, HOUR
+from tests.fleet.apt import APT_TIMER, NEW, OLD
+from tests.fleet.bad_packages import AT_BOOT, AT_ONCE, Repair
 from tests.fleet.faults import Fault
-from tests.fleet.package_worlds import (
-    AT_BOOT,
-    AT_ONCE,
-    NEW,
-    OLD,
-    PackageLayout,
-    PackageWorld,
-    Repair,
-    play_package_world,
-)
+from tests.fleet.package_worlds import PackageLayout, PackageWorld
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.true_site import SCRIPT
+from trialboot.core.status_enums import Outcome
 
 LAYOUT = PackageLayout(nodes=5, rebooter=Rebooter.KURED, fault=Fault.RUNTIME)
+WITHOUT_REBOOTS = {"acts_at_once": True, "has_libc": False}
 
 
 def after_days(days, folder, **changes):
@@ -29,79 +24,98 @@ def after_days(days, folder, **changes):
     return world
 
 
-@pytest.mark.parametrize("is_good", [False, True])
-@pytest.mark.parametrize("seed", [1, 41])
-def test_drawn_world_keeps_all_laws(seed, is_good):
-    assert play_package_world(seed, is_good=is_good).laws == []
+def list_hosts_that_fix_leaves_behind(world):
+    world.publish_fix()
+    world.agenda.run_for(5 * DAY)
+    return [
+        host.name
+        for host in world.hosts
+        if world.list_upgradable(host)
+        or host.node.is_reboot_requested
+        or host.faults
+        or not host.is_in_service
+    ]
 
 
 @pytest.mark.parametrize("fault", AT_BOOT)
 def test_kured_stops_within_the_budget_and_goes_on_after_the_fix(tmp_path, fault):
-    world = PackageWorld(replace(LAYOUT, fault=fault), tmp_path)
-    assert (world.play().laws, bool(world.broken_in_all)) == ([], True)
+    world = after_days(3, tmp_path, fault=fault)
+    assert list_hosts_that_fix_leaves_behind(world) == []
+    assert 1 <= len(world.broken_in_all) <= LAYOUT.budget
+
+
+@pytest.mark.parametrize("fault", [Fault.NO_POD_NETWORK, Fault.RUNTIME, Fault.NO_FORWARDING])
+def test_node_whose_work_fails_after_its_boot_is_out_of_service(tmp_path, fault):
+    world = after_days(1, tmp_path, fault=fault)
+    assert {host.is_in_service for host in world.broken_in_all} == {False}
 
 
 @pytest.mark.parametrize("rebooter", [Rebooter.KURED, SCRIPT])
 @pytest.mark.parametrize("repair", [Repair.DOWNGRADE, Repair.HOLD, Repair.UNDO])
 def test_repair_of_one_node_does_not_free_the_next(tmp_path, rebooter, repair):
-    layout = replace(LAYOUT, rebooter=rebooter, repair=repair, person_comes=HOUR)
-    world = PackageWorld(layout, tmp_path)
-    assert (world.play().laws, len(world.broken_in_all)) == ([], 1)
+    world = after_days(3, tmp_path, rebooter=rebooter, repair=repair, person_comes=HOUR)
+    assert (list_hosts_that_fix_leaves_behind(world), len(world.broken_in_all)) == ([], 1)
 
 
 @pytest.mark.parametrize("fault", AT_ONCE)
 def test_turns_stop_a_fault_that_acts_at_once(tmp_path, fault):
-    layout = replace(LAYOUT, servers=3, fault=fault, acts_at_once=True, repair=Repair.DOWNGRADE)
-    world = PackageWorld(replace(layout, has_libc=False), tmp_path)
-    assert (world.play().laws, bool(world.broken_in_all)) == ([], True)
+    world = after_days(
+        3, tmp_path, servers=3, fault=fault, repair=Repair.DOWNGRADE, **WITHOUT_REBOOTS
+    )
+    assert list_hosts_that_fix_leaves_behind(world) == []
+    assert 1 <= len(world.broken_in_all) <= LAYOUT.budget
+    assert sum(host.is_server for host in world.broken_in_all) <= 1
 
 
-def test_fix_arrives_after_two_nodes_have_recovered_with_the_bad_version(tmp_path):
-    layout = replace(LAYOUT, fault=Fault.NO_ROUTES, acts_at_once=True, repair=Repair.RESTART)
-    world = PackageWorld(replace(layout, has_libc=False, has_second_night=True), tmp_path)
-    assert (world.play().laws, len(world.broken_in_all)) == ([], 2)
+@pytest.mark.parametrize("repair", [Repair.RESTART, Repair.SETTING])
+def test_fix_arrives_after_two_nodes_have_recovered_with_the_bad_version(tmp_path, repair):
+    world = after_days(3, tmp_path, fault=Fault.NO_ROUTES, repair=repair, **WITHOUT_REBOOTS)
+    assert (list_hosts_that_fix_leaves_behind(world), len(world.broken_in_all)) == ([], 2)
 
 
-@pytest.mark.parametrize("acts_at_once", [False, True])
-def test_innocent_package_that_fits_the_fault_neither_frees_the_culprit_nor_stops_its_fix(
-    tmp_path, acts_at_once
-):
-    layout = replace(LAYOUT, fault=Fault.NO_FORWARDING, culprit="pam", repair=Repair.UNDO)
-    layout = replace(layout, acts_at_once=acts_at_once, has_second_night=True, innocent="systemd")
-    result = PackageWorld(layout, tmp_path).play()
-    assert (result.laws, any("retry" in note for note in result.notes)) == ([], False)
-
-
-def test_reboot_does_not_hide_the_fault_of_an_upgrade():
-    assert play_package_world(1320060).laws == []
-
-
-@pytest.mark.parametrize("seed", [1335157, 2300104], ids=["trial", "soak"])
-def test_bad_package_does_not_stop_a_good_kernel(seed):
-    assert play_package_world(seed).laws == []
-
-
-def test_soft_lockup_after_an_upgrade_stops_a_good_package_only_for_a_while():
-    assert play_package_world(2320087, is_good=True).laws == []
+@pytest.mark.parametrize("leaves_out", [True, False])
+def test_later_update_passes_a_stopped_version_only_if_that_is_left_out(tmp_path, leaves_out):
+    bad = {"fault": Fault.GPU, "repair": Repair.HOLD, **WITHOUT_REBOOTS}
+    world = after_days(1, tmp_path, leaves_out=leaves_out, **bad)
+    spared = [host for host in world.hosts if host not in world.broken_in_all]
+    for host in world.hosts:
+        world.installed[host]["vim"] = OLD
+    world.archive["vim"] = NEW
+    world.agenda.run_for(2 * DAY)
+    found = {(world.installed[x]["vim"] == NEW, world.installed[x]["systemd"]) for x in spared}
+    assert found == {(leaves_out, OLD)}
 
 
 def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path):
-    result = PackageWorld(replace(LAYOUT, nodes=20, fault=None, has_libc=False), tmp_path).play()
-    (hours,) = result.figures.values()
-    assert (result.laws, hours < 6) == ([], True)
+    world = after_days(1, tmp_path, nodes=20, fault=None, has_libc=False)
+    assert not any(map(world.list_upgradable, world.hosts))
+    assert world._last_upgrade_at < APT_TIMER + 6 * HOUR
 
 
 def test_half_of_the_nodes_stay_in_service_if_all_reboot_without_asking(tmp_path):
     world = after_days(2, tmp_path, nodes=6, rebooter=Rebooter.NIGHTLY, fault=Fault.MOUNT)
-    assert (world.most_broken, sum(host.is_in_service for host in world.hosts)) == (6, 3)
+    assert (len(world.broken_in_all), sum(host.is_in_service for host in world.hosts)) == (6, 3)
 
 
 def test_upgrades_that_ask_nobody_break_all_nodes(tmp_path):
-    layout = replace(LAYOUT, servers=3, fault=Fault.GPU, acts_at_once=True, takes_turns=False)
-    assert PackageWorld(replace(layout, has_libc=False), tmp_path).play().laws == [
-        "budget: 5 broken in all, of 2 allowed",
-        "servers: 3 servers broken",
-    ]
+    world = after_days(1, tmp_path, fault=Fault.GPU, takes_turns=False, **WITHOUT_REBOOTS)
+    assert len(world.broken_in_all) == 5
+
+
+def test_host_that_resolves_no_name_has_an_unsure_verdict(tmp_path):
+    world = after_days(1, tmp_path, fault=Fault.NO_NAMES, **WITHOUT_REBOOTS)
+    assert {host.node.trial.judged.outcome for host in world.broken_in_all} == {Outcome.UNSURE}
+
+
+@pytest.mark.parametrize("fault", [Fault.NO_NEW_PODS, Fault.RESTARTED_APP])
+def test_fault_of_new_pods_shows_only_once_they_start(tmp_path, fault):
+    world = after_days(1, tmp_path, nodes=1, fault=fault, **WITHOUT_REBOOTS)
+    (host,) = world.hosts
+    assert (fault in host.faults, [pod.state for pod in host.pods]) == (True, ["", "", ""])
+    app = world.scheduler.apps[1]
+    app.is_sensitive = True
+    world.scheduler.release(app)
+    assert ([pod.app for pod in host.pods if pod.state], world.broken_in_all) == ([app], {host})
 
 
 @pytest.mark.parametrize(("repair", "version"), [(Repair.DOWNGRADE, NEW), (Repair.HOLD, OLD)])

@@ -7,7 +7,6 @@ import pytest
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Update
-from tests.fleet.ordinary import OrdinaryWorld, draw_layout_without_storage
 from tests.fleet.pods import App
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout, World
@@ -106,8 +105,9 @@ def test_law_of_repair_finds_an_application_that_stays_broken():
 
 @pytest.mark.parametrize("has_budget", [True, False])
 def test_kernel_that_kills_one_node_each_night_stops_at_twice_the_budget(has_budget):
-    world = OrdinaryWorld(
-        replace(draw_layout_without_storage(100000, is_late=True), bad_kernels=1)
+    bug = Bug(after=2 * HOUR)
+    world = World(
+        Layout(nodes=3, rebooter=Rebooter.TIMER, bug=bug, replaces=True, period=14 * DAY)
     )
     if not has_budget:
         world.api.board = replace(world.api.board, rules=BoardSettings())

@@ -10,6 +10,7 @@ from enum import Enum
 from functools import cache
 from typing import Final, NamedTuple
 
+from tests.fakes.folder import NOON
 from tests.fleet import faults
 from tests.fleet.faults import Fault, Scene, _pod
 from tests.unit.core.checks import nodes
@@ -30,7 +31,13 @@ from trialboot.core.checks.network.ping_plan import (
 )
 from trialboot.core.checks.network.pings import Ping
 from trialboot.core.probe_targets import ProbeAddress
-from trialboot.core.sample.cluster_view import ClusterView, NodePod, Service, ServiceEndpoint
+from trialboot.core.sample.cluster_view import (
+    ClusterView,
+    NodePod,
+    PodContainer,
+    Service,
+    ServiceEndpoint,
+)
 from trialboot.core.sample.cni_profiles import AGENT_OF
 from trialboot.core.sample.devices_and_mounts import HostState
 from trialboot.core.sample.network_facts import (
@@ -41,9 +48,12 @@ from trialboot.core.sample.network_facts import (
     NodeSample,
     Tunnel,
 )
+from trialboot.core.timestamp import to_timestamp
 from trialboot.readers.reachability import SILENCE
 
 _API_SERVICE: Final = "10.96.0.1"
+_JUST_NOW: Final = to_timestamp(NOON)
+"""When each verification begins."""
 _OWN_BLOCK: Final = 1
 """The third number of this node's pod addresses. Those of its peers follow."""
 _CONTAINERS: Final = {
@@ -112,6 +122,8 @@ class TrueScene(Scene):
     is_server: bool = False
     """It only matters while the API server is away."""
     follows_package_run: bool = False
+    stuck_pods: int = 0
+    """The applications without a volume, up to two, whose new pods get no sandbox."""
 
     @property
     def has_pod_network(self) -> bool:
@@ -146,6 +158,7 @@ def view_of(scene: TrueScene) -> ClusterView:
     pods += map(_pod, sorted(scene.setup.daemonsets - {"agent", *_CONTAINERS}))
     pods += map(_make_network_pod, _list_network_daemonsets(scene.setup))
     pods = [_as_it_runs(scene, one) for one in pods]
+    pods += map(_make_stuck_pod, range(scene.stuck_pods))
     has_plugin = any(one.is_ready and one.application == "ns/device-plugin" for one in pods)
     server = ServiceEndpoint(address=scene.on_lan(100))
     return replace(
@@ -167,6 +180,13 @@ def _list_network_daemonsets(setup: Setup) -> list[str]:
 def _make_network_pod(name: str) -> NodePod:
     pod = _pod(name, in_host_network=True)
     return replace(pod, containers=(replace(pod.containers[0], name=_CONTAINERS[name]),))
+
+
+def _make_stuck_pod(number: int) -> NodePod:
+    """Return a pod that has come after the last package run, and waits for its sandbox."""
+    container = PodContainer(name="main", trouble="ContainerCreating")
+    pod = _pod(f"new-{number}", "")
+    return replace(pod, is_ready=False, bound_at=_JUST_NOW, containers=(container,))
 
 
 def _as_it_runs(scene: TrueScene, pod: NodePod) -> NodePod:
@@ -193,6 +213,8 @@ def _as_it_runs(scene: TrueScene, pod: NodePod) -> NodePod:
 def has_sandbox(scene: TrueScene, pod: NodePod) -> bool:
     """Return whether the kubelet has got as far as the pod's network."""
     lacks_volume = pod.has_volumes and Outage.FILE_SERVER in scene.outages
+    if pod.bound_at == _JUST_NOW:
+        return False
     return not lacks_volume and (pod.in_host_network or Fault.NO_POD_NETWORK not in scene.faults)
 
 
@@ -403,7 +425,7 @@ def is_answered(scene: TrueScene, way: ProbeAddress, *, from_pod: bool = False) 
     if address == scene.on_lan(scene.setup.gateway):
         return Outage.ROUTER not in scene.outages
     has_path = address == scene.on_lan(100) or (address == _API_SERVICE and scene.has_pod_network)
-    return has_path and Fault.API_AWAY not in scene.faults
+    return has_path and (Fault.API_AWAY not in scene.faults or Fault.NO_NAMES in scene.faults)
 
 
 def _is_peer_reached(scene: TrueScene, block: int) -> bool:

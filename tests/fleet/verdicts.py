@@ -8,8 +8,9 @@ what ran before it is `GOOD`.
 import json
 import os
 import re
+import sys
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final, TypeAlias
@@ -30,6 +31,7 @@ from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Phase
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import AT_REST, Failure
@@ -53,6 +55,7 @@ _CONFIG: Final = Config(verify=VerifyConfig(interval_seconds=30))
 """The default limits, with fewer samples."""
 _COARSE: Final = Config(verify=VerifyConfig(interval_seconds=60))
 """Fewer still, for nodes that differ too much to share many verifications."""
+_REMEMBERED: Final = 40_000
 _BOOT, _EARLIER = BootId("this-boot"), BootId("earlier-boot")
 _PACKAGE_RUN: Final = Transaction(
     key="1",
@@ -63,6 +66,7 @@ _PACKAGE_RUN: Final = Transaction(
     changes=(PackageChange(name="any", architecture="all", before="1", after="2"),),
     settled=True,
 )
+_BEFORE_BASELINE: Final = Timestamp("2026-01-01T11:00:00Z")
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT[\d:]{8}Z")
 _GIVEN: Final = frozenset({"decision.json", "delivered.json", "transactions.json"})
 
@@ -106,12 +110,12 @@ def after_reboot(learned: Learned, *, is_same: bool, is_previous: bool) -> Learn
     if not is_same:
         names |= {this: previous, previous: this if is_previous else older}
     return tuple(
-        (name, re.sub("|".join(names), lambda found: names[found[0]], text))
+        (name, sys.intern(re.sub("|".join(names), lambda found: names[found[0]], text)))
         for name, text in learned
     )
 
 
-@cache
+@lru_cache(_REMEMBERED)
 def _verify(
     learned: Learned,
     phase: Phase,
@@ -174,6 +178,8 @@ class _Verification:
         trial_records.save_decision(host, Decision(trial=trial))
         if isinstance(self._scene, TrueScene) and self._scene.follows_package_run:
             JOURNAL.save(host, (replace(_PACKAGE_RUN, time=host.timestamp()),))
+        elif isinstance(self._scene, TrueScene) and self._scene.stuck_pods:
+            JOURNAL.save(host, (replace(_PACKAGE_RUN, time=_BEFORE_BASELINE),))
         ahead = desired_state_before_trial(trial, NEW, LONG_AGO)
         node_object_records.DELIVERED.save(
             host,
@@ -190,7 +196,7 @@ class _Verification:
             verdict=judgement.verdict,
             seconds=self._clock.seconds,
             learned=tuple(
-                (file.name, _TIME.sub("2026-01-01T11:50:00Z", file.read_text()))
+                (file.name, sys.intern(_TIME.sub("2026-01-01T11:50:00Z", file.read_text())))
                 for file in files
                 if file.name not in _GIVEN
             ),

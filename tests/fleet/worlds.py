@@ -15,6 +15,7 @@ from typing import Final
 from tests.fleet import accidents, rebooters
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import OF_APPLICATIONS, Fault
+from tests.fleet.harm import HarmWatch, is_harmed_by_kernel
 from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
@@ -22,7 +23,6 @@ from tests.fleet.site import Site
 from tests.fleet.storage import Storage, Volume, draw_volumes
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.trial.how_boots_ended import BootEndKind
-from trialboot.features.fleet.rules.unhealthy_in_soak import describe_soak_trouble
 
 _FAULTS: Final = (
     *(Fault.LOST_DRIVER, Fault.PEERS_SILENT, Fault.BACKEND_DOWN),
@@ -30,8 +30,6 @@ _FAULTS: Final = (
 )
 _UPTIMES: Final = (5 * MINUTE, 25 * MINUTE)
 _LATE_UPTIMES: Final = (2 * HOUR, 20 * HOUR)
-_NOTICED_WITHIN: Final = 6 * HOUR
-"""Seconds for which a kernel may break a pod before its node asks for the rollback."""
 _REBOOTERS: Final = (
     *2 * (Rebooter.KURED, Rebooter.TIMER),
     *(Rebooter.KURED_WINDOW, Rebooter.WEEKLY),
@@ -118,7 +116,6 @@ def draw_layout(seed: int, *, is_late: bool = False) -> Layout:
 class World(Site):
     """The course of one layout."""
 
-    left_broken = ""
     taken_replica = ""
     """Which last good replica a reboot has taken, although it had asked."""
 
@@ -136,10 +133,7 @@ class World(Site):
         """Those since its last trial."""
         self.lost: dict[int, set[Host]] = {}
         """The hosts that have hung, by the number of the kernel."""
-        self._watched: set[tuple[Pod, float]] = set()
-        """The pods that a kernel breaks, each with its start."""
-        self._worked: dict[tuple[str, int], float] = {}
-        """When each revision of an application was last seen to work without the bug."""
+        self.harm = HarmWatch(self)
         self._accident = layout.accident
         self._dice = random.Random(f"bug {layout.seed}")  # noqa: S311  it is no secret
         first = layout.nodes - layout.zone
@@ -153,7 +147,10 @@ class World(Site):
         self.agenda.run_for(HOUR)
         self.on_trial, self.on_boot = self._begin_trial, self._plan_end
         self.on_change.append(self._measure)
-        rebooters.start(layout.rebooter, self)
+        self.start_reboots()
+
+    def start_reboots(self) -> None:
+        rebooters.start(self.layout.rebooter, self)
 
     def deploy_applications(self) -> None:
         for host in self.hosts:
@@ -182,13 +179,6 @@ class World(Site):
                 self.taken_replica = f"{host.name} takes the last good replica of {name}"
             else:
                 self.excuses.add("a reboot that did not ask took a last good replica")
-
-    def _check_agent(self, host: Host) -> None:
-        """Find out whether anybody knows that a kernel has left a host without its agent."""
-        reports = self.api.board.reports_by(host.name)
-        if not (host.node.trial.wants_reboot or any(map(describe_soak_trouble, reports))):
-            self.note(host.name, "leaves its agent dead")
-            self.left_broken = f"the agent stays dead on {host.name}, unreported"
 
     def run_bad_kernels(self) -> None:
         for number in range(self.layout.bad_kernels):
@@ -261,7 +251,7 @@ class World(Site):
 
     def _plan_end(self, host: Host) -> None:
         if host.runs.fault is Fault.STORAGE_AGENT:
-            self.in_this_boot(host, _NOTICED_WITHIN, partial(self._check_agent, host))
+            self.harm.watch_agent(host)
         if host.runs.ends_after:
             self.in_this_boot(host, host.runs.ends_after, partial(self._end, host))
 
@@ -299,58 +289,25 @@ class World(Site):
         broken = len(self._broken)
         self.most_exposed = max(self.most_exposed, broken)
         if self.layout.bug.fault in OF_APPLICATIONS:
-            hit = [p for one in self._broken for p in one.pods if self._is_harmed(p)]
-            broken = len({pod.host for pod in hit})
-            for pod in (pod for pod in hit if (pod, pod.started) not in self._watched):
-                self._watched.add((pod, pod.started))
-                self.in_this_boot(
-                    pod.host, _NOTICED_WITHIN, partial(self._check_repair, pod, pod.started)
-                )
+            broken = sum(any(map(is_harmed_by_kernel, one.pods)) for one in self._broken)
         if broken > self.most_broken:
             self.note("cluster", f"{broken} broken at once")
             self.most_broken = broken
         servers = sum(one.is_server for one in self._dead)
         self.most_servers_dead = max(self.most_servers_dead, servers)
 
-    @staticmethod
-    def _is_harmed(pod: Pod) -> bool:
-        """Return whether the kernel breaks a pod, unless the operator has exempted that."""
-        return pod.is_broken_by_kernel and not pod.app.needs_person
+    def on_pods_changed(self, host: Host) -> None:
+        super().on_pods_changed(host)
+        self.harm.watch_pods(host)
 
     def _learn_work(self, host: Host) -> None:
         super()._learn_work(host)
-        seconds = self.agenda.seconds
-        needs = 6 * HOUR if self.layout.bug.fault is Fault.NOW_AND_THEN else 5 * MINUTE
-        self._worked.update(
-            ((pod.app.name, pod.revision), seconds)
-            for pod in host.pods
-            if pod.is_healthy and not self.has_bug(host.runs) and seconds - pod.bound >= needs
-        )
+        self.harm.note_working_pods(host)
 
-    def _check_repair(self, pod: Pod, started: float) -> None:
-        """Find out why a pod is still broken. A rollback that is asked for gets two windows."""
-        host = pod.host
-        if not (host and pod.started == started and self._is_harmed(pod)):
-            self._watched.discard((pod, started))
-            return
-        patience = 15 * DAY if self.layout.rebooter in rebooters.WITH_WINDOW else 3 * DAY
-        is_crashy = pod.is_killed_now_and_then and pod.app.exit_period and pod.app.exit_code
-        if host.node.trial.wants_reboot and self.agenda.seconds - started < patience:
-            self.in_this_boot(host, DAY, partial(self._check_repair, pod, started))
-        elif host.node.trial.wants_reboot:
-            self.left_broken = f"{pod.app.name} waits for the rollback of {host.name}"
-        elif any(map(describe_soak_trouble, self.api.board.reports_by(host.name))):
-            self.excuses.add("a person was told of a broken application, without a rollback")
-        elif is_crashy or (pod.app.name, pod.revision) not in self._worked:
-            self.excuses.add("a kernel broke a revision that had never worked without it")
-        elif (
-            pod.app.sleeps
-            and self._worked[pod.app.name, pod.revision] < host.node.started - 4 * DAY
-        ):
-            self.excuses.add("a kernel broke an application that had not worked for four days")
-        else:
-            self.note(host.name, f"leaves {pod.app.name} broken")
-            self.left_broken = f"{pod.app.name} stays broken on {host.name}, unreported"
+    @property
+    def left_broken(self) -> str:
+        """What an update has broken for hours, without an alert; or empty."""
+        return next(iter(self.harm.untold.values()), "")
 
     def find_broken_law_of_losses(self) -> list[str]:
         """Check that a kernel that always hangs stops: at twice the budget, if within hours."""
@@ -371,11 +328,18 @@ class World(Site):
         return []
 
     def find_broken_laws(self) -> list[str]:
-        """Play the world. A late hang of all hosts is bounded only among the servers."""
-        layout, bug, laws = self.layout, self.layout.bug, []
+        """Play the world, and return the laws that it breaks."""
         self.run_bad_kernels()
-        if lacking := self.run_good_kernel():
-            laws.append(f"progress: the good kernel does not reach {', '.join(lacking[:3])}")
+        lacking = ", ".join(self.run_good_kernel()[:3])
+        return [
+            *[f"progress: the good kernel does not reach {lacking}"] * bool(lacking),
+            *[f"untold: {self.left_broken}"] * bool(self.left_broken),
+            *self.list_broken_kernel_laws(),
+        ]
+
+    def list_broken_kernel_laws(self) -> list[str]:
+        """Check the bounds. A late hang of all hosts is bounded only among the servers."""
+        layout, bug, laws = self.layout, self.layout.bug, []
         if self.most_broken > layout.budget and bug.is_late:
             self.excuses.add("a fault after the soak broke more nodes than the budget")
         elif self.most_broken > layout.budget:
@@ -388,6 +352,5 @@ class World(Site):
             laws.append(f"quorum: {self.most_servers_dead} servers hang at once")
         if self.most_resets > 2 and not bug.is_late:
             laws.append(f"resets: a host needs {self.most_resets} to leave a kernel that hangs")
-        laws += [f"repair: {self.left_broken}"] * bool(self.left_broken)
         laws += [f"replica: {self.taken_replica}"] * bool(self.taken_replica)
         return [*laws, *self.find_broken_law_of_losses()]

@@ -7,7 +7,6 @@ import pytest
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Update
-from tests.fleet.ordinary import OrdinaryWorld, draw_layout_without_storage, play_world
 from tests.fleet.pods import CRASHES, App
 from tests.fleet.rebooters import SUNDAY, Rebooter
 from tests.fleet.worlds import Bug, Layout, World
@@ -28,21 +27,6 @@ def roll_out(world, seconds):
 
 def list_rollbacks(world):
     return [name for _, name, text in world.log if text == "reboots into kernel 0"]
-
-
-@pytest.mark.parametrize("seed", [*range(10), 50, 137, 2201064, 2201082, 2201480, 2400351])
-def test_drawn_world_keeps_all_laws(seed):
-    assert play_world(seed).laws == []
-
-
-@pytest.mark.parametrize("seed", [354, 431, 1146, 810136, 1200432, 1200545, 1200599])
-def test_drawn_world_without_storage_keeps_all_laws(seed):
-    assert OrdinaryWorld(draw_layout_without_storage(seed)).play().laws == []
-
-
-@pytest.mark.parametrize("seed", [136, 100004])
-def test_reset_after_a_late_hang_neither_frees_the_servers_nor_stops_the_next_kernel(seed):
-    assert OrdinaryWorld(draw_layout_without_storage(seed, is_late=True)).play().laws == []
 
 
 @pytest.mark.parametrize("fault", [Fault.ONE_APP, Fault.VOLUMES])

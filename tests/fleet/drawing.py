@@ -1,0 +1,192 @@
+"""Draws all that happens in a world from its seed. Every share and time here is an assumption."""
+
+import random
+from dataclasses import dataclass, fields, replace
+from math import inf
+from typing import Final, NamedTuple
+
+from tests.fleet.accidents import ACCIDENTS
+from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
+from tests.fleet.apt import LIBC
+from tests.fleet.bad_packages import AT_BOOT, AT_ONCE, BadPackage, Repair
+from tests.fleet.changes import OF_EACH_HOST, OF_THE_CLUSTER
+from tests.fleet.faults import Fault
+from tests.fleet.rebooters import WITH_WINDOW, Rebooter
+from tests.fleet.true_node import Outage, Setup
+from tests.fleet.true_site import SCRIPT
+from tests.fleet.worlds import Bug, Layout, draw_layout
+
+CULPRITS: Final = ("systemd", "pam", "runc", "containerd")
+COMMON: Final = ("openssl", "tzdata", "curl", "netplan.io", "openssh", "sudo")
+OPTIONAL: Final = ("nfs-utils", "lvm2", "vim")
+"""Where the nodes' package sets differ, each has these with a chance of one in two."""
+_SIZES: Final = (*3 * (1, 2, 3, 3, 3, 4, 4, 5, 6, 6), 8, 8, 12, 20, 20)
+_REBOOTERS: Final = (
+    *(*6 * (Rebooter.KURED,), *3 * (Rebooter.TIMER,)),
+    *(SCRIPT, Rebooter.KURED_WINDOW, Rebooter.WEEKLY),
+)
+_USUAL: Final = Setup(
+    links=frozenset({"bridge", "storage"}),
+    has_routing_rule=True,
+    mounts=frozenset({"/data", "/shared"}),
+    daemonsets=frozenset({"agent", "exporter", "device-plugin"}),
+)
+_SETUPS: Final = (_USUAL, _USUAL, replace(_USUAL, cni="cilium"), replace(_USUAL, is_k3s=True))
+"""There are few, so that worlds share their verifications."""
+_OF_KERNELS_ONLY: Final = (Fault.VOLUMES, Fault.ONE_APP, Fault.NOW_AND_THEN)
+_IN_PODS: Final = (Fault.APPS_CRASH, Fault.APPS_CRASH, Fault.NO_NEW_PODS, Fault.RESTARTED_APP)
+_AT_ONCE: Final = (*AT_ONCE, *2 * (Fault.NO_NAMES, *_IN_PODS), Fault.ONE_APP)
+_OF_RUNTIME: Final = frozenset({*_IN_PODS, Fault.ONE_APP, Fault.RUNTIME})
+_NOT_HARMLESS: Final = ("disk", "node is", "power fails")
+_NEEDED: Final = ("/data", "agent", "device-plugin")
+"""Pods or the drawn faults need these, so nobody removes them."""
+
+
+class Change(NamedTuple):
+    at: float
+    name: str
+    is_at_once: bool
+    """Otherwise it acts at each host's next boot."""
+
+
+class AfterUpgrade(NamedTuple):
+    """What happens soon after one of the first upgrades of a night."""
+
+    night: int
+    upgrades: int
+    pause: float
+    name: str
+
+
+SWITCH, SWITCH_AND_API = "the switch is down", "the switch is down, and so is the API server"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MixedLayout(Layout):
+    """A cluster with all its kernels, packages, changes and mishaps."""
+
+    setup: Setup = _USUAL
+    has_prometheus: bool = True
+    """kured asks it."""
+    first_kernel: int = 0
+    """The night in which it comes out."""
+    nights: tuple[tuple[str, ...], ...] = ()
+    """The sources that get a good version in each night."""
+    bad: BadPackage = BadPackage(fault=None)  # noqa: RUF009  it is frozen
+    bad_night: int = 0
+    has_apt: bool = True
+    has_different_sets: bool = False
+    changes: tuple[Change, ...] = ()
+    mishaps: tuple[AfterUpgrade, ...] = ()
+    pods_start_every: float = inf
+    has_broken_application: bool = False
+    """At any time some application is broken that has worked before."""
+
+    @property
+    def reboots_for_packages(self) -> bool:
+        return self.rebooter is not Rebooter.TIMER and self.rebooter is not Rebooter.WEEKLY
+
+
+def draw_mixed_layout(seed: int) -> MixedLayout:
+    dice = random.Random(f"mixed {seed}")  # noqa: S311  it is no secret
+    cluster = _draw_cluster_and_kernels(dice, seed)
+    count = 6 if cluster.nodes <= 8 else 3
+    nights = [_draw_night(dice) if dice.random() < 5 / 7 else () for _ in range(count)]
+    bad_night, setup = dice.randrange(count // 2), dice.choice(_SETUPS)
+    nights[bad_night] = _draw_night(dice)
+    bad = _draw_bad_package(dice) if dice.random() < 3 / 5 else BadPackage(fault=None)
+    if bad.fault and not bad.acts_at_once:
+        nights[bad_night] = tuple(dict.fromkeys((*nights[bad_night], LIBC)))
+    return MixedLayout(
+        **{one.name: getattr(cluster, one.name) for one in fields(Layout)},
+        setup=setup,
+        has_prometheus=dice.random() < 1 / 2,
+        first_kernel=dice.randrange(count // 2),
+        nights=tuple(nights),
+        bad=bad,
+        bad_night=bad_night,
+        has_apt=dice.random() < 5 / 6,
+        has_different_sets=dice.random() < 1 / 2,
+        changes=_draw_changes(dice, setup, count),
+        mishaps=_draw_mishaps(dice, [number for number, some in enumerate(nights) if some]),
+        pods_start_every=dice.choice((3 * HOUR, 3 * HOUR, 12 * HOUR, inf)),
+        has_broken_application=dice.random() < 1 / 4,
+    )
+
+
+def _draw_cluster_and_kernels(dice: random.Random, seed: int) -> Layout:
+    is_late, nodes = dice.random() < 1 / 12, dice.choice(_SIZES)
+    layout, rebooter = draw_layout(seed, is_late=is_late), dice.choice(_REBOOTERS)
+    nodes = min(nodes, 6) if rebooter in WITH_WINDOW else nodes
+    bug, zone = layout.bug, dice.choice((0, nodes // 3, nodes // 2))
+    has_storage = nodes > 1 and dice.random() < 1 / 2
+    if not is_late and dice.random() < 1 / 2:
+        fault = dice.choice((*_OF_KERNELS_ONLY, *[Fault.STORAGE_AGENT] * has_storage))
+        bug = Bug(fault, only_in_zone=bug.only_in_zone, chance=bug.chance)
+    servers = dice.choice((0, 1, 3, 3)) if nodes >= 3 else 1
+    return replace(
+        layout,
+        nodes=nodes,
+        rebooter=rebooter,
+        servers=servers,
+        kinds=dice.choice((1, 1, 1, 2)),
+        zone=zone,
+        zone_lag=dice.choice((0, 0, 0, DAY)),
+        bug=replace(bug, only_in_zone=bug.only_in_zone and zone > 0),
+        pool=dice.choice((0, nodes // 3, nodes // 2)),
+        replaces=layout.replaces and servers != 1,  # the controller may need that server
+        bad_kernels=dice.choice((0, 0, 1, 1, 2)),
+        period=WEEK if rebooter in WITH_WINDOW else 3 * DAY,
+        has_storage=has_storage,
+    )
+
+
+def _draw_night(dice: random.Random) -> tuple[str, ...]:
+    others = dice.sample((*COMMON, *OPTIONAL), dice.randrange(3))
+    return tuple(dict.fromkeys((dice.choice(COMMON), *others, *[LIBC] * (dice.random() < 1 / 12))))
+
+
+def _draw_bad_package(dice: random.Random) -> BadPackage:
+    acts_at_once = dice.random() < 3 / 4
+    fault = dice.choice(_AT_ONCE if acts_at_once else AT_BOOT)
+    repairs = [one for one in Repair if one is not Repair.RESTART or fault is Fault.NO_ROUTES]
+    return BadPackage(
+        fault=fault,
+        culprit=dice.choice(CULPRITS[2:] if fault in _OF_RUNTIME else CULPRITS[:2]),
+        acts_at_once=acts_at_once,
+        spares=dice.choice((0, 0, 0, 1 / 2)),
+        repair=dice.choice(repairs),
+        person_comes=dice.choice((30 * MINUTE, 4 * HOUR, 30 * HOUR)),
+        fixed_after=dice.choice((2 * DAY, 4 * DAY, 4 * DAY)),
+        fix_needs_reboot=dice.random() < 1 / 3,
+    )
+
+
+def _draw_changes(dice: random.Random, setup: Setup, days: int) -> tuple[Change, ...]:
+    """Draw changes in working hours. A link or a rule may also be removed on running hosts."""
+    names = [
+        name
+        for name, change in (*OF_EACH_HOST.items(), *OF_THE_CLUSTER.items())
+        if change(setup) != setup and not any(word in name for word in _NEEDED)
+    ]
+    changes = []
+    for name in dice.sample(names, dice.choice((0, 0, 0, 1, 1, 2))):
+        is_live = name in OF_THE_CLUSTER or (name.endswith("removed") and dice.random() < 1 / 2)
+        at = dice.randrange(1, days) * DAY + dice.uniform(-4 * HOUR, 5 * HOUR)
+        changes.append(Change(at, name, is_live))
+    return tuple(changes)
+
+
+def _draw_mishaps(dice: random.Random, nights: list[int]) -> tuple[AfterUpgrade, ...]:
+    accidents = [name for name in ACCIDENTS if not any(word in name for word in _NOT_HARMLESS)]
+    kinds = ((1 / 3, (SWITCH, SWITCH_AND_API)), (1 / 4, accidents), (1 / 8, list(Outage)))
+    return tuple(
+        AfterUpgrade(
+            dice.choice(nights),
+            dice.randint(1, 3),
+            dice.choice((0, 0, 3 * MINUTE, 15 * MINUTE)),
+            dice.choice(names),
+        )
+        for chance, names in kinds
+        if dice.random() < chance
+    )

@@ -1,0 +1,356 @@
+"""The drawn world: kernels, packages, applications, volumes, changes and outages at once.
+
+Nobody accepts a loss, or runs another command of trialboot, until updates have stood still for days.
+"""
+
+import random
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from math import inf
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from time import process_time
+from typing import Final
+
+from tests.fleet import verdicts
+from tests.fleet.accidents import ACCIDENTS
+from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.alerts import OF_VERDICTS
+from tests.fleet.apt import APT_TIMER, KERNEL, NEW, OLD, Versions
+from tests.fleet.bad_packages import BadPackageSite
+from tests.fleet.changes import CHANGES
+from tests.fleet.drawing import (
+    COMMON,
+    CULPRITS,
+    OPTIONAL,
+    SWITCH,
+    SWITCH_AND_API,
+    Change,
+    MixedLayout,
+    draw_mixed_layout,
+)
+from tests.fleet.faults import OF_APPLICATIONS, Fault, Scene
+from tests.fleet.figures import Result
+from tests.fleet.hosts import Host, Update
+from tests.fleet.pods import CRASHES, App
+from tests.fleet.rebooters import WITH_WINDOW
+from tests.fleet.shapes import deploy_drawn_applications
+from tests.fleet.tally import ACCIDENT, CHANGE, OUTAGE, Tally
+from tests.fleet.troubles import TROUBLES
+from tests.fleet.true_node import Outage
+from tests.fleet.worlds import World
+from trialboot.core.status_enums import Outcome
+from trialboot.core.trial.state_types import BootSetWithEntry
+
+_EVENING: Final = APT_TIMER - 8 * HOUR
+"""When the first night's versions come out."""
+_SWITCH_REBOOTS: Final = 12 * MINUTE
+_USERS_COMPLAIN: Final = DAY
+"""Seconds after which the operator learns of a broken node without an alert."""
+
+
+class MixedWorld(BadPackageSite, World):
+    """The course of one layout."""
+
+    layout: MixedLayout
+
+    def __init__(self, layout: MixedLayout, folder: Path, *, leaves_out: bool = True) -> None:
+        self.tally = Tally(self)
+        self.leaves_out = leaves_out and layout.has_apt
+        self._upgrades: Counter[int] = Counter()
+        """Those of each night."""
+        self._troubled: set[str] = set()
+        self._broken_application: App | None = None
+        sources = (*CULPRITS, *COMMON, *OPTIONAL)
+        super().__init__(
+            layout, bad=layout.bad, sources=sources, folder=folder, setup=layout.setup
+        )
+        dice = self._make_dice("sets")
+        for versions in self.installed.values() if layout.has_different_sets else ():
+            for name in (one for one in OPTIONAL if dice.random() < 1 / 2):
+                del versions[name]
+        self._last_news = 0.0
+        """When the last planned thing happens."""
+        self._plan_updates()
+        self._plan_life()
+        self.agenda.every(DAY, APT_TIMER - MINUTE, self.tally.look_at_stops)
+
+    def _make_dice(self, name: str) -> random.Random:
+        """Return dice whose throws do not depend on what the product has done."""
+        return random.Random(f"{name} {self.layout.seed}")  # noqa: S311  it is no secret
+
+    def deploy_applications(self) -> None:
+        deploy_drawn_applications(self, self.layout.pool, self._make_dice("applications"))
+
+    def start_reboots(self) -> None:
+        self.start_rebooter(self.layout.rebooter, has_prometheus=self.layout.has_prometheus)
+
+    def _at(self, seconds: float, call: Callable[[], object]) -> None:
+        self._last_news = max(self._last_news, seconds)
+        self.agenda.after(seconds - self.agenda.seconds, call)
+
+    # --- updates --------------------------------------------------------------------------------
+
+    def _plan_updates(self) -> None:
+        layout = self.layout
+        for number, sources in enumerate(layout.nights):
+            if sources:
+                self._at(_EVENING + number * DAY, partial(self._publish, sources))
+        if layout.bad.fault:
+            at = _EVENING + layout.bad_night * DAY
+            self._at(at, partial(self.archive.update, {self.culprit: NEW}))
+            self._at(at + layout.bad.fixed_after, self.publish_fix)
+        for number in range(layout.bad_kernels + 1):
+            at = _EVENING + layout.first_kernel * DAY + number * layout.period
+            self._at(at, self._publish_kernel)
+
+    def _publish(self, sources: tuple[str, ...]) -> None:
+        versions = {name: self.archive[name] + 1 for name in sources}
+        self.note("cluster", f"good versions come out: {versions}")
+        self.archive |= versions
+        self.updates[-1].at = self.agenda.seconds  # kured asks more often while updates are new
+        self.tally.begin_rollout(versions)
+
+    def _publish_kernel(self) -> None:
+        update = Update(len(self.updates), at=self.agenda.seconds)
+        self.note("cluster", f"kernel {update.number} comes out")
+        self.updates.append(update)
+        self.scheduler.proxy += 1
+        self.archive[KERNEL] = OLD + update.number
+        self._kernel_at = update.at
+        if update.number == self.layout.bad_kernels + 1:
+            self.tally.begin_rollout({KERNEL: self.archive[KERNEL]})
+
+    def list_upgradable(self, host: Host) -> Versions:
+        versions = super().list_upgradable(host)
+        lags = KERNEL in versions and self.agenda.seconds < self._kernel_at + self.layout.zone_lag
+        if lags and host in self._zone:
+            del versions[KERNEL]
+        return versions
+
+    def install(self, host: Host) -> None:
+        """Let a new host catch up with the archive."""
+        self._start_timer(host)
+
+    def on_turn(self, host: Host, plan: Versions) -> None:
+        self.tally.check_turn(host, plan)
+
+    def on_upgraded(self, host: Host, versions: Versions) -> None:
+        night = int((self.agenda.seconds - _EVENING) // DAY)
+        self.tally.count_upgrade(host, versions)
+        self._upgrades[night] += 1
+        if night < len(self.layout.nights):
+            self._begin_troubles(f"night {night}", 3 * HOUR)
+        for one in self.layout.mishaps:
+            if (one.night, min(one.upgrades, self.layout.nodes)) == (night, self._upgrades[night]):
+                self.agenda.after(one.pause, partial(self._meet, one.name, host))
+
+    def _restart(self, host: Host, boots: BootSetWithEntry) -> None:
+        self.tally.check_boot(host, host.menu[boots.entry])
+        super()._restart(host, boots)
+
+    def _begin_trial(self, host: Host) -> None:
+        self._begin_troubles(f"kernel {host.runs.number}", HOUR + self.layout.nodes * 30 * MINUTE)
+        if self._accident and not self.has_bug(host.runs):
+            self.tally.note_cause(ACCIDENT, [host], DAY)
+        super()._begin_trial(host)
+
+    def _begin_boot(self, host: Host) -> None:
+        if self.setups[host] != (setup := replace(self.setup, has_unused_tunnel=False)):
+            self.setups[host] = setup
+            self.tally.note_cause(CHANGE, [host], inf)
+        self._plan_end(host)
+        super()._begin_boot(host)
+
+    def _judge(self, host: Host, found: verdicts.Verified, scene: Scene) -> None:
+        was_broken = host.node.trial.broken
+        super()._judge(host, found, scene)
+        self.tally.count_arrivals()
+        if host.node.trial.broken and not was_broken:
+            self.tally.check_cordon(host, scene)
+
+    def _on_write(self, name: str, text: str) -> None:
+        self.tally.explain_failures(name)
+        super()._on_write(name, text)
+
+    # --- what happens besides -------------------------------------------------------------------
+
+    def _plan_life(self) -> None:
+        layout, days = self.layout, len(self.layout.nights)
+        for change in layout.changes:
+            self._at(change.at, partial(self._change, change))
+        if (period := layout.pods_start_every) < inf:
+            dice = self._make_dice("starts")
+            self.agenda.every(period, dice.uniform(0, period), partial(self._start_pods, dice))
+        if layout.has_broken_application:
+            dice = self._make_dice("broken")
+            for at in (8 * HOUR, *(dice.uniform(DAY, days * DAY) for _ in range(2))):
+                self._at(at, partial(self._break_another_application, dice))
+
+    def _start_pods(self, dice: random.Random) -> None:
+        """Replace the pods of a few applications, as rollouts and autoscalers do."""
+        if self.agenda.seconds < self._last_news + 2 * DAY:
+            apps = [x for x in self.scheduler.apps if not x.needs_person]
+            for app in dice.sample(apps, min(len(apps), 1 + self.layout.nodes // 4)):
+                if app.pods and all(pod.is_healthy for pod in app.pods):
+                    self.scheduler.evict(dice.choice(app.pods))
+            self.scheduler.place()
+
+    def _break_another_application(self, dice: random.Random) -> None:
+        """Break an application for good, and repair the one that was broken until now."""
+        apps = [x for x in self.scheduler.apps if x.name.startswith("app-") and not x.has_budget]
+        if self._broken_application:
+            self.scheduler.set_trouble(self._broken_application, "")
+        if apps:
+            self._broken_application = app = dice.choice(apps)
+            self.note("cluster", f"{app.name} breaks by itself")
+            self.scheduler.set_trouble(app, CRASHES)
+
+    def _begin_troubles(self, rollout: str, within: float) -> None:
+        """Aim the applications' troubles at the first hours of a rollout, in which nodes soak."""
+        if rollout not in self._troubled:
+            self._troubled.add(rollout)
+            dice = self._make_dice(rollout)
+            for name in [name for name, (chance, _) in TROUBLES.items() if dice.random() < chance]:
+                self.agenda.after(dice.uniform(0, within), partial(self._begin_trouble, name))
+
+    def _begin_trouble(self, name: str) -> None:
+        self.note("cluster", name)
+        self.tally.count_trouble(name)
+        TROUBLES[name][1](self)
+
+    def _change(self, change: Change) -> None:
+        self.note(
+            "cluster", f"{change.name}, {'now' if change.is_at_once else 'at the next boot'}"
+        )
+        self.setup = CHANGES[change.name](self.setup)
+        for host in self.hosts if change.is_at_once else ():
+            self.setups[host] = CHANGES[change.name](self.setups[host])
+            self.tally.note_cause(CHANGE, [host], inf)
+            self._stir(host)
+
+    def _meet(self, name: str, host: Host) -> None:
+        self.note(host.name, f"then: {getattr(name, 'value', name)}")
+        if name in {SWITCH, SWITCH_AND_API}:
+            self.tally.note_cause(SWITCH, self.hosts, 2 * HOUR)
+            for one in self.hosts:
+                self.afflict(one, Fault.PEERS_SILENT, _SWITCH_REBOOTS)
+            if name == SWITCH_AND_API:
+                self.away_until = self.agenda.seconds + _SWITCH_REBOOTS
+                self.changed(None)
+        elif isinstance(name, Outage):
+            self.tally.note_cause(OUTAGE, self.hosts, 5 * HOUR)
+            self._set_outages(frozenset({name}))
+            self.agenda.after(3 * HOUR, partial(self._set_outages, frozenset()))
+        elif host.is_up:
+            self.tally.note_cause(ACCIDENT, [host], DAY)
+            ACCIDENTS[name](self, host)
+
+    def _set_outages(self, outages: frozenset[Outage]) -> None:
+        self.outages = outages
+        for host in self.hosts:
+            self._stir(host)
+
+    # --- the operator ---------------------------------------------------------------------------
+
+    def call_operator(self, host: Host, repair: Callable[[], None]) -> None:
+        """Send the operator after an alert, or else after a day. Kubernetes reports a dead node."""
+        since = self.agenda.seconds
+
+        def is_sent(firing: set[tuple[str, str]]) -> bool:
+            is_told = (
+                host.is_cut_off
+                or self.harm.find_alert("package", firing, [host])
+                or (
+                    self.bad.fault not in OF_APPLICATIONS
+                    and any((name, host.name) in firing for name in OF_VERDICTS)
+                )
+            )
+            is_due = bool(is_told) or self.agenda.seconds >= since + _USERS_COMPLAIN
+            if is_due:
+                self.agenda.after(self.bad.person_comes, repair)
+            return is_due
+
+        self.harm.prometheus.listen(is_sent)
+
+    def _accept_and_retry(self) -> None:
+        """Run both on each node, after making the changes that still wait for its boot.
+
+        A node without its baseline stands for one that has accepted its losses.
+        """
+        for host in (one for one in self.hosts if one.is_at_rest):
+            differs = host.node.trial.judged.outcome is Outcome.WORSE or self.layout.changes
+            if differs and self.tally.is_healthy(host):
+                host.learned, self.setups[host] = (), replace(self.setup, has_unused_tunnel=False)
+                self._verify_after(host, 1)
+            self.in_this_boot(host, 30 * MINUTE, partial(self._retry, host))
+
+    def _retry(self, host: Host) -> None:
+        host.node.retries()
+        self.changed(host)
+
+    def list_lacking(self) -> list[str]:
+        """Return the hosts that lack a package, its reboot or the last kernel, or are cordoned."""
+        return [
+            host.name
+            for host in self.hosts
+            if self.list_upgradable(host)
+            or self.awaits_reboot(host)
+            or host.proven.number != self.updates[-1].number
+            or self.bad.fault in host.faults
+            or not host.is_in_service
+        ]
+
+    def awaits_reboot(self, host: Host) -> bool:
+        """Return whether a package has asked for a reboot, and the rebooter obeys packages."""
+        return host.node.is_reboot_requested and self.layout.reboots_for_packages
+
+    def _run_while_updates_move(self) -> bool:
+        """Play until nothing is lacking, or nothing has arrived for days; return which."""
+        patience = 9 if self.layout.rebooter in WITH_WINDOW else 4
+        still, before = 0, None
+        while still < patience:
+            if self.updates[-1].number > self.layout.bad_kernels:
+                self.run_day_with_resets()
+            else:
+                self.agenda.run_for(DAY)
+            now = [
+                (*self.installed[x].values(), x.proven.number, x.node.is_reboot_requested)
+                for x in self.hosts
+            ]
+            is_over = self.agenda.seconds > self._last_news
+            if is_over and not self.list_lacking():
+                return True
+            has_dead_disk = any(self._has_fault(one, Fault.DEAD_DISK) for one in self.hosts)
+            still = still + 1 if is_over and now == before and not has_dead_disk else 0
+            before = now
+        return False
+
+    def play(self) -> Result:
+        rescues = {
+            "a person ran «accept» and «retry»": self._accept_and_retry,
+            "updates went on only with the next kernel": self._publish_kernel,
+        }
+        is_done = self._run_while_updates_move()
+        for words, rescue in rescues.items():
+            if not is_done:
+                self.note("cluster", words)
+                self.tally.count_rescue(words)
+                rescue()
+                is_done = self._run_while_updates_move()
+        return self.tally.conclude()
+
+
+def play_mixed_layout(layout: MixedLayout, *, leaves_out: bool = True) -> tuple[Result, str]:
+    """Return the result of a world, and its trace."""
+    begin = process_time()
+    with TemporaryDirectory(dir=verdicts.MEMORY) as folder:
+        world = MixedWorld(layout, Path(folder), leaves_out=leaves_out)
+        result = world.play()
+    return replace(result, cpu_seconds=process_time() - begin), world.trace()
+
+
+def play_world(seed: int, *, leaves_out: bool = True) -> Result:
+    return play_mixed_layout(draw_mixed_layout(seed), leaves_out=leaves_out)[0]
