@@ -1,6 +1,6 @@
 """The drawn world: kernels, packages, applications, volumes, changes and outages at once.
 
-Nobody accepts a loss, or runs another command of trialboot, until updates have stood still for days.
+Nobody accepts a loss, or runs another command of trialboot, until updates stand still for days.
 """
 
 import random
@@ -256,7 +256,7 @@ class MixedWorld(BadPackageSite, World):
     # --- the operator ---------------------------------------------------------------------------
 
     def call_operator(self, host: Host, repair: Callable[[], None]) -> None:
-        """Send the operator after an alert, or else after a day. Kubernetes reports a dead node."""
+        """Send the operator after an alert, or else after a day. A silent node is an alert."""
         since = self.agenda.seconds
 
         def is_sent(firing: set[tuple[str, str]]) -> bool:

@@ -44,7 +44,7 @@ def _expect(tokens: list[str], token: str) -> None:
 
 def _take_list(tokens: list[str], begin: str, end: str) -> list[str]:
     _expect(tokens, begin)
-    return [token for token in iter(tokens.pop, end) if token != ","]
+    return [word for word in iter(tokens.pop, end) if word != ","]
 
 
 def _take_clause(tokens: list[str], word: str) -> list[str] | None:

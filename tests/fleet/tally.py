@@ -1,4 +1,4 @@
-"""Counts what happens in one drawn world. It compares the board with the truth, and decides nothing.
+"""Counts what happens in one drawn world, by comparing the board with the truth.
 
 Each row of `figures.py` is a question that some worlds or rollouts pose. A row's answers are
 numbers: 1 or 0 for yes or no, or a count, or hours.
@@ -333,9 +333,9 @@ class Tally:
         if SWITCH in self._mishaps and layout.nodes > 1:
             self._answer(figures.SWITCH_STOPS, SWITCH in self._stopped_by)
         is_alone = len(self._mishaps) <= 1 and not layout.has_broken_application
+        is_alone = is_alone and "crashes now and then" not in self._mishaps
         if is_alone and kernel in {ACCIDENT, APPLICATION, UNEXPLAINED, BAD_KERNEL}:
-            if "crashes now and then" not in self._mishaps:
-                self._break_law("person", f"the good kernel is stopped, with {kernel}")
+            self._break_law("person", f"the good kernel is stopped, with {kernel}")
 
 
 def _name_versions(versions: Versions) -> list[str]:
