@@ -54,4 +54,4 @@ def test_law_of_repair_finds_an_agent_that_stays_dead():
     world = make_world(Rebooter.KURED, Fault.STORAGE_AGENT)
     world.ignored = ("workload: agent *",)
     roll_out(world)
-    assert "the agent stays dead" in world.left_broken
+    assert "the agent of worker-2 stays broken" in world.left_broken
