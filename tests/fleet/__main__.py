@@ -93,13 +93,16 @@ def _print_years(pool: Executor, count: int) -> bool:
 def _print_worlds(pool: Executor, asked: argparse.Namespace) -> bool:
     """Print each broken law, and then the figures; return whether there is a broken law."""
     results, seeds = [], range(asked.first_seed, asked.first_seed + asked.worlds)
-    for result in pool.map(partial(play_world, leaves_out=not asked.skip_whole), seeds):
-        results.append(result)
-        for law in result.laws:
-            print(f"world {result.seed}: {law}", flush=True)
-    print(f"\n{len(seeds)} simulated worlds, from seed {seeds.start}")
+    try:
+        for result in pool.map(partial(play_world, leaves_out=not asked.skip_whole), seeds):
+            results.append(result)
+            for law in result.laws:
+                print(f"world {result.seed}: {law}", flush=True)
+    except KeyboardInterrupt:
+        pool.shutdown(wait=False, cancel_futures=True)
+    print(f"\n{len(results)} of {len(seeds)} simulated worlds, from seed {seeds.start}")
     print(*summarize_results(results), sep="\n", flush=True)
-    return any(result.laws for result in results)
+    return len(results) < len(seeds) or any(result.laws for result in results)
 
 
 def _print_world(seed: int, *, leaves_out: bool) -> bool:
