@@ -170,7 +170,9 @@ class Kured:
             self._down ^= {host}
             self._last_boot = now
         is_worse = trial.judged and trial.judged.outcome is Outcome.WORSE
-        is_broken = is_worse or (trial.wants_reboot and trial.condemned[-1].in_soak)
+        is_broken = is_worse or (
+            trial.wants_reboot and any(x.in_soak for x in trial.condemned[-1:])
+        )
         for since, holds in (
             (self._broken_since, is_broken),
             (self._returning_since, trial.wants_reboot),

@@ -347,4 +347,4 @@ def _is_about(report: Entry, kernel: int) -> bool:
 
 
 def _tells_of_trouble(report: Entry) -> bool:
-    return bool(report.why or getattr(report, "failing", ()) or getattr(report, "blamed", ()))
+    return bool(report.why or getattr(report, "unwell", False) or getattr(report, "blamed", ()))

@@ -84,6 +84,7 @@ class UpgradingMember(CommandMember):
             settled=True,
         )
         self._runs.journal += (run,)
+        self.learns(self.read_pods()[0])  # as the last routine verification has
         self._store_work()
         self._tracker.follow_journal()
         self._poll_soon()

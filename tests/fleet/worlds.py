@@ -21,6 +21,7 @@ from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Site
 from tests.fleet.storage import Storage, Volume, draw_volumes
+from trialboot.core.remembered_pods import list_application_results
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.trial.how_boots_ended import BootEndKind
 
@@ -145,6 +146,9 @@ class World(Site):
         self.storage = Storage(self, self.draw_volumes()) if layout.has_storage else None
         self._zone = set(self.hosts[first:])
         self.agenda.run_for(HOUR)
+        for host in self.hosts:  # a pod that has always crashed looks steady in the first minutes
+            results = list_application_results(host.node.work.usual).items()
+            host.node.work = replace(host.node.work, worked=tuple(x for x, ok in results if ok))
         self.on_trial, self.on_boot = self._begin_trial, self._plan_end
         self.on_change.append(self._measure)
         self.start_reboots()

@@ -37,6 +37,8 @@ def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFaile
     """Return a failure as the board has it. It asks other nodes only what they could excuse."""
     named, is_of_applications = _fit(failure.suspects), failure.is_of_applications
     is_open = bool(failure.losses) and (is_of_applications or not failure.is_certain)
+    # A reboot adds nothing to what a run has done at once, and an outage hits several nodes.
+    is_over = failure.in_doubt and not failure.followed_boot
     return PackagesFailed(
         node=node,
         at=failure.at,
@@ -49,7 +51,9 @@ def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFaile
         serves=bool(failure.losses) and not failure.stops_work,
         applications=is_of_applications,
         failing=failure.digests if is_open or failure.in_doubt else (),
-        blamed=failure.digests if is_of_applications and failure.is_certain else (),
+        blamed=failure.digests
+        if is_of_applications and failure.is_certain and not is_over
+        else (),
     )
 
 

@@ -240,7 +240,14 @@ def test_application_that_crashes_ends_the_soak_and_stops_the_versions():
     assert (node.asked.soak_trouble, node.asked.failing_applications) == (f"{FALL}d", ("d",))
     assert node.asked.package_wait.is_stopped, "its drain would hide the failure"
     node.poll(60)
-    assert (node.failure.doubts, node.asked.soak_trouble) == (1, "")
+    assert (node.failure.doubts, node.failure.blamed, node.asked.soak_trouble) == (1, (), "")
+
+
+def test_application_that_has_failed_after_a_boot_goes_on_counting_against_reboots():
+    node = Node(turn=None, watch=replace(WATCH, follows_boot=True))
+    node.poll(52, broken("d"))
+    node.poll(60)
+    assert (node.failure.doubts, node.failure.blamed) == (1, (DB,))
 
 
 def test_application_that_fails_later_holds_the_versions_only_while_it_fails():
