@@ -24,6 +24,7 @@ from trialboot.core.checks.compare_with_baseline import (
 from trialboot.core.checks.failed_earlier_in_boot import BrokenItem
 from trialboot.core.checks.failed_work import judge_if_work_fails, mark_broken_network_as_clear
 from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
+from trialboot.core.checks.network.agent_pods import has_cni_started
 from trialboot.core.checks.network.baseline_comparison import has_cni_changed
 from trialboot.core.checks.network.crash_loops import StartingAgent, mark_crash_loops
 from trialboot.core.checks.network.gateway_and_api_server import (
@@ -243,12 +244,24 @@ class SampleJudge:
             checks = mark_crash_loops(checks, reading.starting, reading.seen, reading.at)
         others = mark_pods_and_resources_as_awaited(checks)
         checks += mark_ping_loss_as_clear_failure(reading.slow, others, reading.absent, self._view)
-        if not self._expectations.on_trial or CheckName.PROOF in self._expectations.passed:
+        if has_cni_started(others, self._view) or self._has_network_had_its_time(checks):
             checks = mark_broken_network_as_clear(checks)
         refusals = find_refusals_of_missing_programs(checks, reading.seen.cni)
         sample = SampledChecks(at=reading.at, checks=checks, refusals=refusals)
         self._samples = [*self._samples, sample][-self._most :]
         return self._judge(reading)
+
+    def _has_network_had_its_time(self, checks: tuple[Check, ...]) -> bool:
+        """Return whether the network has worked in this boot, and no agent gets time to start.
+
+        An agent that is down after a package run gets none, because it may be the fault.
+        """
+        expectations = self._expectations
+        do_agents_run = all(
+            x.answer is CheckAnswer.PASS for x in checks if x.name == CheckName.AGENTS
+        )
+        has_worked = not expectations.on_trial or CheckName.PROOF in expectations.passed
+        return has_worked and (do_agents_run or expectations.follows_package_run)
 
     def _judge(self, reading: SampleReadings) -> Verdict | None:
         """Return the verdict, with what the cluster explains of it; None if it is too early."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from typing import Final
 
 from trialboot.config import Config, ProveConfig
 from trialboot.core.baseline.baseline import line_matches_any_pattern
@@ -35,6 +36,8 @@ from trialboot.verification import operator_checks
 from trialboot.verification import proof as proving
 from trialboot.verification.baseline_amendments import read_baseline_amendments
 
+_PROOF_LASTS: Final = 30.0
+
 
 class OperatorChecksAndProof:
     """The operator's checks and the active proof: both run once no other check fails.
@@ -44,7 +47,8 @@ class OperatorChecksAndProof:
     also run once more when the pods have started, because nothing was sent to those pods before.
 
     The proof also runs while other checks fail, because it shows whether the node still works. It
-    is repeated as long as it fails, and when the Services or the other failures change.
+    is repeated as long as it fails, and when the Services or the other failures change. While
+    the verdict waits for another failure, it is also repeated every half minute.
     """
 
     def __init__(
@@ -70,6 +74,7 @@ class OperatorChecksAndProof:
         """What the other checks lacked when the proof last ran."""
         self._order = PingRequest()
         """The order with which the proof last ran."""
+        self._sent_at = 0.0
         self._was_waiting = False
         """Pods were still expected when the slow checks last ran."""
         checks = before.checks if before else ()
@@ -119,6 +124,7 @@ class OperatorChecksAndProof:
             self._proof is None
             or self._proof.answer is CheckAnswer.FAIL
             or faults != self._faults
+            or (bool(faults) and self._host.monotonic() - self._sent_at >= _PROOF_LASTS)
             or build_ping_request(cluster, self._ignore) != self._order
         )
 
@@ -130,6 +136,7 @@ class OperatorChecksAndProof:
 
     def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
         self._order = build_ping_request(cluster, self._ignore)
+        self._sent_at = self._host.monotonic() if self._faults else 0.0
         proof = self._send_packets()
         before = proving.load_reached_targets(self._host)
         if isinstance(before, tuple):  # the operator's targets are left out one by one

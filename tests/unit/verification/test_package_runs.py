@@ -76,20 +76,18 @@ def test_next_boot_excuses_only_a_fault_from_before_the_run(tmp_path, is_older, 
 NO_PEERS = K3S.less("routes", "* dev flannel.1 *")
 
 
+YOUNG_AGENT = Moment(
+    replace(NO_PEERS, cni=cni("flannel", agent("k3s-agent", age=5.0))), silent=(PingGroup.EGRESS,)
+)
+
+
 @pytest.mark.parametrize(
     ("shows", "cause", "is_quick"),
     [
-        (Moment(NO_PEERS, silent=(PingGroup.EGRESS,)), "route", True),
+        (Moment(NO_PEERS, silent=(PingGroup.EGRESS,)), "no answer from outside", True),
         (Moment(K3S.with_sysctl("net.ipv4.ip_forward", "0")), "ip_forward", True),
-        (Moment(NO_PEERS, silent=(PingGroup.DNS,)), "route", False),
-        (
-            Moment(
-                replace(NO_PEERS, cni=cni("flannel", agent("k3s-agent", age=5.0))),
-                silent=(PingGroup.EGRESS,),
-            ),
-            "route",
-            False,
-        ),
+        (Moment(NO_PEERS, silent=(PingGroup.DNS,)), "DNS does not answer", True),
+        (YOUNG_AGENT, "no answer from outside", False),
     ],
     ids=["routes", "forwarding", "it may work", "its agent has just started"],
 )
@@ -102,6 +100,22 @@ def test_dead_network_of_a_running_node_has_its_verdict_after_two_minutes(
     assert cause in verdict.reasons[0]
     assert (node.clock.seconds - began == 120) is is_quick
     assert does_work_fail(verdict) is (PingGroup.DNS not in shows.silent)
+
+
+def test_agent_that_is_down_after_a_run_does_not_delay_that_verdict(tmp_path):
+    node = learned(tmp_path)
+    run_packages(node)
+    began = node.clock.seconds
+    verdict = node.verify(replace(YOUNG_AGENT, node=replace(NO_PEERS, cni=cni("flannel"))))
+    assert (does_work_fail(verdict), node.clock.seconds - began) == (True, 120)
+    assert verdict.reasons[0] == "k3s-agent does not run, it did before"
+
+
+def test_packets_that_are_lost_while_the_verdict_waits_for_a_route_are_noticed(tmp_path):
+    node = learned(tmp_path, WITH_GPU, interval=5)
+    cut_at, dead = node.clock.seconds + 100, replace(NO_ROUTE, silent=(PingGroup.API,))
+    assert does_work_fail(node.verify(lambda seconds: NO_ROUTE if seconds < cut_at else dead))
+    assert node.clock.seconds - cut_at <= 150
 
 
 def test_standing_loss_of_the_boot_does_not_delay_that_verdict(tmp_path):

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.checks.cluster_views import down, pod, refused, unready, view
 from tests.unit.core.checks.host_states import SERVER, card, gpu, kernel
-from tests.unit.core.checks.nodes import cni
+from tests.unit.core.checks.nodes import agent, cni
 from tests.unit.core.trial.samples import GOOD, NEW
 from tests.unit.verification.simulated_node import (
     APP,
@@ -100,9 +100,43 @@ def test_pings_decide_whether_a_lost_link_takes_the_node_out_of_service(
         assert node.trial.phase == "condemned"
         node.boot(GOOD, api=UP)
     verdict = node.verify(shows)
-    assert verdict.reasons[0].startswith("link flannel.1 (vxlan) is gone")
+    assert verdict.reasons[len(silent)].startswith("link flannel.1 (vxlan) is gone")
     assert (node.trial.cordon, bool(node.trial.broken)) == (bool(silent),) * 2
     assert replay_bundle(node.last_bundle()).is_bearable is not bool(silent)
+
+
+DEAD_NETWORKS = {
+    "pings": replace(WITH_AGENT, silent=(PingGroup.API,)),
+    "forwarding": replace(
+        WITH_AGENT, node=WITH_AGENT.node.with_sysctl("net.ipv4.ip_forward", "0")
+    ),
+}
+MORE_FAULTS = {
+    "nothing": lambda node: node,
+    "routes": lambda node: node.less("routes", "* dev flannel.1 *"),
+    "overlay": lambda node: node.without_link("flannel.1"),
+    "file systems": lambda node: replace(node, host=replace(SERVER, mounts=SERVER.mounts[:1])),
+    "DaemonSet": lambda node: replace(node, cluster=view(PROXY, APP, unready(AGENT))),
+    "Node": lambda node: replace(node, cluster=replace(node.cluster, unready="PLEG")),
+}
+
+
+@pytest.mark.parametrize("running", [GOOD, NEW], ids=["plain", "trial"])
+@pytest.mark.parametrize("more", MORE_FAULTS.values(), ids=MORE_FAULTS)
+@pytest.mark.parametrize("dead", DEAD_NETWORKS.values(), ids=DEAD_NETWORKS)
+def test_pods_that_reach_nothing_are_judged_within_three_minutes_whatever_else_fails(
+    tmp_path, dead, more, running
+):
+    node = learned(tmp_path, WITH_AGENT, interval=10)
+    node.boot(running, api=UP)
+    shows, started_at = replace(dead, node=more(dead.node)), 200
+
+    def look(seconds):
+        agents = [agent("k3s-agent", age=seconds - started_at)] if seconds > started_at else []
+        return changed(shows, cni=cni("flannel", *agents))
+
+    assert does_work_fail(node.verify(look))
+    assert 120 <= node.clock.seconds - started_at <= 180
 
 
 def test_k3s_agent_that_waits_for_its_server_is_not_broken(tmp_path):

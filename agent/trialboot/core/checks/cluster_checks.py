@@ -270,12 +270,12 @@ def _is_pulling_or_building(pod: NodePod) -> bool:
     # The kubelet pulls an image after it has set up the sandbox, and reports nothing meanwhile.
     is_pulling = pod.has_sandbox and all(one.trouble in NOT_CREATED for one in pending)
     is_building = any(one.age and one.cpu_seconds >= one.age * _BUSY_CORES for one in pending)
-    return (is_pulling or is_building) and not _has_crashed(pod)
+    return (is_pulling or is_building) and not has_crashed(pod)
 
 
 def _is_driver_due(late: Sequence[NodePod], baseline: Baseline, view: ClusterView) -> bool:
     """Return whether devices are missing while pods start up, as when one downloads a driver."""
-    is_starting = any(map(_has_running_container, late)) and not any(map(_has_crashed, late))
+    is_starting = any(map(_has_running_container, late)) and not any(map(has_crashed, late))
     return is_starting and bool(find_resource_shortfalls(baseline.resources, view))
 
 
@@ -292,7 +292,8 @@ def _has_running_container(pod: NodePod) -> bool:
     return any(one.age is not None for one in pod.containers)
 
 
-def _has_crashed(pod: NodePod) -> bool:
+def has_crashed(pod: NodePod) -> bool:
+    """Return whether a container of a pod was restarted in this boot, or waits for that."""
     return any(one.restarts or one.trouble == _BACKS_OFF for one in pod.containers)
 
 

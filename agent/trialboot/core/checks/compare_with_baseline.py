@@ -310,9 +310,11 @@ def _check_sysctls(case: ComparisonContext) -> Check:
         and _STRICT in new.values
         and _must_disable_rp_filter(case, new.name)
     ]
-    check = make_check(CheckName.SYSCTLS, failed, notes)
     needed = _list_switches_for_forwarding_of_pods(case)
     off = {one.subject for one in now if one.name in needed and one.values == ("0",)}
+    check = make_check(
+        CheckName.SYSCTLS, sorted(failed, key=lambda x: x.subject not in off), notes
+    )
     return replace(check, stops_work=tuple(one for one in check.broken if one in off))
 
 

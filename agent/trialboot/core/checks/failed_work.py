@@ -19,8 +19,7 @@ from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, CheckAnswer, Verdict, names_of_broken_items
 
 _NETWORK: Final = frozenset(
-    {CheckName.LINKS, CheckName.ROUTES, CheckName.RULES, CheckName.NEIGHBOURS}
-    | {CheckName.ROLES, CheckName.PODS, CheckName.SYSCTLS, CheckName.PROOF}
+    {CheckName.ROUTES, CheckName.ROLES, CheckName.PODS, CheckName.SYSCTLS, CheckName.PROOF}
 )
 
 
@@ -37,23 +36,13 @@ def list_failed_work(check: Check) -> set[str]:
 
 
 def mark_broken_network_as_clear(checks: Sequence[Check]) -> tuple[Check, ...]:
-    """Return the checks of a running node, with its network's losses as clear if its work fails.
-
-    While the CNI's agents run, nothing is starting that would bring them back.
-    """
-    network = [check for check in checks if check.name in _NETWORK]
-    is_starting = any(
-        x.name == CheckName.AGENTS and x.answer is not CheckAnswer.PASS for x in checks
+    """Return the checks with the network's failed work as clear, whatever else fails."""
+    return tuple(
+        replace(x, clear=tuple(sorted({*x.clear, *list_failed_work(x)})))
+        if x.name in _NETWORK
+        else x
+        for x in checks
     )
-    if is_starting or not any(map(list_failed_work, network)):
-        return tuple(checks)
-
-    def mark(check: Check) -> Check:
-        # Other pings may be lost for an outside cause.
-        lost = list_failed_work(check) if check.name == CheckName.PROOF else check.broken
-        return replace(check, clear=tuple(sorted({*check.clear, *lost})))
-
-    return tuple(mark(x) if x in network and x.answer is CheckAnswer.FAIL else x for x in checks)
 
 
 def judge_if_work_fails(

@@ -98,7 +98,9 @@ def _check_items(
         return make_check(name, undecided=[f"{name}: {differences.why}"])
     failed, awaited, notes, clear, stopping = [], [], [], [], []
     has_proof = False
-    for item, weight, words, is_proof, stops_work in differences:
+    for item, weight, words, is_proof, stops_work in sorted(
+        differences, key=lambda x: not x.stops_work
+    ):
         is_pinned = weight is not _Severity.HARMLESS and item_matches_any_pattern(item, pinned)
         if is_pinned or (name in strict and _fails_trial(weight)):
             failed.append(BrokenItemFinding(item.subject, words))

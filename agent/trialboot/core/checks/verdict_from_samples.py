@@ -25,6 +25,11 @@ LONGEST_WORK: Final = 1200.0
 after 30 minutes, and needs the rest for a last round of the slow checks."""
 _SHORTEST_COMPARISON: Final = 90.0
 """Seconds that the known-good gets at least to lose a fault of the candidate."""
+_DIFFERENCES: Final = frozenset(
+    {CheckName.LINKS, CheckName.ROUTES, CheckName.RULES, CheckName.NEIGHBOURS, CheckName.SYSCTLS}
+    | {CheckName.ROLES, CheckName.PODS, CheckName.POLICY, CheckName.MOUNTS, CheckName.RAIDS}
+)
+"""The checks whose failures may be harmless, and so need not explain why the work fails."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -275,9 +280,7 @@ def _list_refusals(check: Check) -> tuple[str, ...]:
 def _make_worse_verdict(samples: Sequence[SampledChecks], patience: VerdictTimeLimits) -> Verdict:
     """Return a worse verdict. It is inconclusive unless a proof is conclusive, or has lasted."""
     sample = samples[-1]
-    failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
-    has_cause = any(traits_of(check.name).rank < ReasonOrder.ORDINARY for check in failed)
-    failed.sort(key=lambda check: _root_cause_sort_key(check, has_cause=has_cause))
+    failed = _sort_by_root_cause([x for x in sample.checks if x.answer is CheckAnswer.FAIL])
     refusals = (*sample.refusals, *(why for check in failed for why in _list_refusals(check)))
     of_load_test = {
         why for check in failed if check.name == CheckName.LOAD for why in check.reasons
@@ -297,17 +300,34 @@ def _make_worse_verdict(samples: Sequence[SampledChecks], patience: VerdictTimeL
     )
 
 
-def _root_cause_sort_key(check: Check, *, has_cause: bool) -> tuple[int, ...]:
-    """Return the key that sorts a failure before those which it explains."""
-    rank = traits_of(check.name).rank
-    return (
-        not check.conclusive,
-        # The runtime's refusal explains why agents do not run.
-        rank is ReasonOrder.SYMPTOM and (has_cause or not check.clear),
-        not check.clear,
-        min(rank, ReasonOrder.ORDINARY),
-        check.name != CheckName.AGENTS,  # links, routes and programs come from the agents
-    )
+def _sort_by_root_cause(failed: Sequence[Check]) -> list[Check]:
+    """Return each failure before those which it explains, and failed work before differences."""
+    does_work_fail = any(map(_stops_work, failed))
+    mere = [x for x in failed if does_work_fail and x.name in _DIFFERENCES and not _stops_work(x)]
+    has_cause = any(traits_of(x.name).rank < ReasonOrder.ORDINARY for x in failed if x not in mere)
+
+    def key(check: Check) -> tuple[int, ...]:
+        rank = traits_of(check.name).rank
+        is_agents = check.name == CheckName.AGENTS  # links, routes and programs come from them
+        return (
+            not check.conclusive,
+            check in mere,
+            # The runtime's refusal explains why agents do not run.
+            rank is ReasonOrder.SYMPTOM and (has_cause or not check.clear),
+            not (check.clear or (is_agents and _are_only_pings_clear(failed))),
+            min(rank, ReasonOrder.ORDINARY),
+            not is_agents,
+        )
+
+    return sorted(failed, key=key)
+
+
+def _stops_work(check: Check) -> bool:
+    return bool(check.stops_work) or traits_of(check.name).stops_work is ForWhichFailures.ALWAYS
+
+
+def _are_only_pings_clear(failed: Sequence[Check]) -> bool:
+    return {check.name for check in failed if check.clear} == {CheckName.PROOF}
 
 
 # --- the answers that are reported --------------------------------------------------------------

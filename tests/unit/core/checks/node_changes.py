@@ -9,8 +9,8 @@ ETH0_GONE = (
     "link eth0 (device) is gone or has no carrier",
     "eBPF cil_to_netdev is missing at dev:eth0 egress (skb)",
     "eBPF cil_from_netdev is missing at dev:eth0 ingress (skb)",
-    "route 10.0.0.0/24 dev eth0 table 254 is gone",
     "route default via 10.0.0.1 dev eth0 table 254 is gone",
+    "route 10.0.0.0/24 dev eth0 table 254 is gone",
 )
 NEW_ENS3 = (
     "new eBPF cil_to_netdev at dev:ens3 egress",

@@ -52,6 +52,7 @@ from trialboot.core.checks.verdict_from_samples import (
     SampledChecks,
     VerdictTimeLimits,
     extend_deadline_for_late_api_server,
+    judge_samples,
 )
 from trialboot.core.sample.network_facts import INET6, NodeSample, Sysctl
 from trialboot.core.status_enums import Outcome
@@ -516,21 +517,71 @@ def test_early_verdict_for_another_fault_gives_the_cni_its_time(other):
 
 ROUTES = Check(name="routes", answer=CheckAnswer.FAIL, broken=("route: a",))
 PINGS = replace(ROUTES, name="proof", broken=("api", "dns"), stops_work=("api",))
-RUNS = Check(name="agents", answer=CheckAnswer.PASS)
+
+
+def test_only_the_failed_work_of_the_network_is_marked_as_clear():
+    checks = mark_broken_network_as_clear((ROUTES, PINGS, replace(AGENT, name="mounts")))
+    assert [x.clear for x in checks] == [(), ("api",), ()]
+
+
+OTHER_CNI = pod("other-cni", in_host_network=True)
+DELAYED = Check(name="workloads", answer=CheckAnswer.NO_VERDICT, is_busy=True)
 
 
 @pytest.mark.parametrize(
-    ("checks", "clear"),
+    ("checks", "seen", "has_started"),
     [
-        ((ROUTES, PINGS, RUNS), {"route: a", "api"}),
-        ((ROUTES, PINGS, replace(AGENT, name="mounts")), {"route: a", "api"}),
-        ((replace(ROUTES, answer=CheckAnswer.NO_VERDICT), PINGS), {"api"}),
-        ((ROUTES, PINGS, AGENT), set()),
-        ((ROUTES, replace(PINGS, stops_work=()), replace(AGENT, name="mounts")), set()),
+        ((ROUTES, DISK, replace(DELAYED, waits=True)), view(ROUTER, WEB), True),
+        ((), view(pulling(OTHER_CNI), WEB), True),
+        ((), view(crashing(OTHER_CNI), replace(pulling(OTHER_CNI), workload="")), True),
+        ((), view(OTHER_CNI), True),
+        ((), view(pulling(OTHER_CNI)), False),
+        ((), view(unready(ROUTER), WEB), False),
+        ((AGENT,), view(WEB), False),
+        ((DELAYED,), view(WEB), False),
+        ((), replace(view(), is_of_this_boot=False), False),
+        ((), Unknown("no answer"), False),
     ],
 )
-def test_network_of_a_running_node_is_clearly_broken_if_its_work_fails(checks, clear):
-    assert {one for x in mark_broken_network_as_clear(checks) for one in x.clear} == clear
+def test_only_what_may_still_bring_up_the_pod_network_gives_lost_pings_time(
+    checks, seen, has_started
+):
+    (marked,) = mark_ping_loss_as_clear_failure([PINGS], (ROUTES, *checks), (), seen)
+    assert bool(marked.clear) is has_started
+
+
+NOT_READY = replace(ROUTES, name="node", broken=("node: Ready",))
+NO_DRIVER = replace(DISK, name="devices")
+LOST_PINGS = replace(PINGS, clear=("api",))
+
+
+@pytest.mark.parametrize(
+    "ordered",
+    [
+        (LOST_PINGS, ROUTES),
+        (NOT_READY, ROUTES),
+        (NOT_READY, DISK),
+        (replace(READ_ONLY, name="workloads"), AGENT, DISK),
+        (NO_DRIVER, LOST_PINGS, DISK),
+        (AGENT, LOST_PINGS, ROUTES),
+        (ROUTES, replace(ROUTES, name="workloads")),
+    ],
+)
+def test_failed_work_and_its_causes_come_before_mere_differences(ordered):
+    checks = tuple(replace(x, reasons=(x.name,)) for x in reversed(ordered))
+    verdict = judge_samples([SampledChecks(at=at, checks=checks) for at in (470, 600)], LIMITS)
+    assert verdict.reasons == tuple(x.name for x in ordered)
+
+
+def test_lost_setting_or_mount_that_stops_the_work_leads_its_check():
+    both = FORWARDS.with_sysctl("net.ipv4.ip_forward", "0")
+    both = replace(both, host=replace(HOST, mounts=SERVER.mounts))
+    before = FORWARDS.plus(sysctls=sysctls(net__ipv4__conf__aux__forwarding="1"))
+    after = both.plus(sysctls=sysctls(net__ipv4__conf__aux__forwarding="0"))
+    pinned = BaselineAmendments(pin=("mount: /nfs",))
+    failed = [x for x in compare(before, after, pinned) if x.answer is CheckAnswer.FAIL]
+    assert [(len(x.broken), x.broken[:1]) for x in failed] == [(2, x.stops_work) for x in failed]
+    assert [x.name for x in failed] == ["sysctls", "mounts"]
 
 
 def test_visible_work_extends_that_time():

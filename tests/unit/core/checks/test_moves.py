@@ -443,9 +443,9 @@ WORSE: dict[str, Story] = {
     "two cards exchanged their names, and their configuration did not": worse(
         TWO_CARDS,
         exchanged(TWO_CARDS, "eth0", "eth1"),
+        "route default via 10.0.0.1 dev eth1 table 254 is gone",
         "route 10.0.0.0/24 dev eth1 table 254 is gone",
         "route 10.9.0.0/24 dev eth0 table 254 is gone",
-        "route default via 10.0.0.1 dev eth1 table 254 is gone",
         notes=(
             "link eth0 is now eth1",
             "link eth1 is now eth0",

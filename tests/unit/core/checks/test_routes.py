@@ -264,8 +264,8 @@ WORSE: dict[str, Story] = {
             )
         ),
         CALICO.plus(routes=(PREFIXES[0],)),
-        "route 10.9.0.0/16 dev eth0 table 254 is gone",
         "route default dev eth0 table 254 (IPv6) is gone",
+        "route 10.9.0.0/16 dev eth0 table 254 is gone",
         "route fd08::/64 via fd07:1::1 dev eth0 table 254 (IPv6) is gone",
         "route fd09::/64 dev eth1 table 254 (IPv6) is gone",
     ),

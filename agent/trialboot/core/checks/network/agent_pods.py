@@ -1,14 +1,20 @@
 """Finds what the cluster says about the pods of the CNI's agents."""
 
+from collections.abc import Sequence
+
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.cluster_items import is_pod_up
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.cluster_checks import (
+    has_crashed,
     is_first_sandbox_awaited,
+    list_pods_of_pod_network,
     why_pod_blocked_externally,
 )
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.sample.cni_profiles import AGENT_OF
+from trialboot.core.verdict import Check, CheckAnswer
 
 
 def list_removed_agents(baseline: Baseline, view: ClusterView | Unknown | None) -> set[str]:
@@ -37,6 +43,22 @@ def is_pod_network_starting(view: ClusterView | Unknown | None) -> bool:
         return False
     agents = (pod for pod in view.pods if _list_agents_in_pod(pod) and not pod.is_shut_down)
     return not all(map(is_pod_up, agents)) or is_first_sandbox_awaited(view)
+
+
+def has_cni_started(checks: Sequence[Check], view: ClusterView | Unknown | None) -> bool:
+    """Return whether nothing is still starting that could bring back a broken pod network.
+
+    `checks` have their pods marked as awaited. Without a pod in the pod network, nothing shows
+    that an unknown CNI has started, so any pod that starts in the host's network may be its agent.
+    """
+    if not (isinstance(view, ClusterView) and view.is_of_this_boot):
+        return False
+    may_start = not list_pods_of_pod_network(view) and any(
+        pod.workload and not (is_pod_up(pod) or has_crashed(pod)) for pod in view.pods
+    )
+    parts = (x for x in checks if x.name in {CheckName.AGENTS, CheckName.WORKLOADS})
+    is_due = any(x.answer is not CheckAnswer.PASS and not x.waits for x in parts)
+    return not (may_start or is_due or is_pod_network_starting(view))
 
 
 def _list_agents_in_pod(pod: NodePod) -> list[str]:

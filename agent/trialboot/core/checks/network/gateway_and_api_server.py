@@ -14,7 +14,7 @@ from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.check_table import CheckName, ForWhichFailures, traits_of
 from trialboot.core.checks.failed_work import list_failed_work
-from trialboot.core.checks.network.agent_pods import is_pod_network_starting
+from trialboot.core.checks.network.agent_pods import has_cni_started, is_pod_network_starting
 from trialboot.core.checks.network.baseline_comparison import (
     ComparisonContext,
     build_comparison_context,
@@ -155,14 +155,14 @@ def mark_ping_loss_as_clear_failure(
     absent: Collection[str] = OTHER_NODES,
     view: ClusterView | Unknown | None = None,
 ) -> tuple[Check, ...]:
-    """Return the slow checks, with lost packets marked as clear if nothing else explains them.
+    """Return the slow checks, with lost packets marked as clear unless the CNI may be starting.
 
     `absent` are the groups whose members may all be down themselves. The other groups that no
     outside cause can silence are failed work, whatever else fails. A pod network that is still
     starting has until the deadline.
     """
     is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
-    is_clear = is_in_place and not is_pod_network_starting(view)
+    is_clear = has_cni_started(others, view) or (is_in_place and not is_pod_network_starting(view))
 
     def mark(check: Check) -> Check:
         lost = tuple(one for one in check.broken if one not in absent)

@@ -85,6 +85,7 @@ def check_routes(case: ComparisonContext) -> Check:
     lost, new = _find_lost_and_new_entries(case.baseline.routes, now)
     lost = [route for route in lost if (route.link, route.destination) not in moving]
     lost = [route for route in lost if (route.link, route.destination) != _IPV6_LOOPBACK]
+    lost.sort(key=lambda route: not _is_main_default(route))
     siblings: dict[tuple[str, int, int], list[NodeRoute]] = {}
     for route in now:
         if route.destination != OWN_PODS:
