@@ -76,6 +76,21 @@ class Script:
             file.write(json.dumps(line) + "\n")
 
 
+class Units(dbus.service.FallbackObject):  # type: ignore[misc]
+    """Says when each unit last started. Its other properties are not played."""
+
+    PATH: Final = "/org/freedesktop/systemd1/unit"
+
+    def __init__(self, connection: Any) -> None:
+        super().__init__(connection, self.PATH)
+        self.starts: dict[str, float] = {}
+
+    @dbus.service.method(dbus.PROPERTIES_IFACE, "ss", "v", rel_path_keyword="path")  # type: ignore[untyped-decorator]
+    def Get(self, interface: str, name: str, path: str) -> Any:
+        assert (interface, name) == (f"{SYSTEMD}.Unit", "ActiveEnterTimestamp")
+        return dbus.UInt64(self.starts.get(bytes.fromhex(path[1:]).decode(), 0) * 1e6)
+
+
 class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no types
     """The manager: jobs end after their step's delay, with its result."""
 
@@ -86,6 +101,11 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
         self._number = 0
         self._subscribed = False
         self._starting = False
+        self._units = Units(connection)
+
+    @dbus.service.method(f"{SYSTEMD}.Manager", "s", "o")  # type: ignore[untyped-decorator]
+    def LoadUnit(self, unit: str) -> str:
+        return f"{Units.PATH}/{unit.encode().hex()}"
 
     @dbus.service.method(f"{SYSTEMD}.Manager")  # type: ignore[untyped-decorator]
     def Subscribe(self) -> None:
@@ -157,6 +177,9 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
                 self._remove(self._number, unit, "done")
 
     def _remove(self, number: int, unit: str, result: str) -> None:
+        ahead = self._script.root / "ahead"
+        if result == "done" and ahead.exists():
+            self._units.starts[unit] = time.time() + float(ahead.read_text())
         if self._subscribed:
             self.JobRemoved(number, _path(number), unit, result)
 

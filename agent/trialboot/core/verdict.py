@@ -136,7 +136,7 @@ class Verdict:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"elsewhere", "in_doubt", "kernel_errors", "rests_on_log", "shared_errors", "is_bearable"}
-    ) | {"has_work_failed_later"}
+    ) | {"has_work_failed_later", "restarted"}
 
     outcome: Outcome
     reasons: tuple[str, ...]
@@ -166,6 +166,8 @@ class Verdict:
     refused_by_verifier: bool = False
     """The first refusal among the reasons is that of a CNI's eBPF program. It is the cause, unless
     there are `kernel_errors`."""
+    restarted: tuple[str, ...] = ()
+    """The services whose restart in a package run may explain the faults. The daemon adds them."""
 
     @staticmethod
     def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:

@@ -5,6 +5,11 @@ from datetime import timedelta
 
 from trialboot import __version__
 from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.checks.package_run_losses import (
+    is_during_package_run,
+    list_services_that_may_explain,
+    list_times_of_package_runs,
+)
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.status_enums import Outcome
@@ -27,6 +32,7 @@ from trialboot.features.history.rules.boots import (
 )
 from trialboot.host import records
 from trialboot.host.host import Host
+from trialboot.host.systemd import read_start_of_unit
 from trialboot.records import duration_and_counter_records
 
 _RELEASE = "/proc/sys/kernel/osrelease"
@@ -107,5 +113,12 @@ def add_changed_packages(host: Host, runs: Journal, judgement: Judgement) -> Jud
     is_worse = judgement.verdict.outcome is Outcome.WORSE
     if not (is_worse and (since := read_last_sound_boot_time(host, judgement.at, runs))):
         return judgement
-    changed = list_changed_packages(runs, since, judgement.at, judgement.verdict)
-    return replace(judgement, packages=changed.rows)
+    times = list_times_of_package_runs(tuple(x for x in runs if x.time >= since), judgement.boot)
+    restarted = tuple(
+        unit
+        for unit in list_services_that_may_explain(judgement.verdict)
+        if times and is_during_package_run(read_start_of_unit(host, f"{unit}.service"), times)
+    )
+    verdict = replace(judgement.verdict, restarted=restarted)
+    changed = list_changed_packages(runs, since, judgement.at, verdict)
+    return replace(judgement, verdict=verdict, packages=changed.rows)

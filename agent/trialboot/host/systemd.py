@@ -1,9 +1,11 @@
 """Reads the properties of systemd units and runs units, over the system bus."""
 
 from collections.abc import Callable
+from datetime import datetime, timezone
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.host.host import Host
 
 NAME: Final = "org.freedesktop.systemd1"
@@ -26,6 +28,15 @@ def read_unit_property(host: Host, unit: str, interface: str, name: str) -> Any:
     path = host.call(*MANAGER, "LoadUnit", unit)
     properties = "org.freedesktop.DBus.Properties"
     return host.call(NAME, path, properties, "Get", f"{NAME}.{interface}", name)
+
+
+def read_start_of_unit(host: Host, unit: str) -> Timestamp:
+    """Return when a unit last started; empty if it never has, or systemd does not answer."""
+    try:
+        seconds = int(read_unit_property(host, unit, "Unit", "ActiveEnterTimestamp")) / 1e6
+    except HostError:
+        return NEVER
+    return to_timestamp(datetime.fromtimestamp(seconds, timezone.utc)) if seconds else NEVER
 
 
 def is_booted_with_systemd(host: Host) -> bool:

@@ -2,7 +2,9 @@
 
 from typing import Final
 
+from trialboot.core.checks.package_run_losses import NETWORKD
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, WHY, StatusWithAdvice
+from trialboot.report.changed_package_rows import may_undo_help
 from trialboot.report.common_screen_rows import text_if_in_cluster
 from trialboot.report.state_json_types import StateJson
 
@@ -31,9 +33,10 @@ def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWi
             line, load = f"{name} = {lost['before']}", f"sysctl -p {_SYSCTL_FILE}"
             todo += f": add «{line}» to {_SYSCTL_FILE}, and run «{load}»"
         return situation._replace(todo=todo, command=WHY)
-    if state["verdict"] and state["verdict"]["only_cni"]:
+    is_by_networkd = others and NETWORKD in others["restarted"]
+    if is_by_networkd or (state["verdict"] and state["verdict"]["only_cni"]):
         steps.append("restart the CNI's agent on this node")
-    if others and any(source["likely"] for source in others["sources"]):
+    if others and may_undo_help(others):
         how = "put the previous versions back" if others["undo"] else "undo the changes by hand"
         steps.append(f"install fixed packages or {how}{peers}")
         command = others["undo"] or WHY

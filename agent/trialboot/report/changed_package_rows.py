@@ -3,12 +3,27 @@
 from collections.abc import Iterator
 from typing import Final
 
+from trialboot.core.checks.package_run_losses import NETWORKD
 from trialboot.core.packages.package_changes import describe_versions
 from trialboot.report.common_screen_rows import Row, labeled_rows, text_if_in_cluster
 from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.state_json_types import OtherPackagesJson, StateJson
 
 _MAX_SOURCES: Final = 6
+_RESTART_OF_NETWORKD: Final = (
+    "deletes routes and rules as it starts",
+    "restart what had set them, usually the CNI's agent; «trialboot doctor» says how to keep them",
+)
+_RESTART_OF_RUNTIME: Final = (
+    "can lose track of running containers",
+    "a drain and a reboot, unless a new version is at fault",
+)
+
+
+def may_undo_help(others: OtherPackagesJson) -> bool:
+    """Return whether a package fits the fault. No downgrade restores what networkd has deleted."""
+    has_runtime_restarted = any(unit != NETWORKD for unit in others["restarted"])
+    return has_runtime_restarted or any(source["likely"] for source in others["sources"])
 
 
 def changed_package_rows(
@@ -26,8 +41,13 @@ def changed_package_rows(
         for x in others["settings"]
     )
     yield from labeled_rows("setting", lost)
-    fits = any(x["likely"] for x in others["sources"])
-    remark = "" if fits or not is_verdict_worse(state) else "; none is known to cause such a fault"
+    for unit in others["restarted"]:
+        harm, cure = _RESTART_OF_NETWORKD if unit == NETWORKD else _RESTART_OF_RUNTIME
+        yield "restart", f"a package run has restarted {unit}, which {harm}"
+        yield "cure", cure
+    fits = may_undo_help(others)
+    is_explained = fits or others["restarted"] or not is_verdict_worse(state)
+    remark = "" if is_explained else "; none is known to cause such a fault"
     lines = _list_sources(others, remark, verbose=verbose, is_beside_update=is_beside_update)
     yield from labeled_rows("packages", lines)
     is_blamed = fits and not others["settings"]

@@ -49,6 +49,7 @@ def changed_packages_to_json(
             }
             for x in changed.sources[:MAX_PACKAGES]
         ],
+        "restarted": list(trial.judged.restarted if trial.judged else ()),
         "unknown": changed.why_incomplete,
         "undo": build_undo_command(changed) if is_current else "",
         "why_no_undo": why_no_undo_command(changed) if is_current else "a package run came later",

@@ -26,6 +26,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "boot_duration_seconds": None,
         "broken": "",
         "broken_by_upgrade": False,
+        "was_sound": False,
         "brought": None,
         "crashes": {"by_release": {}, "last": None},
         "differences": None,
@@ -103,7 +104,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "next.protection": {"this_boot_only": []},
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
-    "other_packages": {"hold": "", "settings": [], "undo": "", "why_no_undo": ""},
+    "other_packages": {"hold": "", "restarted": [], "settings": [], "undo": "", "why_no_undo": ""},
     "verdict": {"elsewhere": False, "idle": [], "only_cni": False},
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""

@@ -31,8 +31,10 @@ from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.blame import describe_new_dependency_version
 from trialboot.core.trial.checks_of_this_boot import (
+    EVERY_CHECK,
     has_upgrade_broken_node,
     is_boot_still_being_judged,
+    list_passed_checks,
 )
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnds
@@ -208,6 +210,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "awaits_verdict": is_boot_still_being_judged(trial),
         "broken": trial.broken,
         "broken_by_upgrade": has_upgrade_broken_node(trial),
+        "was_sound": EVERY_CHECK in list_passed_checks(trial),
         "verifying": view.verifying,
         "next": _next_boot_to_json(view),
         "may_reboot": reboot_holds_to_json(list_reboot_holds(replace(view, drain=drain))),

@@ -233,6 +233,7 @@ class OtherPackagesJson(TypedDict):
     changes: list[PackageChangeJson]
     source_count: int
     sources: list[SourceChangeJson]
+    restarted: list[str]
     unknown: str
     undo: str
     why_no_undo: str
@@ -482,6 +483,7 @@ class StateJson(BlameJson):
     awaits_verdict: bool
     broken: str
     broken_by_upgrade: bool
+    was_sound: bool
     verifying: bool
     next: NextBootJson | None
     may_reboot: MayRebootJson

@@ -131,12 +131,8 @@ def build_why_screen(
     )
     rows: list[Row] = []
     observed = last_observed_boot(state)
-    if (
-        state["broken"]
-        and state["phase"] in AT_REST
-        and not find_running_update_never_sound(state)
-    ):
-        failed = observed = None  # an earlier trial does not explain this boot's fault
+    if _is_fault_newer_than_last_trial(state):
+        failed = observed = None
     if observed and (not turn or turn["at"] <= observed["at"]):
         return _build_observed_boot_screen(state, observed, situation, verbose=verbose)
     if failed:
@@ -185,6 +181,13 @@ def build_why_screen(
         return Screen(situation.headline, [_NO_TRIAL, "", Table(rows)], advice)
     lines = 0 if verbose else 1 if rows else 2
     return Screen(situation.headline, [Table(rows)], advice, [_timeline_table(state, lines)])
+
+
+def _is_fault_newer_than_last_trial(state: StateJson) -> bool:
+    """Return whether the node has a fault that no earlier trial explains."""
+    came_later = state["was_sound"] and verdict_reasons_and_evidence(state["verdict"])
+    is_at_rest = state["phase"] in AT_REST and not find_running_update_never_sound(state)
+    return is_at_rest and bool(state["broken"] or came_later)
 
 
 def _is_calm(state: StateJson, situation: StatusWithAdvice) -> bool:

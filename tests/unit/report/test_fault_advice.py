@@ -23,7 +23,9 @@ FORWARDING = "sysctl net.ipv4.ip_forward"
 def why(failed: str, *rows: Any, broken: str = "b", verbose: bool = False, **other: Any) -> str:
     checks = (Check(name=failed, answer=CheckAnswer.FAIL, broken=(f"{failed[:-1]}: a",)),)
     verdict = Verdict(outcome=Outcome.WORSE, reasons=(f"{FORWARDING} is 0, was 1",), checks=checks)
-    verdict = replace(verdict, elsewhere=failed == "resources")
+    verdict = replace(
+        verdict, elsewhere=failed == "resources", restarted=other.pop("restarted", ())
+    )
     inputs = {"transactions": (run(*rows, time=AT),), "last_sound_start": AT, **other}
     found = state(trial(Phase.STEADY, judged=verdict, broken=broken), **inputs)
     blocks = build_why_screen(found, verbose=verbose).to_blocks()
@@ -70,6 +72,22 @@ def test_restart_is_advised_if_only_the_cnis_work_is_missing() -> None:
     said = why("roles", row("libc6"))
     assert f"To do: {RESTART}" in said
     assert "apt" not in said
+
+
+def test_restart_of_networkd_comes_with_its_cure_and_blames_no_package() -> None:
+    said = why("rules", row("cloud-init"), row("libssl3"), restarted=("systemd-networkd",))
+    assert said.index("has restarted systemd-networkd") < said.index("cloud-init 1 → 2 libssl3")
+    assert f"To do: {RESTART}" in said
+    assert "trialboot doctor" in said
+    assert not any(word in said for word in ("likely", "apt", "none is known"))
+
+
+@pytest.mark.parametrize("failed", ["node", "resources"])
+def test_restart_of_the_runtime_advises_a_reboot_and_still_offers_the_undo(failed: str) -> None:
+    said = why(failed, row("libc6"), row("runc"), broken="", restarted=("containerd",))
+    assert said.index("restarted containerd") < said.index("a reboot") < said.index("runc 1 → 2")
+    assert "--no-remove runc=1 libc6=1" in said
+    assert not any(word in said for word in ("likely", "apt-mark", RESTART))
 
 
 def test_restart_comes_before_a_downgrade() -> None:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.core.trial.faults import worse_by
 from tests.unit.scenarios.node import ICE, NEW
 from tests.unit.screens.life import Life
 from tests.unit.screens.steady_nodes import armed_with_the_rest_of_a_failed_update
@@ -51,6 +52,16 @@ def test_rollback_is_reported_during_and_after_a_hold(node: Life) -> None:
         node.happens(event)
         node.observe_changes()
         assert ask_all_outputs(node) == {True}
+
+
+def test_later_fault_leads_why_and_does_not_fail_the_rollback(node: Life) -> None:
+    node.clock += 86400
+    node.judge(worse_by("a rule is gone"))
+    said = " ".join(run(node, "why").split())
+    assert said.index("cause a rule is gone") < said.index("earlier")
+    assert "fails too" not in said
+    node.judge(SOUND)
+    assert ask_all_outputs(node) == {True}
 
 
 def test_fixed_firmware_ends_the_report(node: Life) -> None:

@@ -21,7 +21,8 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 _NO_CAUSE: Final = re.compile(
-    r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel[\d.]*-.*|trialboot(-libs)?"
+    r"linux-(.+-)?(headers|kbuild|tools|libc-dev|buildinfo)(-.*)?|kernel[\d.]*-.*|trialboot(-libs)?"
+    r"|linux-(generic|virtual|lowlatency|oem|kvm|aws|azure|gcp|gke|ibm|oracle|raspi)(-.*)?"
 )
 """Packages that follow the kernel's version and that a node does not run, and trialboot itself."""
 
@@ -71,9 +72,11 @@ def rank_changed_packages(
         ((_rate_fit(x, failed), x) for x in group_by_source(_drop_boot_packages(rows))),
         key=lambda pair: (-pair[0], not _is_vital(pair[1]), pair[1].name.startswith("lib")),
     )
+    # Any library's upgrade can restart a service, so then the names only order the list.
+    fitting = 0 if verdict and verdict.restarted else sum(fit > 0 for fit, _ in ranked)
     return ChangedPackages(
-        likely=tuple(source for fit, source in ranked if fit),
-        others=tuple(source for fit, source in ranked if not fit),
+        likely=tuple(source for _, source in ranked[:fitting]),
+        others=tuple(source for _, source in ranked[fitting:]),
         why_incomplete=why_incomplete,
     )
 

@@ -8,10 +8,14 @@ from tests.unit.core.checks.samples import baseline
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.package_run_losses import (
     has_package_run_followed_baseline,
+    is_during_package_run,
+    list_services_that_may_explain,
     list_times_of_package_runs,
 )
 from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 RUN = Transaction(
     key="1",
@@ -48,3 +52,25 @@ def test_run_counts_until_a_baseline_is_learned_five_minutes_after_it(run, learn
 def test_times_are_listed_for_the_runs_of_this_boot_that_changed_something():
     journal = (replace(RUN, boot="earlier"), replace(RUN, changed=None), RUN)
     assert list_times_of_package_runs(journal, "here") == ((RUN.time, "2026-01-01T06:10:00Z"),)
+
+
+@pytest.mark.parametrize(
+    ("at", "is_during"),
+    [("05:59:59", False), ("06:00:00", True), ("06:11:00", True), ("06:11:01", False)],
+)
+def test_run_includes_the_hooks_of_the_next_minute(at, is_during):
+    times = list_times_of_package_runs((RUN,), "here")
+    assert is_during_package_run(Timestamp(f"2026-01-01T{at}Z"), times) is is_during
+
+
+@pytest.mark.parametrize(
+    ("failed", "services"),
+    [("rules", ["systemd-networkd"]), ("node", ["containerd", "crio", "docker"]), ("raids", [])],
+)
+def test_restart_explains_only_the_faults_that_it_can_cause(failed, services):
+    checks = (
+        Check(name="routes", answer=CheckAnswer.PASS),
+        Check(name=failed, answer=CheckAnswer.FAIL),
+    )
+    verdict = Verdict(outcome=Outcome.WORSE, reasons=(), checks=checks)
+    assert list_services_that_may_explain(verdict) == services

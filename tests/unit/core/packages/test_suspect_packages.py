@@ -59,6 +59,31 @@ def test_kernel_packages_and_trialboot_itself_are_left_out():
     assert changed.rows == (row("bpftool"), row("curl"))
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        "linux-hwe-6.8-headers-6.8.0-52",
+        "linux-aws-6.8-tools-6.8.0-1015",
+        "linux-azure-cloud-tools-6.8.0-1020",
+        "linux-cloud-tools-common",
+        "linux-gcp",
+        "linux-generic-hwe-22.04",
+    ],
+)
+def test_what_only_follows_a_kernel_of_any_flavour_is_left_out(name):
+    kept = (row("linux-cpupower"), row("linuxptp"))
+    assert list_changed_packages((run(row(name), *kept),), "1", "9").rows == kept
+
+
+def test_names_only_order_the_list_if_a_service_was_restarted():
+    verdict = failing(routes="a route is gone")
+    plain, restarted = (
+        list_changed_packages((RUN,), "1", "9", replace(verdict, restarted=x))
+        for x in ((), ("a",))
+    )
+    assert (restarted.likely, restarted.sources) == ((), plain.sources)
+
+
 def test_boot_package_stays_with_the_vital_packages_of_its_source():
     rows = (row("libsystemd0", source="systemd"), row("systemd-boot", source="systemd"))
     assert list_changed_packages((run(*rows),), "1", "9").rows == rows

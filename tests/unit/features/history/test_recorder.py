@@ -10,11 +10,13 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, NEXT_BOOT, TRIAL, incident
 from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, SOUND, UNKEPT, WORSE, judged
 from trialboot.core import daemon_paths
+from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_machine.transitions import step
+from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.daemon.history import HistoryRecorder, add_changed_packages
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import BootResult
@@ -147,3 +149,35 @@ def test_worse_verdict_gets_the_packages_since_the_last_sound_boot(host: Host) -
     records.save(host, HISTORY, incident().history)
     assert add_changed_packages(host, (old, new), worse).packages == (runc,)
     assert add_changed_packages(host, (old, new), sound) == sound
+
+
+LATE_MICROSECONDS = 1_893_456_000 * 10**6
+
+
+@pytest.mark.parametrize(
+    ("started", "restarted"),
+    [
+        (LATE_MICROSECONDS, ("systemd-networkd",)),
+        (1_577_836_800 * 10**6, ()),
+        (0, ()),
+        (None, ()),
+    ],
+    ids=["in the run", "in a run before the last sound boot", "never", "systemd is silent"],
+)
+def test_worse_verdict_names_a_service_that_a_suspect_run_has_restarted(
+    host: Host, started: int | None, restarted: tuple[str, ...]
+) -> None:
+    def call(*words: str) -> object:
+        if started is None:
+            raise HostError("no answer")
+        return started if words[-1] == "ActiveEnterTimestamp" else "/unit"
+
+    lost = replace(WORSE, checks=(Check(name="rules", answer=CheckAnswer.FAIL),))
+    worse = replace(judged(lost), at=LATE)
+    runs = tuple(
+        Transaction(key=at, manager="apt", boot=worse.boot, opened_at=1, time=at)
+        for at in ("2020-01-01T00:00:00Z", LATE)
+    )
+    records.save(host, HISTORY, incident().history)
+    found = add_changed_packages(replace(host, call=call), runs, worse)
+    assert found.verdict.restarted == restarted
