@@ -153,25 +153,46 @@ groups:
             has been inconclusive. If this boot is a trial, the node stays up and cordoned.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootunsure
 
-      - alert: TrialbootNetworkWorse
+      - record: instance:trialboot_worse_at_rest
         expr: |
-          (
-            trialboot_verdict{outcome="worse"} == 1
-            and on (cluster, job, instance) trialboot_phase{phase=~"steady|armed|recovered"} == 1
-          )
+          trialboot_verdict{outcome="worse"} == 1
+          and on (cluster, job, instance) trialboot_phase{phase=~"steady|armed|recovered"} == 1
+
+      - record: instance:trialboot_stays_worse
+        expr: |
+          (instance:trialboot_worse_at_rest and instance:trialboot_worse_at_rest offset 5m)
           * on (cluster, job, instance) group_left (running) trialboot_info
           unless on (cluster, job, instance) (
             instance:trialboot_return_overdue and on (cluster) cluster:trialboot_alerts_pause_kured
           )
-        for: 5m
+
+      # A node whose release is too old to say whether it works may be down.
+      - record: instance:trialboot_node_works
+        expr: trialboot_node_broken == 0 unless on (cluster, job, instance) trialboot_work_failing == 1
+
+      # The two forms have no `for`, so that one can replace the other without a gap.
+      - alert: TrialbootNetworkWorse
+        expr: instance:trialboot_stays_worse unless on (cluster, job, instance) instance:trialboot_node_works
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is worse than on its last good boot"
+          summary: "{{ $labels.instance }} is worse than on its last good boot, and cannot work"
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }} and is not in a trial, but has
-            lost something that it had on the last good boot. There is no update to roll back.
+            lost something that its pods need. There is no update to roll back.
             'trialboot why' there names the fault, and the packages that have changed.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
+
+      - alert: TrialbootNetworkWorse
+        expr: instance:trialboot_stays_worse and on (cluster, job, instance) instance:trialboot_node_works
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is worse than on its last good boot"
+          description: >-
+            {{ $labels.instance }} runs kernel {{ $labels.running }}, and has lost something that it
+            had on the last good boot. Nothing shows that this stops its work, or the cause may lie
+            outside the node. 'trialboot why' there names the loss, and the packages that have changed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
 
       - alert: TrialbootFleetWaits
@@ -541,6 +562,28 @@ groups:
             {{ $value }} nodes do not try the installed update with kernel {{ $labels.release }},
             because its trial failed on another node. They stay on their known-good.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetstopped
+
+      # The applications are no labels, because each change of them would begin another alert.
+      - alert: TrialbootUpdateHeld
+        expr: |
+          (trialboot_soak_failing == 1)
+          * on (cluster, job, instance) group_left (running) trialboot_info
+          unless on (cluster, job, instance) instance:trialboot_rollback_stuck
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Applications fail on {{ $labels.instance }}, so no healthy node gets its update"
+          description: >-
+            {{ $labels.instance }} (kernel {{ $labels.running }}) has an update of its kernel or its
+            packages. Failing there: {{ range $i, $one := printf
+            "trialboot_failing_application_info{cluster=%q,job=%q,instance=%q}"
+            $labels.cluster $labels.job $labels.instance | query | sortByLabel "application"
+            }}{{ if $i }}, {{ end }}{{ $one.Labels.application }}{{ else }}see 'trialboot status' on
+            that node{{ end }}. Repair or remove the application, or add 'application: NAMESPACE/NAME'
+            to 'ignore' in /etc/trialboot/contract.toml, or run 'trialboot retry' on that node.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootupdateheld
 
       - alert: TrialbootFleetSilent
         expr: |

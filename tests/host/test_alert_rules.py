@@ -7,6 +7,7 @@ there.
 import json
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, TypeAlias
 
@@ -132,6 +133,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootTrialOverdue": (30, [(20, ON_TRIAL), (20, node(Phase.TRIAL, None, running=NEW))]),
     "TrialbootUnsure": (30, [(40, STATES["unsure-trial"])]),
     "TrialbootNetworkWorse": (5, [(9, STATES["worse"])]),
+    "TrialbootUpdateHeld": (30, [(40, STATES["failing-applications"])]),
     "TrialbootCordonLeft": (130, [(140, STATES["cordon-left"])]),
     "TrialbootRollbackOverdue": (30, [(90, returning(SOUND, recalled=False))]),
     "TrialbootKnownGoodDamaged": (15, [(90, STATES["damaged"])]),
@@ -342,6 +344,41 @@ def test_alert_keeps_its_name_while_its_node_waits_for_a_rollback(
     check(tmp_path, rows, 70, {firing.format(name): "{}" for name in (alert, "FleetWaits")})
 
 
+@pytest.mark.parametrize(
+    ("shown", "lacks", "severity"),
+    [
+        (STATES["differs"], (), "warning"),
+        (node(judged=replace(WORSE, elsewhere=True)), (), "warning"),
+        (
+            node(judged=replace(WORSE, is_bearable=True, has_work_failed_later=True)),
+            (),
+            "critical",
+        ),
+        ({**STATES["worse"], "broken": "x"}, (), "critical"),
+        (STATES["differs"], ("trialboot_work_failing",), "warning"),
+        ({**STATES["worse"], "broken": "x"}, ("trialboot_work_failing",), "critical"),
+        (STATES["differs"], ("trialboot_work_failing", "trialboot_node_broken"), "critical"),
+    ],
+)
+def test_worse_node_is_critical_only_if_it_may_be_unable_to_work(
+    tmp_path: Path, shown: dict[str, Any], lacks: tuple[str, ...], severity: str
+) -> None:
+    """It has only differed until a minute ago. Older releases lack some metrics."""
+    rows = series("worker-7", [(9, STATES["differs"]), (2, shown)], 1)
+    rows = [row for row in rows if not row["series"].startswith(lacks)]
+    firing = 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+    told = f'{{alertname="TrialbootNetworkWorse",severity="{severity}"}}'
+    check(tmp_path, rows, 9, {firing: told})
+
+
+def test_held_update_is_not_reported_beside_its_overdue_rollback(tmp_path: Path) -> None:
+    shown = {**returning(SOUND, recalled=False), "fleet": STATES["failing-applications"]["fleet"]}
+    rows = series("worker-7", [(40, shown)], 1)
+    rows += series("worker-8", [(40, STATES["failing-applications"])], 1)
+    held = 'count by (instance) (ALERTS{alertname="TrialbootUpdateHeld"})'
+    check(tmp_path, rows, 39, {held: '{instance="worker-8"}'})
+
+
 def test_late_node_stays_reported_when_its_alert_gives_way_to_an_old_kured(tmp_path: Path) -> None:
     rows = [
         *series(
@@ -389,7 +426,7 @@ def test_board_without_a_budget_is_reported_once_per_cluster(tmp_path: Path) -> 
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=59, then=["TrialbootNoBudget"])
 
 
-@pytest.mark.parametrize("name", ["no-budget", "small-boot"])
+@pytest.mark.parametrize("name", ["no-budget", "small-boot", "failing-applications"])
 def test_advice_pauses_no_kured(tmp_path: Path, pausing: str, name: str) -> None:
     check(tmp_path, [*series("worker-7", [(80, STATES[name])], 1), OLD_KURED], 75, {pausing: ""})
 

@@ -116,7 +116,7 @@ def targets(address: str) -> list[dict[str, Any]]:
 def rules_without_intervals(folder: Path) -> list[str]:
     """Copy the rules without the intervals and offsets, with which they would begin late."""
     for path in RULES:
-        content = yaml.safe_load(path.read_text(encoding="utf-8").replace(" offset 1h", ""))
+        content = yaml.safe_load(re.sub(r" offset (1h|5m)", "", path.read_text(encoding="utf-8")))
         for group in content["groups"]:
             group.pop("interval", None)
         (folder / path.name).write_text(json.dumps(content))
@@ -225,6 +225,7 @@ def test_dashboard_lists_exactly_the_nodes_needing_attention(
     fine = {"healthy", "trial", "upgraded", "unkept", "failed-run", "unprotected", *UNIFORM}
     fine |= {"stopped", "silent", "untried", "in-doubt", "observing", "no-budget", "small-boot"}
     fine |= {"held", *WAITING}  # They are healthy. The table lists a node for which they wait.
+    fine |= {"failing-applications"}  # The node itself is sound.
     fine |= {"cordon-left"}  # For its first hours, that is a drain.
     wanted = {*NODES} - fine
 
@@ -291,6 +292,14 @@ def test_every_alert_rule_fires_and_names_node_and_kernel(prometheus: Prometheus
             assert OLD in said or NEW in said or has_no_kernel, said
         for selector in SELECTOR.findall(rule["query"]):
             assert prometheus.ask(selector), (rule["name"], selector)
+
+
+def test_alert_for_a_held_update_names_the_applications(prometheus: Prometheus) -> None:
+    def alerts() -> list[Any]:
+        return next(x["alerts"] for x in prometheus.rules() if x["name"] == "TrialbootUpdateHeld")
+
+    (alert,) = eventually(alerts)
+    assert "Failing there: shop/db, shop/web. Repair" in alert["annotations"]["description"]
 
 
 def test_documented_scrape_config_is_valid(tmp_path: Path) -> None:

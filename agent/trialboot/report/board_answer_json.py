@@ -66,6 +66,7 @@ def fleet_answer_to_json(
         "has_given_up": asked.has_given_up,
         "lacks_budget": asked.lacks_budget,
         "soak_trouble": asked.soak_trouble,
+        "failing_applications": list(asked.failing_applications),
         "spacing": asked.spacing,
     }
 

@@ -251,6 +251,11 @@ METRICS: Final = (
         lambda state: bool(state["broken"]),
     ),
     Metric(
+        "trialboot_work_failing",
+        "1 if the last verdict says that the node cannot work, whenever that began",
+        lambda state: verdict["work_fails"] if (verdict := state["verdict"]) else None,
+    ),
+    Metric(
         "trialboot_boot_duration_seconds",
         "From power-on (BIOS: the kernel's start) to the first verdict",
         lambda state: state["boot_duration_seconds"],
@@ -414,6 +419,15 @@ METRICS: Final = (
         "trialboot_soak_failing",
         "1 if this node's work fails on an update that has passed its trial",
         lambda state: bool(fleet["soak_trouble"]) if (fleet := _answered_fleet(state)) else None,
+    ),
+    Metric(
+        "trialboot_failing_application_info",
+        "1 for each application that fails in this way, up to three",
+        lambda state: {
+            (name,): 1
+            for name in (state["fleet"]["failing_applications"] if state["fleet"] else ())
+        },
+        ("application",),
     ),
     Metric(
         "trialboot_firmware_held_back",

@@ -81,6 +81,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "reserved_at": None,
         "return_waits": "",
         "soak_trouble": "",
+        "failing_applications": [],
         "spacing": 0,
         "storage_unknown": "",
         "storage_unread": False,
@@ -105,7 +106,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
     "other_packages": {"hold": "", "restarted": [], "settings": [], "undo": "", "why_no_undo": ""},
-    "verdict": {"elsewhere": False, "idle": [], "only_cni": False},
+    "verdict": {"elsewhere": False, "idle": [], "only_cni": False, "work_fails": False},
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""
 

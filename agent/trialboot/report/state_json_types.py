@@ -255,6 +255,7 @@ class VerdictJson(TypedDict):
     reasons: list[str]
     elsewhere: bool
     only_cni: bool
+    work_fails: bool
     notes: list[str]
     evidence: list[str]
     headroom: list[ProgramSizeJson]
@@ -429,6 +430,7 @@ class FleetJson(TypedDict):
     has_given_up: bool
     lacks_budget: bool
     soak_trouble: str
+    failing_applications: list[str]
     spacing: float
 
 

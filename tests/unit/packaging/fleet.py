@@ -198,6 +198,15 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "condemned": node(Phase.CONDEMNED, WORSE, running=NEW),
     "unsure-trial": node(Phase.TRIAL, UNSURE, running=NEW),
     "worse": node(judged=WORSE),
+    "differs": node(judged=replace(WORSE, is_bearable=True)),
+    "failing-applications": node(
+        asked=LastBoardAnswer(
+            at=NOON,
+            permission=Permission(answer=BoardAnswer.GO, why=""),
+            soak_trouble="shop/web is not ready",
+            failing_applications=("shop/web", "shop/db"),
+        )
+    ),
     "cordon-left": {**HEALTHY, "cluster": {**HEALTHY["cluster"], "cordoned": True}},
     "damaged": node(
         next_boot={"damage": ("vmlinuz is gone",)}, trouble=("known-good: not whole",)

@@ -36,6 +36,7 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
         "has_given_up": False,
         "lacks_budget": False,
         "soak_trouble": "",
+        "failing_applications": [],
         "spacing": 0.0,
     }
 

@@ -225,6 +225,7 @@ def test_crash_metric_is_exported_per_kernel_if_state_file_has_crashes() -> None
 def test_empty_state_omits_only_metrics_that_need_data() -> None:
     found = samples(state())
     assert {name for name, _ in found} == {name for name, _ in samples(FULL)} - {
+        "trialboot_work_failing",
         "trialboot_boot_space_shortfall_bytes",
         "trialboot_firmware_held_back",
         "trialboot_check_success",
