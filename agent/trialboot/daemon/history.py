@@ -5,7 +5,7 @@ from datetime import timedelta
 
 from trialboot import __version__
 from trialboot.core.basic_host_facts import BootId, Unknown
-from trialboot.core.checks.package_run_losses import (
+from trialboot.core.packages.run_times_and_restarts import (
     is_during_package_run,
     list_services_that_may_explain,
     list_times_of_package_runs,

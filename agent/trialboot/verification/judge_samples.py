@@ -41,7 +41,6 @@ from trialboot.core.checks.network.running_agents import (
     check_units_running,
     find_refusals_of_missing_programs,
 )
-from trialboot.core.checks.package_run_losses import RunTimes
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.checks.verdict_from_samples import (
     STANDING,
@@ -55,6 +54,7 @@ from trialboot.core.checks.verdict_from_samples import (
 )
 from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.failure_cause import is_refused_probe
+from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import NodeSample, ProcessCount, Unit
 from trialboot.core.status_enums import Outcome

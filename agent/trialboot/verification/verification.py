@@ -17,8 +17,8 @@ from trialboot.core.checks.network.crash_loops import (
     with_termination_messages,
 )
 from trialboot.core.checks.network.running_agents import is_unit_unhealthy
-from trialboot.core.checks.package_run_losses import list_times_of_package_runs
 from trialboot.core.checks.wait_for_baseline import has_pod_network
+from trialboot.core.packages.run_times_and_restarts import list_times_of_package_runs
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.cni_profiles import REFUSAL
 from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown

@@ -61,7 +61,7 @@ from trialboot.core.checks.network.ebpf_programs import (
 from trialboot.core.checks.network.network_policy import check_network_policy
 from trialboot.core.checks.network.running_agents import check_cni_agents
 from trialboot.core.checks.new_pods import add_failure_of_new_pods
-from trialboot.core.checks.package_run_losses import RunTimes
+from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.network_facts import INET, INET6, Network, NodeSample, empty_if_unknown
 from trialboot.core.verdict import NOT_IN_BASELINE, NOT_TRIED, BrokenItemFinding, Check, make_check
 

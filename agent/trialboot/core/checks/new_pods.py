@@ -17,7 +17,7 @@ from trialboot.core.checks.cluster_checks import (
     lacks_sandbox,
     list_pods_of_pod_network,
 )
-from trialboot.core.checks.package_run_losses import RunTimes
+from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.verdict import Check, CheckAnswer

@@ -1,4 +1,4 @@
-"""Which package runs make the checks of a running node strict."""
+"""Which package runs make the checks of a running node strict, and what happened in them."""
 
 from dataclasses import replace
 
@@ -6,8 +6,8 @@ import pytest
 
 from tests.unit.core.checks.samples import baseline
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.package_run_losses import (
-    has_package_run_followed_baseline,
+from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
+from trialboot.core.packages.run_times_and_restarts import (
     is_during_package_run,
     list_services_that_may_explain,
     list_times_of_package_runs,
