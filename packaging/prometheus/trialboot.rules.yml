@@ -585,6 +585,24 @@ groups:
             to 'ignore' in /etc/trialboot/contract.toml, or run 'trialboot retry' on that node.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootupdateheld
 
+      - alert: TrialbootApplicationFails
+        expr: |
+          trialboot_failing_application_info
+          * on (cluster, job, instance) group_left (running) trialboot_info
+          unless on (cluster, job, instance) trialboot_soak_failing == 1
+          unless on (cluster) cluster:trialboot_alerts_pause_kured
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.application }} fails on {{ $labels.instance }}"
+          description: >-
+            {{ $labels.application }} has worked before, and fails on {{ $labels.instance }} (kernel
+            {{ $labels.running }}). It holds no update, because it also fails without one. An update
+            may still be what keeps it from recovering. Repair it, or add
+            'application: {{ $labels.application }}' to 'ignore' in /etc/trialboot/contract.toml.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootapplicationfails
+
       - alert: TrialbootFleetSilent
         expr: |
           max by (cluster, release) (

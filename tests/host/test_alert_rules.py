@@ -134,6 +134,7 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootUnsure": (30, [(40, STATES["unsure-trial"])]),
     "TrialbootNetworkWorse": (5, [(9, STATES["worse"])]),
     "TrialbootUpdateHeld": (30, [(40, STATES["failing-applications"])]),
+    "TrialbootApplicationFails": (120, [(130, STATES["application-fails"])]),
     "TrialbootCordonLeft": (130, [(140, STATES["cordon-left"])]),
     "TrialbootRollbackOverdue": (30, [(90, returning(SOUND, recalled=False))]),
     "TrialbootKnownGoodDamaged": (15, [(90, STATES["damaged"])]),

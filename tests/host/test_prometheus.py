@@ -225,7 +225,7 @@ def test_dashboard_lists_exactly_the_nodes_needing_attention(
     fine = {"healthy", "trial", "upgraded", "unkept", "failed-run", "unprotected", *UNIFORM}
     fine |= {"stopped", "silent", "untried", "in-doubt", "observing", "no-budget", "small-boot"}
     fine |= {"held", *WAITING}  # They are healthy. The table lists a node for which they wait.
-    fine |= {"failing-applications"}  # The node itself is sound.
+    fine |= {"failing-applications", "application-fails"}  # The node itself is sound.
     fine |= {"cordon-left"}  # For its first hours, that is a drain.
     wanted = {*NODES} - fine
 

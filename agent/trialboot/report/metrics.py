@@ -422,7 +422,7 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_failing_application_info",
-        "1 for each application that fails in this way, up to three",
+        "1 for up to three applications that have worked, and fail here since an update",
         lambda state: {
             (name,): 1
             for name in (state["fleet"]["failing_applications"] if state["fleet"] else ())

@@ -207,6 +207,13 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
             failing_applications=("shop/web", "shop/db"),
         )
     ),
+    "application-fails": node(
+        asked=LastBoardAnswer(
+            at=NOON,
+            permission=Permission(answer=BoardAnswer.GO, why=""),
+            failing_applications=("shop/web",),
+        )
+    ),
     "cordon-left": {**HEALTHY, "cluster": {**HEALTHY["cluster"], "cordoned": True}},
     "damaged": node(
         next_boot={"damage": ("vmlinuz is gone",)}, trouble=("known-good: not whole",)

@@ -256,7 +256,6 @@ class LastBoardAnswer:
             "has_given_up",
             "lacks_budget",
             "soak_trouble",
-            "failing_applications",
             "spacing",
             "reboot_waits",
             "storage_waits",
