@@ -85,13 +85,13 @@ def describe_suspect_packages(event: Judgement) -> str:
 
 def with_all_checks_passed(trial: Trial) -> Trial:
     """Return the trial after the operator's word that this boot is good, whatever it lacks."""
-    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
+    is_sound = trial.outcome is Outcome.SOUND
     return trial if is_sound else replace(trial, passed=(EVERY_CHECK,), broken="")
 
 
 def find_latest_time_of_suspect_packages(trial: Trial, now: Timestamp) -> Timestamp:
     """Return up to when ordinary packages may have caused a fault; empty without such a fault."""
-    is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
+    is_worse = trial.outcome is Outcome.WORSE
     is_back = trial.running is not None and is_known_good(trial, trial.running)
     if trial.broken or (is_worse and trial.phase in AT_REST):
         return now

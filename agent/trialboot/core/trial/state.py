@@ -5,7 +5,7 @@ from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.failure_cause import sort_cause_first
-from trialboot.core.status_enums import KnownGoodComparison, Phase
+from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action
@@ -41,6 +41,11 @@ class Trial(TrialFields):
     def phase(self) -> Phase:
         """The phase of the stage."""
         return self.stage.phase
+
+    @property
+    def outcome(self) -> Outcome | None:
+        """The outcome of this boot's last verdict; None without one."""
+        return self.judged.outcome if self.judged else None
 
     @property
     def candidate(self) -> BootSetWithEntry | None:

@@ -132,10 +132,10 @@ def does_known_good_still_share_fault(trial: Trial, failed: Failure) -> bool:
 
     A second trial would fail by the same loss, and stop an update that is not to blame.
     """
-    is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
+    is_worse = trial.outcome is Outcome.WORSE
     return is_worse and failed.is_shared and EVERY_CHECK not in trial.passed
 
 
 def _pause(trial: Trial, policy: TrialSettings) -> float:
-    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
+    is_sound = trial.outcome is Outcome.SOUND
     return policy.pause_seconds if is_sound else max(policy.pause_seconds, UNWELL_PAUSE)

@@ -13,10 +13,7 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.replicated_volumes import ReplicatedVolume
-from trialboot.core.rollout.armed_update import (
-    candidate_if_armed,
-    wanted_update_as_named_on_board,
-)
+from trialboot.core.rollout.armed_update import candidate_if_armed, wanted_update_as_named_on_board
 from trialboot.core.rollout.board import ENOUGH, Board, BoardUpdate, Gate, LastTakenTurn
 from trialboot.core.rollout.board_entries import (
     ApplicationComparisonReport,
@@ -479,15 +476,9 @@ def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     """Return whether a failure is withdrawn: forgiven, or its boot set is armed or sound."""
     if (trial.forgiven_at and bad.at <= trial.forgiven_at) or is_report_withdrawn(bad, trial):
         return True
-    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
-    well = (
-        candidate_if_armed(trial),
-        trial.running if is_sound and not why_crashes_pause_rollout(trial) else None,
-    )
-    return any(
-        target and short_fingerprint(target.boot_set.fingerprint) == bad.boot_set
-        for target in well
-    )
+    is_well = trial.outcome is Outcome.SOUND and not why_crashes_pause_rollout(trial)
+    well = (candidate_if_armed(trial), trial.running if is_well else None)
+    return bad.boot_set in {short_fingerprint(each.boot_set.fingerprint) for each in well if each}
 
 
 def narrow_failure_to_allow_candidate(bad: Entry, wanted: BoardUpdate | None) -> Entry:

@@ -75,5 +75,4 @@ def keep_control_plane_turn(
     if is_same_boot:
         lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
         return held if seconds_between(held.at, now) < lasts else None
-    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
-    return None if is_sound or held.at <= trial.forgiven_at else held
+    return None if trial.outcome is Outcome.SOUND or held.at <= trial.forgiven_at else held

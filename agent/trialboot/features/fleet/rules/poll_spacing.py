@@ -53,7 +53,7 @@ def _is_urgent(board: Board, this: OwnNodeFacts) -> bool:
         not is_settled
         or this.is_control_plane
         or trial.wants_reboot
-        or (trial.judged and trial.judged.outcome is not Outcome.SOUND)
+        or trial.outcome not in {None, Outcome.SOUND}
         or is_exempt_from_permission(trial)
         or is_named_as_canary(board.rules, this.node)
         or board.rules.gate is Gate.OPEN

@@ -313,7 +313,7 @@ def _reasons_to_keep_slot(
         yield "the reboot that it is for may be under way"
     if trial.running is None or not is_known_good(trial, trial.running):
         yield "what runs is not the known-good"
-    if trial.judged is None or trial.judged.outcome is not Outcome.SOUND:
+    if trial.outcome is not Outcome.SOUND:
         yield "this boot has no sound verdict"
     if uptime < _SOAK:
         yield f"this boot is younger than {_SOAK / 60:.0f} minutes"

@@ -100,8 +100,8 @@ def own_report_on_non_trial_reboot(
     )
     if own is None or not _is_report_unexpired(own, now):
         return None
-    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
-    if own.said is BoardReportKind.NEXT and is_sound and trial.running and not trial.wants_reboot:
+    is_back = trial.outcome is Outcome.SOUND and trial.running and not trial.wants_reboot
+    if own.said is BoardReportKind.NEXT and is_back:
         return own.as_kind(RollbackFinished, at=now)
     return own
 
@@ -114,8 +114,7 @@ def decide_non_trial_reboot_permission(
         return None, None
     place = ask_for_place(board, node, now, is_server=control_plane)
     target = BoardUpdate(parts=(f"{RETURN}{trial.known_good.release}",), like="")
-    is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
-    unwell = is_worse or any(
+    unwell = trial.outcome is Outcome.WORSE or any(
         is_rolling_back_after_soak(trial, each) for each in trial.condemned[-1:]
     )
     if why := place.servers or ("" if unwell else place.budget):

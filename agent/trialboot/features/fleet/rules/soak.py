@@ -98,7 +98,8 @@ def advance_soak(
     report = _with_failing_applications(report, seen)
     if seconds_between(report.at, now) < rules.soak:
         return report.as_kind(Soaking, why="")
-    why = seen.trouble if has_passed or _is_sound(trial) else "its last verdict is not sound"
+    is_sound = has_passed or trial.outcome is Outcome.SOUND
+    why = seen.trouble if is_sound else "its last verdict is not sound"
     return _end_soak(report, why, seen, add_seconds(now, -rules.soak))
 
 
@@ -191,14 +192,14 @@ def recheck_success(
         return report.as_kind(
             Soaking, at=now, since=since, boot=boot_id_on_board(trial), why="", days=0
         )
-    is_worse = trial.judged is not None and trial.judged.outcome is Outcome.WORSE
+    is_worse = trial.outcome is Outcome.WORSE
     unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
     report = replace(report, unwell=unwell, why=seen.risk)
     if is_soak_waiting_for_load(report):
         report = replace(report, rechecked=_has_drain_passed_by(board, report, seen, now))
     # Without a budget the days widen a rollout, so only those under load count there.
     has_worked = board.rules.budget or not seen.missing_work or report.idle
-    is_well = _is_sound(trial) and has_worked and not seen.out_of_service
+    is_well = trial.outcome is Outcome.SOUND and has_worked and not seen.out_of_service
     return replace(report, days=days) if is_well else report
 
 
@@ -209,10 +210,6 @@ def _has_drain_passed_by(
     following = find_next_trial_of_other_node(board, report)
     patience = DAY if seen.out_of_service else board.rules.soak / 2
     return isinstance(following, Passed) and seconds_between(following.at, now) >= patience
-
-
-def _is_sound(trial: Trial) -> bool:
-    return trial.judged is not None and trial.judged.outcome is Outcome.SOUND
 
 
 def boot_id_on_board(trial: Trial) -> str:
