@@ -18,8 +18,7 @@ from trialboot.core.update.update import FailureDependency
 
 def armed_candidate_if_pinned(decision: Decision) -> BootSetWithEntry | None:
     """Return the armed candidate; None if none is, or if the known-good is not pinned."""
-    trial = decision.trial
-    return trial.candidate if trial.phase is Phase.ARMED and trial.pinned else None
+    return candidate_if_armed(decision.trial) if decision.trial.pinned else None
 
 
 def wanted_update_as_named_on_board(next_boot: NextBoot) -> BoardUpdate | None:
@@ -52,16 +51,15 @@ def is_awaiting_permission(
     failed. The same holds if the record is damaged, because it is deleted when the boot loader
     gets the one-shot.
     """
-    if trial.phase is not Phase.ARMED or trial.candidate is None:
+    candidate = candidate_if_armed(trial)
+    if candidate is None:
         return False
-    fingerprint, claim = trial.candidate.boot_set.fingerprint, membership.claim
+    fingerprint, claim = candidate.boot_set.fingerprint, membership.claim
     if isinstance(waiting, Unknown) or (waiting and waiting.fingerprint == fingerprint):
         return True
     inconclusive = first_inconclusive_failure(trial, fingerprint)
-    if (
-        claim and inconclusive and claim.at < inconclusive.at
-    ):  # the first trial has used that permission
-        claim = None
+    if claim and inconclusive and claim.at < inconclusive.at:
+        claim = None  # the first trial has used that permission
     return asks and (claim is None or claim.fingerprint != fingerprint)
 
 
@@ -77,19 +75,16 @@ def find_fleet_refusal(trial: Trial, asked: LastBoardAnswer | None, *, seen: boo
     node that wants a reboot without a trial, this is why it is not its turn.
     """
     if seen and trial.wants_reboot:
-        return _find_refusal_of_reboot(asked)
+        turn = asked.return_turn if asked else None
+        if turn is None:
+            return "the board has not been asked yet whose turn it is to reboot"
+        return turn.refusal
     candidate = candidate_if_armed(trial)
     if candidate is None or not seen or is_exempt_from_permission(trial):
         return ""
     if asked is None or not has_fleet_answer_for_candidate(candidate, asked):
         return "the board has not been asked yet whether it may be tried"
     return asked.permission.refusal
-
-
-def _find_refusal_of_reboot(asked: LastBoardAnswer | None) -> str:
-    if asked is None or asked.return_turn is None:
-        return "the board has not been asked yet whose turn it is to reboot"
-    return asked.return_turn.refusal
 
 
 def has_fleet_answer_for_candidate(

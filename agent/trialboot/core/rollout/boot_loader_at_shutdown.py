@@ -54,11 +54,9 @@ def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> 
 def find_probation_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
     """Return the entry that the one-shot of a probation boots; None if it is not set."""
     guard = one_shot_for_probation(trial)
-    return (
-        _find_entry(menu, guard.entry)
-        if guard and resolve_one_shot_entry_id(menu) == guard.entry
-        else None
-    )
+    if guard is None or resolve_one_shot_entry_id(menu) != guard.entry:
+        return None
+    return _find_entry(menu, guard.entry)
 
 
 def does_probation_one_shot_load_known_good(trial: Trial, loads: BootSet | Unknown) -> bool:
@@ -92,11 +90,8 @@ def should_keep_expected_boot_record(
     It stays until the trial knows what runs, because it shows whether an armed candidate was
     started.
     """
-    return (
-        before is not None
-        and _running_entry_id(trial, boot) is None
-        and trial.phase is Phase.ARMED
-    )
+    is_entry_unknown = _running_entry_id(trial, boot) is None
+    return before is not None and is_entry_unknown and trial.phase is Phase.ARMED
 
 
 def predict_next_entry(

@@ -18,13 +18,7 @@ from trialboot.core.packages.half_installed import (
 from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.board_answer_age import has_permission_expired
-from trialboot.core.status_enums import (
-    BoardAnswer,
-    ChangeArea,
-    ChangeRisk,
-    Outcome,
-    Phase,
-)
+from trialboot.core.status_enums import BoardAnswer, ChangeArea, ChangeRisk, Outcome, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.next_boot_summary import NextBoot

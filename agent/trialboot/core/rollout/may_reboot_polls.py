@@ -35,10 +35,8 @@ def is_may_reboot_polled(
     before: MayRebootPolls, now: Timestamp, *, gap: float = LONGEST_GAP
 ) -> bool:
     """Return whether the caller has kept asking for a long time after a yes."""
-    return (
-        seconds_between(count_may_reboot_poll(before, now, is_yes=True, gap=gap).first_yes, now)
-        >= POLLED_AFTER
-    )
+    series = count_may_reboot_poll(before, now, is_yes=True, gap=gap)
+    return seconds_between(series.first_yes, now) >= POLLED_AFTER
 
 
 def is_worker_polled(before: MayRebootPolls, now: Timestamp) -> bool:

@@ -43,13 +43,8 @@ def find_new_foreign_one_shot(
     once = resolve_next_boot_entry(menu)
     if not menu.once or not isinstance(once, ResolvedEntry):
         return None
-    ours = (
-        next_boot.once,
-        trial.candidate,
-        trial.replaced,
-        trial.drill,
-        one_shot_for_probation(trial),
-    )
+    guard = one_shot_for_probation(trial)
+    ours = (next_boot.once, trial.candidate, trial.replaced, trial.drill, guard)
     return None if once.entry.id in {each.entry for each in ours if each} else once.entry.id
 
 

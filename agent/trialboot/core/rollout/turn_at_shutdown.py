@@ -75,36 +75,29 @@ def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
     # A hold disarms the candidate at the next snapshot, but this reboot may come first.
     held = "the operator holds it" if now.decision.trial.hold else ""
     has_say = bool(now.asks or held)
-    # A candidate that neither waits nor has a one-shot was already booted: the trial must see
-    # that.
+    # A candidate that neither waits nor has a one-shot was booted: the trial must see that.
     if candidate is None or not (now.waits or needed or (has_say and once is not None)):
         return ShutdownDecision(OneShotAction.STAY)
     new = candidate.boot_set.release
     if isinstance(once, Unknown):
-        return ShutdownDecision(
-            OneShotAction.STAY, f"what the next boot is cannot be read: {once.why}"
-        )
+        words = f"what the next boot is cannot be read: {once.why}"
+        return ShutdownDecision(OneShotAction.STAY, words)
     if once is not None and not is_one_shot_for_candidate(now.decision.trial, once):
-        return ShutdownDecision(
-            OneShotAction.STAY,
-            f"the next boot is «{once}», as somebody has set it, and {new} waits",
-        )
-    why = (
-        f"{needed} needs this boot" if needed else held or _why_candidate_must_wait(now, candidate)
-    )
-    if not why:
-        return ShutdownDecision(
-            OneShotAction.TAKE, f"this reboot tries {new}: {_reason_given_by_fleet(now.answer)}"
-        )
+        words = f"the next boot is «{once}», as somebody has set it, and {new} waits"
+        return ShutdownDecision(OneShotAction.STAY, words)
+    why = f"{needed} needs this boot" if needed else held
+    why = why or _why_candidate_must_wait(now, candidate)
+    if now.answer and not why:
+        words = f"this reboot tries {new}: {now.answer.permission.why}"
+        return ShutdownDecision(OneShotAction.TAKE, words)
     words = f"{new} waits: {why}"
     if not now.against_default and (good := now.decision.trial.known_good):
         # Without an answer this may be a power-off rather than a reboot.
         head = "this reboot boots" if now.answer else "the next boot is"
         words = f"{head} the known-good {good.release}, and {words}"
     # The other work may have replaced the one-shot. The candidate must wait in that case too.
-    return ShutdownDecision(
-        OneShotAction.TAKE_BACK if once is not None or needed else OneShotAction.STAY, words
-    )
+    move = OneShotAction.TAKE_BACK if once is not None or needed else OneShotAction.STAY
+    return ShutdownDecision(move, words)
 
 
 def _why_candidate_must_wait(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
@@ -127,7 +120,7 @@ def _why_not_permitted(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
         return "nobody has given permission for it"
     if now.answer.fingerprint != candidate.boot_set.fingerprint:
         return "permission was asked for another one"
-    return "" if now.answer.permission.is_granted else _reason_given_by_fleet(now.answer)
+    return "" if now.answer.permission.is_granted else now.answer.permission.why
 
 
 def _why_candidate_files_may_differ(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
@@ -135,7 +128,3 @@ def _why_candidate_files_may_differ(now: ShutdownFacts, candidate: BootSetWithEn
         return f"whether its files are still the same is not known: {now.loads.why}"
     is_same = now.loads == candidate.boot_set.fingerprint
     return "" if is_same else "its files have changed since it was armed"
-
-
-def _reason_given_by_fleet(answer: LastBoardAnswer | None) -> str:
-    return answer.permission.why if answer else ""
