@@ -367,6 +367,11 @@ class PackagesFailed(PackageReport):
     """As in `Passed`."""
 
 
+def list_reports(entry: Entry | None) -> tuple[Entry, ...]:
+    """Return all reports of a node that may have no entry."""
+    return entry.all_reports if entry else ()
+
+
 def _find_kind(stored: StoredEntry) -> type[Entry]:
     is_return = any(part.startswith(RETURN) for part in stored.candidate.parts)
     kinds: dict[BoardReportKind, type[Entry]] = {

@@ -29,6 +29,7 @@ from trialboot.core.rollout.board_entries import (
     Stalled,
     Trying,
     Undecided,
+    list_reports,
 )
 from trialboot.core.rollout.package_results import PackageFacts
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase, short_fingerprint
@@ -78,7 +79,6 @@ from trialboot.features.fleet.rules.soak import (
     watch_without_rollback,
 )
 from trialboot.features.fleet.rules.storage import Replicas, is_reboot_a_repair
-from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS as LEAVE_LASTS  # noqa: PLC0414  part of this interface
 from trialboot.features.fleet.rules.trial_report import (
     build_failure_report,
     build_trial_result_report,
@@ -181,23 +181,16 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     said = [
         # Such a failure stays whole, so that other nodes keep its firmware out of their kernel.
         each
-        if waits
-        and (
-            is_firmware_due_for_own_trial(board, each, waits)
-            or is_retried_without_firmware(each, waits, trial)
-        )
-        else narrow_failure_to_allow_candidate(each, waits)
+        if waits and is_firmware_due_for_own_trial(board, each, waits)
+        else _narrow_failure_to_allow_candidate(each, waits, trial)
         for each in board.reports_by(node)
         if not is_report_on_non_trial_reboot(each)
     ]
-    result, reserved = (
-        build_trial_result_report(
+    result, reserved = None, _build_reservation_report(this, waits)
+    if this.claim:
+        result = build_trial_result_report(
             board, said, trial, this.claim, now, seen=this.observed, second_trial=this.second_trial
         )
-        if this.claim
-        else None,
-        _build_reservation_report(this, waits),
-    )
     if result and reserved and result.boot_set == reserved.boot_set:
         result = None
     if isinstance(result, Passed):
@@ -207,9 +200,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
         result = replace(result, blamed=next(before, ()))
     due = (
         reserved or _pending_reboot_request(said, trial, now),
-        result
-        if not result or is_retried_without_firmware(result, waits, trial)
-        else narrow_failure_to_allow_candidate(result, waits),
+        result and _narrow_failure_to_allow_candidate(result, waits, trial),
         this.refused,
     )
     named = (replace(entry, node=node) for entry in due if entry)
@@ -224,7 +215,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     if resumed and board.rules.soak:
         watched = watch_without_rollback(resumed, this.observed)
         kept = [watched if each == finalize_success_report(resumed) else each for each in kept]
-    return merge_reports_into_entry(*new, *kept, *filter(None, reboots))
+    return merge_reports_into_entry(*new, *kept, *reboots)
 
 
 def find_watched_update(board: Board, this: OwnNodeFacts) -> LastTakenTurn | None:
@@ -254,27 +245,16 @@ def build_entry_for_permitted_trial(
 
     The result of its last claim may not be on the board yet.
     """
+    node, trial = this.node, this.trial
     told = build_own_entry(board, this, now=claim.at)
-    entry: Entry = replace(build_trial_started_report(this.trial, claim), node=this.node)
-    before = (
-        [each for each in told.all_reports if not is_report_on_non_trial_reboot(each)]
-        if told
-        else []
-    )
-    turn = (
-        [new_control_plane_turn(this.node, this.trial, claim.at)] if this.is_control_plane else []
-    )
-    answers = (
-        each
-        for each in board.reports_by(this.node)
-        if isinstance(each, ApplicationComparisonReport)
-    )
+    before = (e for e in list_reports(told) if not is_report_on_non_trial_reboot(e))
+    entry = replace(build_trial_started_report(trial, claim), node=node)
     return merge_reports_into_entry(
         entry,
-        *turn,
-        *answers,
-        *build_package_reports(this.node, this.packages, this.trial),
-        *select_still_valid_reports(before, (entry,), board, this.trial, claim.at),
+        new_control_plane_turn(node, trial, claim.at) if this.is_control_plane else None,
+        *(e for e in board.reports_by(node) if isinstance(e, ApplicationComparisonReport)),
+        *build_package_reports(node, this.packages, trial),
+        *select_still_valid_reports(before, (entry,), board, trial, claim.at),
     )
 
 
@@ -296,15 +276,12 @@ def _drop_redundant_reports(
 
 def _says_more(new: Entry, before: Entry) -> bool:
     """Return whether a report has a later failure or more of a result than the one before it."""
-    if isinstance(new, Failed) and isinstance(before, Failed):
-        return before.at < new.at or (before.shared, bool(before.why)) < (
-            new.shared,
-            bool(new.why),
-        )
-    return (isinstance(before, Undecided), bool(before.why)) < (
-        isinstance(new, Undecided),
-        bool(new.why),
-    )
+    is_later = isinstance(new, Failed) and isinstance(before, Failed) and before.at < new.at
+    return is_later or _measure_result(before) < _measure_result(new)
+
+
+def _measure_result(report: Entry) -> tuple[bool, bool]:
+    return isinstance(report, Failed | Undecided) and report.shared, bool(report.why)
 
 
 def _is_success_needed(
@@ -315,7 +292,7 @@ def _is_success_needed(
         is_recent = count_days_with_update(entry, now) < RECENT_DAYS and board.size <= CROWDED
         is_spare = isinstance(entry, Proven) and _is_spare_success(board, entry, now)
         return is_recent or bool(this.is_control_plane) or not is_spare
-    known = this.last.all_reports if this.last else ()
+    known = list_reports(this.last)
     has_soaked = any(isinstance(e, Proven) and e.boot_set == entry.boot_set for e in known)
     return not has_soaked or not _is_spare_success(board, entry.as_kind(Proven), now)
 
@@ -339,11 +316,8 @@ def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp)
 def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
     """Return whether enough other nodes have reported the same, or nobody has to wait for it."""
     if isinstance(entry, Failed):
-        told = (
-            e
-            for e in board.reports_by_others(entry.node)
-            if isinstance(e, Failed) and e.doubts == entry.doubts
-        )
+        failures = (e for e in board.reports_by_others(entry.node) if isinstance(e, Failed))
+        told = (e for e in failures if e.doubts == entry.doubts)
         parts, like = {*entry.candidate.parts}, entry.candidate.like
         same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
         is_settled = not (entry.unwell or entry.retries)
@@ -379,11 +353,11 @@ def build_rehearsal_refusal_report(trial: Trial, next_boot: NextBoot | None) -> 
 # --- reports that stay valid --------------------------------------------------------------------
 
 
-def merge_reports_into_entry(*said: Entry) -> Entry | None:
+def merge_reports_into_entry(*said: Entry | None) -> Entry | None:
     """Join a node's reports into one entry, as many as fit; None if there are none."""
-    if not said:
+    newest = sorted(filter(None, said), key=lambda each: each.at, reverse=True)
+    if not newest:
         return None
-    newest = sorted(said, key=lambda each: each.at, reverse=True)
     surplus = [each for each in newest if each.said is BoardReportKind.SOUND][MAX_SUCCESSES:]
     first, *rest = sorted((each for each in newest if each not in surplus), key=_report_sort_key)
     if not rest:
@@ -466,10 +440,8 @@ def _supersedes_report(new: Entry, before: Entry) -> bool:
         return False
     if new.boot_set and new.boot_set == before.boot_set:
         return True
-    return (
-        new.said not in {BoardReportKind.TRYING, BoardReportKind.NEXT}
-        and new.candidate == before.candidate
-    )
+    is_result = new.said not in {BoardReportKind.TRYING, BoardReportKind.NEXT}
+    return is_result and new.candidate == before.candidate
 
 
 def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
@@ -481,7 +453,9 @@ def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     return bad.boot_set in {short_fingerprint(each.boot_set.fingerprint) for each in well if each}
 
 
-def narrow_failure_to_allow_candidate(bad: Entry, wanted: BoardUpdate | None) -> Entry:
+def _narrow_failure_to_allow_candidate(
+    bad: Entry, wanted: BoardUpdate | None, trial: Trial
+) -> Entry:
     """Narrow a failure report so that it does not block the candidate now armed on the same node.
 
     Otherwise nodes on which the same change has failed would wait for one another. The same change
@@ -489,6 +463,8 @@ def narrow_failure_to_allow_candidate(bad: Entry, wanted: BoardUpdate | None) ->
     """
     parts = bad.candidate.parts
     if wanted is None or wanted.parts == parts or not isinstance(bad, Rejected):
+        return bad
+    if is_retried_without_firmware(bad, wanted, trial):
         return bad
     rest = tuple(sorted({*parts}.difference(wanted.all_parts)))
     if rest:

@@ -45,7 +45,7 @@ from trialboot.core.trial.state_machine.second_trial import (
     first_inconclusive_failure,
     open_inconclusive_failures,
 )
-from trialboot.features.fleet.rules.board_entry import LEAVE_LASTS, OwnNodeFacts
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
 from trialboot.features.fleet.rules.evidence_on_update import DAY, is_soak_waiting_for_load
 from trialboot.features.fleet.rules.poll_state import (
@@ -54,6 +54,7 @@ from trialboot.features.fleet.rules.poll_state import (
     has_own_entry_changed,
 )
 from trialboot.features.fleet.rules.soak import can_success_still_fail
+from trialboot.features.fleet.rules.trial_report import LEAVE_LASTS
 from trialboot.features.fleet.rules.turn_reservation import (
     TurnReservation,
     reservation_time_if_still_valid,

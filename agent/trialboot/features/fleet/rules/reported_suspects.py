@@ -113,14 +113,14 @@ def has_cni_changed_since(report: Entry, candidate: BoardUpdate) -> bool:
     return bool(find_changed_dependency(tried, candidate.cni))
 
 
-def is_retried_without_firmware(report: Entry, wanted: BoardUpdate | None, trial: Trial) -> bool:
+def is_retried_without_firmware(report: Entry, wanted: BoardUpdate, trial: Trial) -> bool:
     """Return whether this node is to try its failed update without the firmware.
 
     The report stays whole until then, so that no other node runs that risk.
     """
     failures = (each for each in trial.condemned if each.blame and each.blame.may_split)
     is_own = any(short_fingerprint(each.fingerprint) == report.boot_set for each in failures)
-    return is_own and wanted is not None and _lacks_only_firmware(wanted, report)
+    return is_own and _lacks_only_firmware(wanted, report)
 
 
 def list_failures_that_firmware_may_explain(
