@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import filterfalse
 
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.rollout.armed_update import candidate_if_armed
@@ -21,6 +22,7 @@ from trialboot.core.rollout.board_entries import (
     RebootRequested,
     RollbackRequested,
     Trying,
+    list_reports,
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.status_enums import BoardAnswer
@@ -50,10 +52,7 @@ from trialboot.features.fleet.rules.etcd_quorum import (
 from trialboot.features.fleet.rules.evidence_on_update import gather_evidence
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.package_soak import with_notes_on_packages
-from trialboot.features.fleet.rules.package_turns import (
-    ask_for_reboot,
-    must_reserve_for_packages,
-)
+from trialboot.features.fleet.rules.package_turns import ask_for_reboot, must_reserve_for_packages
 from trialboot.features.fleet.rules.poll_state import (
     CONTROL_PLANE,
     WORKER,
@@ -131,18 +130,13 @@ def decide_entry_and_permission(
     if why:  # it asks for nothing, because the node that it waits for may need the turn
         this = replace(this, must_call=False, reserved=NEVER, is_undrainable=True)
     result = _decide_candidate_permission(board, this, now)
+    settled, is_server = _with_own_failures(board, this, result.entry), bool(this.is_control_plane)
     turn, report = decide_non_trial_reboot_permission(
-        _with_own_failures(board, this, result.entry),
-        this.node,
-        this.trial,
-        now,
-        control_plane=bool(this.is_control_plane),
+        settled, this.node, this.trial, now, control_plane=is_server
     )
-    entry = (
-        _with_report_replaced(result.entry, report, is_report_on_non_trial_reboot)
-        if report
-        else result.entry
-    )
+    entry = result.entry
+    if report:
+        entry = _with_report_replaced(entry, report, is_report_on_non_trial_reboot)
     notes = with_notes_on_packages(build_comparison_report(board, this, now), board, this, now)
     if notes.worked or notes.broken or notes.failing or notes.proven or notes.wanted:
         entry = _with_report_replaced(entry, notes, is_comparison_report)
@@ -154,9 +148,8 @@ def decide_entry_and_permission(
     if place.budget and find_broken_nodes(board, now) and not _has_place(this, result):
         result = replace(result, reboot_waits=place.budget)
     if why:
-        result = _as_refused(
-            replace(result, storage_waits=place.storage, package_wait=package), this, why
-        )
+        result = replace(result, storage_waits=place.storage, package_wait=package)
+        result = _as_refused(result, this, why)
     result = _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
     return _with_reboot_announced(result, board, this, now)
 
@@ -179,9 +172,8 @@ def _with_reboot_announced(
     settled = board.with_entry(this.node, result.entry)
     is_told = any(isinstance(e, Trying) and is_leaving(e) for e in settled.reports_by(this.node))
     if not is_told and (this.has_replicas or must_reserve_for_packages(board, this, now)):
-        result = replace(
-            result, entry=build_entry_for_plain_reboot(settled, this.node, this.trial, now)
-        )
+        entry = build_entry_for_plain_reboot(settled, this.node, this.trial, now)
+        result = replace(result, entry=entry)
     return replace(result, reserved_at=now)
 
 
@@ -241,13 +233,11 @@ def _with_quorum_turn(
 def _decide_candidate_permission(board: Board, this: OwnNodeFacts, now: Timestamp) -> PollDecision:
     node, wanted, entry = this.node, this.wanted, build_own_entry(board, this, now=now)
     if candidate_if_armed(this.trial) is None:
-        return PollDecision(
-            entry=entry, permission=Permission(answer=BoardAnswer.GO, why="no change waits here")
-        )
+        permission = Permission(answer=BoardAnswer.GO, why="no change waits here")
+        return PollDecision(entry=entry, permission=permission)
     if isinstance(wanted, Unknown):
-        return PollDecision(
-            entry=entry, permission=Permission(answer=BoardAnswer.WAIT, why=wanted.why)
-        )
+        permission = Permission(answer=BoardAnswer.WAIT, why=wanted.why)
+        return PollDecision(entry=entry, permission=permission)
     settled = board.with_entry(node, entry)  # withdrawn reports must not block this node
     may = partial(
         decide_permission,
@@ -278,19 +268,15 @@ def _is_reboot_request(report: Entry) -> bool:
 
 def _find_reboot_request(entry: Entry | None) -> Entry | None:
     """Return the reboot request in a node's entry; None if there is none."""
-    reports = entry.all_reports if entry else ()
-    return next(
-        (each for each in reports if isinstance(each, RebootRequested) and not each.volunteers),
-        None,
-    )
+    requests = (each for each in list_reports(entry) if isinstance(each, RebootRequested))
+    return next((each for each in requests if not each.volunteers), None)
 
 
 def _with_report_replaced(
     entry: Entry | None, report: Entry | None, replaces: Callable[[Entry], bool]
 ) -> Entry | None:
     """Return an entry without the reports that `replaces` selects, and with a new one if given."""
-    rest = [each for each in entry.all_reports if not replaces(each)] if entry else []
-    return merge_reports_into_entry(report, *rest) if report else merge_reports_into_entry(*rest)
+    return merge_reports_into_entry(report, *filterfalse(replaces, list_reports(entry)))
 
 
 def _with_reboot_request(
@@ -309,9 +295,8 @@ def _with_reboot_request(
         candidate=wanted,
         control_plane=bool(this.is_control_plane),
     )
-    return replace(
-        result, entry=_with_report_replaced(entry, called, _is_reboot_request), calls=True
-    )
+    entry = _with_report_replaced(entry, called, _is_reboot_request)
+    return replace(result, entry=entry, calls=True)
 
 
 def _update_offer_to_go_first(
@@ -322,16 +307,14 @@ def _update_offer_to_go_first(
     if _find_reboot_request(entry):
         return result
     proven = gather_evidence(board, node, wanted, now).proven
-    own = find_worker_waiting_for_same_update(entry.all_reports if entry else (), wanted, now)
+    own = find_worker_waiting_for_same_update(list_reports(entry), wanted, now)
     is_ready = result.permission.claims and this.is_control_plane is False
     is_leaving = entry is not None and entry.is_under_way
-    is_needed = not proven and not find_worker_waiting_for_same_update(
-        board.reports_by_others(node), wanted, now
-    )
+    other = find_worker_waiting_for_same_update(board.reports_by_others(node), wanted, now)
     report = None
-    if is_ready and is_needed and not is_leaving:
+    if is_ready and not (proven or other or is_leaving):
         report = own or RebootRequested(node=node, at=now, candidate=wanted, volunteers=True)
-    elif entry is None or not any(map(_is_reboot_request, entry.all_reports)):
+    elif not any(map(_is_reboot_request, list_reports(entry))):
         return result
     return replace(result, entry=_with_report_replaced(entry, report, _is_reboot_request))
 
@@ -343,11 +326,8 @@ def build_state_for_next_poll(
     role = {True: CONTROL_PLANE, False: WORKER, None: ""}[this.is_control_plane]
     soak = board.rules.soak
     last = PollState(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
-    entry, claim = (
-        build_entry_ignoring_other_nodes(last, replace(this, observed=None), now),
-        this.claim,
-    )
-    written = result.entry.all_reports if result.entry else ()
+    entry = build_entry_ignoring_other_nodes(last, replace(this, observed=None), now)
+    claim, written = this.claim, list_reports(result.entry)
     if entry and claim:
         entry = merge_reports_into_entry(
             *(_backdate_unreported_success(claim, each, written) for each in entry.all_reports)
