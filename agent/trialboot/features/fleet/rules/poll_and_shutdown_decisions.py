@@ -115,11 +115,8 @@ def must_reserve_turn(
     now: Timestamp,
 ) -> bool:
     """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
-    is_scarce = (
-        bool(this.is_control_plane)
-        or this.has_replicas
-        or must_reserve_for_packages(board, this, now)
-    )
+    has_new_packages = must_reserve_for_packages(board, this, now)
+    is_scarce = bool(this.is_control_plane) or this.has_replicas or has_new_packages
     if candidate_if_armed(this.trial):
         return is_scarce or bool(held or was_missed)
     return is_scarce and is_armed
@@ -166,12 +163,9 @@ def decide_poll(
     if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
         this = replace(this, observed=None)
     elif this.observed and (watched := find_watched_update(board, this)):
+        is_stale = watched != this.claim or is_last_update_long_settled(board, this, now)
         seen = compare_with_nodes_without_update(
-            board,
-            this,
-            watched.candidate,
-            this.observed,
-            is_past_stale=watched != this.claim or is_last_update_long_settled(board, this, now),
+            board, this, watched.candidate, this.observed, is_past_stale=is_stale
         )
         if watched.at < trial.forgiven_at:  # after «retry» they are only reported
             seen = replace(this.observed, reported=seen.reported, failing=seen.failing)
@@ -197,6 +191,7 @@ def decide_poll(
         or why_bad_soak_rolls_back(settled, this.node, trial, now, second_trial=this.second_trial)
         or why_idle_node_rolls_back_too(settled, this.node, trial, this.observed, now)
     )
+    reported = (each.reported for each in (this.observed, this.upgraded) if each)
     asked = replace(
         convert_dataclass(found, LastBoardAnswer),
         at=clock,
@@ -215,10 +210,7 @@ def decide_poll(
         upgrade_asked_at=packages.request.at if packages.request else NEVER,
         package_finding=finding,
         soak_trouble=find_own_soak_trouble(settled, this),
-        failing_applications=next(
-            (each.reported for each in (this.observed, this.upgraded) if each and each.reported),
-            (),
-        ),
+        failing_applications=next(filter(None, reported), ()),
     )
     return PollResult(
         entry=found.entry,

@@ -4,7 +4,7 @@ The seven rules stand in the order of the seven questions in docs/operations/rol
 first rule that has an answer gives it.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -65,7 +65,7 @@ from trialboot.features.fleet.rules.server_majority import wait_for_majority_of_
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True)
 class _Question:
     """The arguments of `decide_permission`, with what the board says about the candidate."""
 
@@ -77,8 +77,14 @@ class _Question:
     since: Timestamp
     calls: bool
     control_plane: bool
-    evidence: ReportsOnUpdate
-    doubts: Sequence[Entry]
+
+    @cached_property
+    def evidence(self) -> ReportsOnUpdate:
+        return gather_evidence(self.board, self.node, self.candidate, self.now, self.late)
+
+    @cached_property
+    def doubts(self) -> list[Entry]:
+        return find_inconclusive_failures(self.board, self.evidence, self.now)
 
     @property
     def is_second_trial(self) -> bool:
@@ -130,19 +136,7 @@ def decide_permission(
     - `control_plane`: the node lets a worker of its node group go first, and waits for its peers.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
-    evidence = gather_evidence(board, node, candidate, now, late)
-    asked = _Question(
-        board=board,
-        node=node,
-        candidate=candidate,
-        now=now,
-        late=late,
-        since=since,
-        calls=calls,
-        control_plane=control_plane,
-        evidence=evidence,
-        doubts=find_inconclusive_failures(board, evidence, now),
-    )
+    asked = _Question(board, node, candidate, now, late, since, calls, control_plane)
     rules = [_obey_operator, _stop_for_failures, _hold_for_silent_and_unwell_nodes]
     if not reserved:
         rules += [_wait_for_second_trial, _start_singly, _keep_budget, _keep_majority_of_servers]
@@ -155,9 +149,8 @@ def decide_permission(
 def _grant(asked: _Question, *, reserved: bool) -> Permission:
     evidence, why = asked.evidence, "this node tries it first"
     if is_budget_unlimited(asked.board.rules, evidence):
-        return Permission(
-            answer=BoardAnswer.GO, why=f"passed on {evidence.loaded} nodes of this group"
-        )
+        why = f"passed on {evidence.loaded} nodes of this group"
+        return Permission(answer=BoardAnswer.GO, why=why)
     if reserved:
         why = "this node has reserved its turn"
     elif evidence.successes:
@@ -242,9 +235,8 @@ def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
     for each in others:
         if is_node_report_overdue(asked.board, each, asked.now):
             yield _wait_for_node(asked, each)
-    if asked.board.rules.budget and (
-        cures := find_rollbacks_of_broken_nodes(asked.board, asked.node, asked.now)
-    ):
+    cures = find_rollbacks_of_broken_nodes(asked.board, asked.node, asked.now)
+    if cures and asked.board.rules.budget:
         yield BoardWaitReason.REQUESTED.answer(cures[0].node)
 
 
@@ -284,15 +276,12 @@ def _wait_for_node(asked: _Question, other: Entry) -> Permission:
 def _wait_for_second_trial(asked: _Question) -> Iterator[Permission]:
     doubts = asked.open_inconclusive_failures
     is_outweighed = is_budget_unlimited(asked.board.rules, asked.evidence) and len(doubts) == 1
-    for inconclusive in () if is_outweighed or asked.is_second_trial else doubts:
-        if will_same_node_retry(inconclusive, asked.now):
-            yield BoardWaitReason.SECOND_TRIAL.answer(inconclusive.node, inconclusive.why)
-        if (
-            count_inconclusive_failures(inconclusive)
-            and inconclusive.at
-            and abs(seconds_between(inconclusive.at, asked.now)) < PAUSE
-        ):
-            yield BoardWaitReason.PAUSE.answer(inconclusive.node, inconclusive.why)
+    for each in () if is_outweighed or asked.is_second_trial else doubts:
+        if will_same_node_retry(each, asked.now):
+            yield BoardWaitReason.SECOND_TRIAL.answer(each.node, each.why)
+        is_recent = each.at and abs(seconds_between(each.at, asked.now)) < PAUSE
+        if is_recent and count_inconclusive_failures(each):
+            yield BoardWaitReason.PAUSE.answer(each.node, each.why)
 
 
 # --- 5. a change starts with one node of each node group, and each success lets one more go -----
@@ -307,9 +296,8 @@ def _start_singly(asked: _Question) -> Iterator[Permission]:
     if asked.late and max(seconds_between(at, asked.now) for at in times) < asked.late:
         yield BoardWaitReason.LATE.answer()
     successes = select_successes_of_healthy_nodes(board, evidence.others, asked.now)
-    loaded = (
-        [] if asked.open_inconclusive_failures else [each for each in successes if not each.idle]
-    )
+    is_in_doubt = bool(asked.open_inconclusive_failures)
+    loaded = [each for each in successes if not (each.idle or is_in_doubt)]
     busy = [each for each in evidence.others if _holds_turn(asked, each)]
     for part in candidate.parts:
         trying = [each for each in busy if is_entry_about_any_part(each, (part,))]
