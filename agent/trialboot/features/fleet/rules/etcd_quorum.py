@@ -37,9 +37,8 @@ def why_control_plane_node_must_wait(board: Board, node: str) -> str:
         is_at_risk = report.is_under_way or isinstance(report, Upgrading)
         if not is_at_risk or report.node in board.nodes.gone:
             continue
-        if is_control_plane_turn(report) or (
-            not isinstance(servers, Unknown) and report.node in servers
-        ):
+        is_server = not isinstance(servers, Unknown) and report.node in servers
+        if is_server or is_control_plane_turn(report):
             return BoardWaitReason.SERVER_AWAY.describe(report.node)
         if isinstance(servers, Unknown):
             return BoardWaitReason.SERVER_UNKNOWN.describe(report.node, servers.why)
@@ -60,16 +59,12 @@ def keep_control_plane_turn(
     `is_due`: it has reserved or requested its reboot. A node on trial or in a rollback takes the
     turn without asking, because nothing delays a rollback.
     """
-    held = next(
-        (each for each in board.reports_by(node) if isinstance(each, ControlPlaneTurn)), None
-    )
+    turns = (each for each in board.reports_by(node) if isinstance(each, ControlPlaneTurn))
+    held = next(turns, None)
     is_same_boot = held is not None and held.boot == boot_id_on_board(trial)
     if is_due or trial.phase not in AT_REST:
-        return (
-            held
-            if held and (is_same_boot or not is_due)
-            else new_control_plane_turn(node, trial, now)
-        )
+        is_kept = held and (is_same_boot or not is_due)
+        return held if is_kept else new_control_plane_turn(node, trial, now)
     if held is None or (trial.running is None and trial.judged is None):
         return held
     if is_same_boot:

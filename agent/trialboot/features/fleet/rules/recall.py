@@ -70,16 +70,10 @@ def make_recall_event(recall: Recall, now: Timestamp) -> Recalled:
 
 def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     """Return why a recall cannot take this node off the recalled part; empty if it can."""
-    if (
-        recall.part
-        and trial.previous
-        and matches_recall(recall.part, kernel_part_without_build(trial.previous.release))
-    ):
-        return (
-            "the known-good before it has the same kernel"
-            if recall.part == kernel_part_without_build(trial.previous.release)
-            else "the known-good before it is recalled too"
-        )
+    previous = trial.previous and kernel_part_without_build(trial.previous.release)
+    if recall.part and previous and matches_recall(recall.part, previous):
+        how = "has the same kernel" if recall.part == previous else "is recalled too"
+        return f"the known-good before it {how}"
     return why_cannot_recall_now(trial, recall.fingerprint)
 
 
@@ -95,9 +89,7 @@ def own_report_on_non_trial_reboot(
 
     The turn lasts until the boot after it is sound.
     """
-    own = next(
-        (each for each in board.reports_by(node) if is_report_on_non_trial_reboot(each)), None
-    )
+    own = next(filter(is_report_on_non_trial_reboot, board.reports_by(node)), None)
     if own is None or not _is_report_unexpired(own, now):
         return None
     is_back = trial.outcome is Outcome.SOUND and trial.running and not trial.wants_reboot
@@ -162,22 +154,14 @@ def _decide_return_turn(
 ) -> tuple[Permission, Entry | None]:
     node, target, now = wanted.node, wanted.candidate, wanted.at
     go = Permission(answer=BoardAnswer.GO, why="it is this node's turn to reboot")
-    own = next(
-        (e for e in board.reports_by(node) if isinstance(e, RollbackRequested)),
-        None,
-    )
+    own = next((e for e in board.reports_by(node) if isinstance(e, RollbackRequested)), None)
     if own and _is_report_unexpired(own, now):
         return go, None if own.unwell == wanted.unwell else replace(own, unwell=wanted.unwell)
-    others = [
-        e
-        for e in board.reports_by_others(node)
-        if is_report_on_non_trial_reboot(e) and _is_report_unexpired(e, now)
-    ]
-    going = (
-        find_rollbacks_of_broken_nodes(board, node, now)
-        if wanted.unwell
-        else [each for each in others if each.said is BoardReportKind.NEXT]
-    )
+    returns = filter(is_report_on_non_trial_reboot, board.reports_by_others(node))
+    others = [each for each in returns if _is_report_unexpired(each, now)]
+    going = [each for each in others if each.said is BoardReportKind.NEXT]
+    if wanted.unwell:
+        going = find_rollbacks_of_broken_nodes(board, node, now)
     is_awaited = any(isinstance(e, Failed) and e.unwell and e.blamed for e in board.reports)
     if wanted.unwell and is_awaited and not _find_failure_of_applications(board, node):
         going = []  # it has no load, and a broken node waits for it

@@ -12,7 +12,7 @@ from trialboot.core.basic_host_facts import BootId
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Permission
-from trialboot.core.status_enums import IN_VAIN, BoardAnswer, Phase
+from trialboot.core.status_enums import IN_VAIN, BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.state import Trial, is_permission_for_withdrawn_failure
 from trialboot.core.trial.state_machine.failure_list import find_blame_ended_by_new_dependency
@@ -49,14 +49,10 @@ def reservation_for_this_boot(
     stored: TurnReservation | None, trial: Trial
 ) -> TurnReservation | None:
     """Return a stored reservation as it stands in the trial's boot; None if it is obsolete."""
-    candidate = trial.candidate if trial.phase is Phase.ARMED else None
-    if (
-        stored is None
-        or candidate is None
-        or is_permission_for_withdrawn_failure(trial, stored.at)
-    ):
+    candidate = candidate_if_armed(trial)
+    if not (stored and candidate) or stored.fingerprint != candidate.boot_set.fingerprint:
         return None
-    if stored.fingerprint != candidate.boot_set.fingerprint:
+    if is_permission_for_withdrawn_failure(trial, stored.at):
         return None
     if stored.boot == trial.boot:
         return stored
@@ -86,11 +82,8 @@ def reservation_time_if_still_valid(
     reservation: TurnReservation | None, now: Timestamp
 ) -> Timestamp:
     """Return when a current reservation was last renewed; empty if it is not valid now."""
-    if reservation is None or not reservation.is_held:
-        return NEVER
-    return (
-        reservation.at if 0 <= seconds_between(reservation.at, now) < RESERVATION_LASTS else NEVER
-    )
+    at = reservation.at if reservation and reservation.is_held else NEVER
+    return at if 0 <= seconds_between(at, now) < RESERVATION_LASTS else NEVER
 
 
 def why_stop_requesting_reboots(reservation: TurnReservation | None) -> str:
