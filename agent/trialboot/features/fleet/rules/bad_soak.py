@@ -79,12 +79,9 @@ def why_reset_in_soak_rolls_back(
     is_earlier = boot != boot_id_on_board(trial) if boot else own.at < reset.at
     if not is_earlier or reset.release != good.release:
         return None
-    return Recall(
-        fingerprint=good.fingerprint,
-        part="",
-        trouble="the node went down without a shutdown: a hang or a power cut",
-        in_doubt=second_trial and not own.doubted,
-    )
+    why = "the node went down without a shutdown: a hang or a power cut"
+    in_doubt = second_trial and not own.doubted
+    return Recall(fingerprint=good.fingerprint, part="", trouble=why, in_doubt=in_doubt)
 
 
 def why_idle_node_rolls_back_too(
@@ -119,9 +116,8 @@ def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> 
     """
     if not (broken.unwell and broken.blamed and isinstance(report, Passed)) or report.blamed:
         return False
-    if not is_entry_about_any_part(broken, report.candidate.parts) or (
-        report.doubted and broken.doubts == 1
-    ):
+    is_second_trial = report.doubted and broken.doubts == 1
+    if is_second_trial or not is_entry_about_any_part(broken, report.candidate.parts):
         return False
     # A soak that began after the failure had permission in spite of it.
     if seconds_between(broken.at, report.since or report.at) >= FOLLOWER_WAIT:

@@ -79,15 +79,13 @@ def find_nodes_at_risk(
     """
     broken = find_broken_nodes(board, now)
     found = dict(broken)
-    for report in board.reports:
-        is_node = report.node not in board.nodes.gone and not report.node.startswith(NOTE)
+    reports = [each for each in board.reports if each.node not in board.nodes.gone]
+    for report in reports:
+        is_node = not report.node.startswith(NOTE)
         if is_node and (exposure := _find_exposure(board, report, candidate, now)):
             found.setdefault(report.node, exposure)
-    for report in board.reports if broken or with_reboots else ():
-        if (
-            isinstance(report, Rebooting | ControlPlaneTurn)
-            and report.node not in board.nodes.gone
-        ):
+    for report in reports if broken or with_reboots else ():
+        if isinstance(report, Rebooting | ControlPlaneTurn):
             found.setdefault(report.node, AtRiskReason.REBOOTING)
     return found
 
@@ -164,11 +162,8 @@ def _find_exposure_after_soak(
         return exposure if lasts and is_suspect else None
     if not is_confirmed_success(report, board.rules, now):
         return AtRiskReason.SOAKING
-    return (
-        AtRiskReason.IDLE
-        if report.lacks_usual_work and _lacks_work(board, report, candidate, now)
-        else None
-    )
+    is_idle = report.lacks_usual_work and _lacks_work(board, report, candidate, now)
+    return AtRiskReason.IDLE if is_idle else None
 
 
 def _lacks_work(board: Board, report: Proven, candidate: BoardUpdate, now: Timestamp) -> bool:
@@ -178,11 +173,10 @@ def _lacks_work(board: Board, report: Proven, candidate: BoardUpdate, now: Times
     drain brings work, so a day after its soak the node makes room for one. It counts again as soon
     as pods arrive, because it then soaks again.
     """
-    if report.rechecked and not is_entry_about_any_part(report, candidate.parts):
-        return False
     loaded = (each for each in board.reports if isinstance(each, Proven) and not each.idle)
-    if report.rechecked and any(
-        is_entry_about_any_part(each, report.candidate.parts) for each in loaded
+    if report.rechecked and (
+        not is_entry_about_any_part(report, candidate.parts)
+        or any(is_entry_about_any_part(each, report.candidate.parts) for each in loaded)
     ):
         return False
     return seconds_between(report.at, now) < DAY

@@ -1,6 +1,6 @@
 """Sorts the board's reports into the evidence for and against one candidate."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -66,9 +66,7 @@ def gather_evidence(
     """Return the evidence. Real work in the node's node group outweighs trouble in others."""
     reports = reports_for_change_parts(board, candidate.all_parts)
     others = tuple(each for each in reports if each.node != node)
-    covering = (
-        each for each in others if {*candidate.parts} <= {*list_tested_parts(each, candidate)}
-    )
+    covering = (e for e in others if {*candidate.parts} <= {*list_tested_parts(e, candidate)})
     successes = tuple(select_successes_of_healthy_nodes(board, covering, now))
     alike = (each for each in successes if each.candidate.like == candidate.like)
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
@@ -188,20 +186,14 @@ def list_blamed_applications(report: Entry) -> tuple[str, ...]:
 
 def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts; a deleted node's turn as inconclusive."""
+    gone, wanted = board.nodes.gone, frozenset(parts)
+    about = (each for each in board.reports if is_entry_about_any_part(each, wanted))
+    flat = (replace(each, earlier=()) if each.earlier else each for each in about)
     return tuple(
-        _report_of_deleted_node(said) if said.node in board.nodes.gone else said
-        for said in _reports_on(board, parts)
-        if not (said.node in board.nodes.gone and said.is_blank)
+        _report_of_deleted_node(each) if each.node in gone else each
+        for each in flat
+        if not (each.node in gone and each.is_blank)
     )
-
-
-def _reports_on(board: Board, parts: Sequence[str]) -> Iterator[Entry]:
-    """Yield the reports on these parts. Most are about older changes, and are not copied."""
-    wanted = frozenset(parts)
-    for entry in board.entries:
-        for said in (entry, *entry.earlier):
-            if not said.candidate.parts or not wanted.isdisjoint(said.candidate.parts):
-                yield replace(said, earlier=()) if said.earlier else said
 
 
 def _report_of_deleted_node(report: Entry) -> Entry:
@@ -219,13 +211,8 @@ def is_soak_waiting_for_load(report: Entry) -> bool:
 
 def find_next_trial_of_other_node(board: Board, report: Entry) -> Entry | None:
     """Return the next trial or soak of another node, with any change: its drain moves pods."""
-    later = (
-        each
-        for each in board.reports_by_others(report.node)
-        if isinstance(each, Trying | Passed)
-        and each.at > report.at
-        and each.node not in board.nodes.gone
-    )
+    others = (e for e in board.reports_by_others(report.node) if e.node not in board.nodes.gone)
+    later = (e for e in others if isinstance(e, Trying | Passed) and e.at > report.at)
     return min(later, key=lambda each: (each.is_under_way, each.at), default=None)
 
 
@@ -237,10 +224,10 @@ def is_confirmed_success(entry: Entry, rules: BoardSettings, now: Timestamp) -> 
     return isinstance(entry, Proven) and seconds_between(entry.at, now) >= rules.soak
 
 
-def is_entry_about_any_part(entry: Entry, parts: Sequence[str]) -> bool:
+def is_entry_about_any_part(entry: Entry, parts: Iterable[str]) -> bool:
     """Return whether an entry is about one of these parts; one without parts is about any."""
     own = entry.candidate.parts
-    return not own or not {*own}.isdisjoint(parts)
+    return not own or not frozenset(parts).isdisjoint(own)
 
 
 def is_same_node_group(entry: Entry, candidate: BoardUpdate) -> bool:

@@ -1,7 +1,6 @@
 """Lists the firmware and microcode that the board stops, so that kernels can go without them."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import Final
 
 from trialboot.core.rollout.board import ENOUGH, Board
@@ -30,40 +29,28 @@ _OPERATOR: Final = "the operator's word"
 
 def list_firmware_failures(board: Board, node: str, now: Timestamp) -> tuple[FirmwareFailure, ...]:
     """Return the failures and silences of other nodes that had such parts, and recalled parts."""
-    named = {
-        part
-        for report in board.reports
-        if not isinstance(report, Proven)
-        for part in report.candidate.parts
-    }
+    unproven = (each for each in board.reports if not isinstance(each, Proven))
+    named = {part for each in unproven for part in each.candidate.parts}
     recalls = (
         FirmwareFailure(parts=(), recall=words, is_proven=True, release="", node=_OPERATOR)
         for words in select_firmware_parts(board.rules.recall)
     )
     reports = reports_for_change_parts(board, select_firmware_parts(named))
+    others = (each for each in reports if each.node != node and each.candidate.parts)
     troubles = (
         each
-        for each in reports
-        if (
-            not each.shared
-            if isinstance(each, Failed)
-            else is_node_report_overdue(board, each, now)
-        )
+        for each in others
+        if (isinstance(each, Failed) and not each.shared)
+        or is_node_report_overdue(board, each, now)
     )
-    others = (each for each in troubles if each.node != node and each.candidate.parts)
-    return (*(_describe_failure(board, each, reports, now) for each in others), *recalls)
+    return (*(_describe_failure(board, each, reports, now) for each in troubles), *recalls)
 
 
 def _describe_failure(
     board: Board, report: Entry, reports: Sequence[Entry], now: Timestamp
 ) -> FirmwareFailure:
-    failure = FirmwareFailure(
-        parts=list_suspect_firmware(report),
-        is_proven=is_final_failure(report) and is_only_firmware(report.candidate),
-        release=find_kernel_release(report.candidate),
-        contents=report.contents if isinstance(report, Failed) else (),
-    )
-    same = [each for each in reports if {*failure.parts} <= {*each.candidate.parts}]
+    suspects = list_suspect_firmware(report)
+    same = [each for each in reports if {*suspects} <= {*each.candidate.parts}]
     node_groups = {*_find_cleared_node_groups(board, report, same, now)}
     passed = {x for e in board.reports if isinstance(e, Proven) for x in e.candidate.parts}
     works_with = (
@@ -74,8 +61,11 @@ def _describe_failure(
         )
         if like not in node_groups
     )
-    return replace(
-        failure,
+    return FirmwareFailure(
+        parts=suspects,
+        is_proven=is_final_failure(report) and is_only_firmware(report.candidate),
+        release=find_kernel_release(report.candidate),
+        contents=report.contents if isinstance(report, Failed) else (),
         node=report.node,
         works_on=tuple(sorted(node_groups)),
         works_with=tuple(sorted(works_with)),
@@ -88,9 +78,7 @@ def _find_cleared_node_groups(
     """Yield the node groups whose successes with the same firmware outweigh a report."""
     has_files = select_parts(report.candidate.parts, PartKind.FIRMWARE)
     loaded = (each for each in same if each.candidate.loads_firmware or not has_files)
-    successes = [
-        each for each in select_successes_of_healthy_nodes(board, loaded, now) if not each.idle
-    ]
+    successes = [e for e in select_successes_of_healthy_nodes(board, loaded, now) if not e.idle]
     is_rare = count_distinct_nodes(filter(is_final_failure, same)) < board.rules.failures
     for like, candidate in {each.candidate.like: each.candidate for each in successes}.items():
         count = count_distinct_nodes(each for each in successes if each.candidate.like == like)

@@ -60,9 +60,8 @@ def find_inconclusive_failures(
 def will_same_node_retry(inconclusive: Entry, now: Timestamp) -> bool:
     """Return whether the second trial after an inconclusive failure is that of the same node."""
     retries = isinstance(inconclusive, Failed) and inconclusive.retries
-    return inconclusive.is_under_way or (
-        retries and seconds_between(inconclusive.at, now) < RETRY_LASTS
-    )
+    is_awaited = retries and seconds_between(inconclusive.at, now) < RETRY_LASTS
+    return inconclusive.is_under_way or is_awaited
 
 
 def find_reports_that_stop_update(
@@ -91,11 +90,7 @@ def find_reports_that_stop_update(
         if each not in failures and not _is_repeated_after_shared_fault(each)
     }
     single = [*sources.values()]
-    final = [
-        each
-        for each in single
-        if not (evidence.works_somewhere and will_same_node_retry(each, now))
-    ]
+    final = [e for e in single if not (evidence.works_somewhere and will_same_node_retry(e, now))]
     is_batch = evidence.loaded or all(will_same_node_retry(each, now) for each in final)
     passed = [e for e in evidence.against if isinstance(e, Passed) and e.doubted]
     count = 0 if is_batch else len(final)

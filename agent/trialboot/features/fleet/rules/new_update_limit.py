@@ -47,10 +47,8 @@ def limit_nodes_on_new_update(
         if present:
             yield BoardWaitReason.YOUNG.answer(min(present, key=running_since).node)
         else:
-            names = sorted({each.node for each in lost})
-            why = (
-                f"all {len(names)} nodes that got it were deleted within a day, such as {names[0]}"
-            )
+            count, first = count_distinct_nodes(lost), min(each.node for each in lost)
+            why = f"all {count} nodes that got it were deleted within a day, such as {first}"
             yield Permission(answer=BoardAnswer.FAILED, why=why)
 
 
@@ -62,9 +60,8 @@ def is_node_deleted_within_a_day(board: Board, report: Entry) -> bool:
 def has_peer_run_update_for_a_day(board: Board, report: Entry, now: Timestamp) -> bool:
     """Return whether a healthy node of the same group has run a report's update for a day."""
     same = _select_reports_on(board.reports, report.candidate)
-    return _has_lasted(
-        DAY, board, [e for e in same if is_same_node_group(e, report.candidate)], now
-    )
+    peers = [each for each in same if is_same_node_group(each, report.candidate)]
+    return _has_lasted(DAY, board, peers, now)
 
 
 def running_since(report: Trying | Passed) -> Timestamp:
@@ -84,10 +81,8 @@ def has_run_update_for(seconds: float, report: Trying | Passed, now: Timestamp) 
 
 
 def _has_lasted(seconds: float, board: Board, reports: Sequence[Entry], now: Timestamp) -> bool:
-    return any(
-        has_run_update_for(seconds, e, now)
-        for e in select_successes_of_healthy_nodes(board, reports, now)
-    )
+    successes = select_successes_of_healthy_nodes(board, reports, now)
+    return any(has_run_update_for(seconds, each, now) for each in successes)
 
 
 def _select_reports_on(reports: Sequence[Entry], candidate: BoardUpdate) -> list[Trying | Passed]:
