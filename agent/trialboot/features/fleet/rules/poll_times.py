@@ -28,6 +28,7 @@ from trialboot.core.rollout.board_entries import (
     Soaking,
     Trying,
     Upgrading,
+    list_reports,
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.package_results import PackageFacts
@@ -124,17 +125,13 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
 
 def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
     """Return whether a node has not asked about the reboot that it wants, or has just had."""
-    if known.trial.wants_reboot:
+    trial, last = known.trial, known.last
+    if trial.wants_reboot:
         return known.asked is None or known.asked.return_turn is None
-    if (
-        known.trial.pinned
-        and known.trial.judged
-        and known.last
-        and known.last.boot != known.trial.boot
-    ):
+    if trial.pinned and trial.judged and last and last.boot != trial.boot:
         return True  # the board may still say that it is rebooting
-    is_server = known.last is not None and known.last.role == CONTROL_PLANE
-    return known.asked is None and (is_server or known.trial.phase is Phase.RECOVERED)
+    is_server = last is not None and last.role == CONTROL_PLANE
+    return known.asked is None and (is_server or trial.phase is Phase.RECOVERED)
 
 
 def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
@@ -142,9 +139,7 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
     trial, claim, last = known.trial, known.membership.claim, known.last
     spacing = _spacing(known)
     if candidate_if_armed(trial):
-        has_failed = (
-            known.asked is not None and known.asked.permission.answer is BoardAnswer.FAILED
-        )
+        has_failed = known.asked and known.asked.permission.answer is BoardAnswer.FAILED
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot or known.packages.turn:
         yield SOON
@@ -174,16 +169,18 @@ def _poll_intervals_for_reports(
     known: LocalFleetState, last: PollState, now: Timestamp
 ) -> Iterator[float]:
     trial, claim = known.trial, known.membership.claim
-    for report in last.entry.all_reports if last.entry else ():
-        if last.boot != trial.boot and _is_watching(report, last, claim, now):
+    for report in list_reports(last.entry):
+        is_watched = _is_watching(report, last, claim, now)
+        awaits_load = is_watched and isinstance(report, Proven) and report.lacks_usual_work
+        if is_watched and last.boot != trial.boot:
             yield 0.0  # servers must not take the time of a hang for the age of its success
         elif isinstance(report, Rebooting):  # others wait until it is withdrawn
             yield SOON
         elif isinstance(report, Soaking):
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
-        elif _awaits_load(report, last, claim, now) or _may_go_back(report, trial):
+        elif awaits_load or _may_go_back(report, trial):
             yield max(_spacing(known), _idle_poll_interval(report, last, now))
-        elif known.has_failing_application and _is_watching(report, last, claim, now):
+        elif is_watched and known.has_failing_application:
             yield SOON
 
 
@@ -193,13 +190,13 @@ def _spacing(known: LocalFleetState) -> float:
 
 def do_others_wait_for_own_report(last: PollState | None) -> bool:
     """Return whether other nodes may be waiting for this node's next report."""
-    reports = last.entry.all_reports if last and last.entry else ()
-    is_unwell = any(
-        is_report_on_boot_without_trial(e) or (isinstance(e, Failed) and e.unwell) for e in reports
-    )
-    return is_unwell or any(
-        e.is_under_way or isinstance(e, Soaking | Upgrading) or is_soak_waiting_for_load(e)
-        for e in reports
+    return any(
+        report.is_under_way
+        or isinstance(report, Soaking | Upgrading)
+        or is_report_on_boot_without_trial(report)
+        or (isinstance(report, Failed) and report.unwell)
+        or is_soak_waiting_for_load(report)
+        for report in list_reports(last.entry if last else None)
     )
 
 
@@ -209,25 +206,12 @@ def _may_go_back(report: Entry, trial: Trial) -> bool:
     return report.boot_set == good and isinstance(report, Trying | Failed)
 
 
-def _awaits_load(
-    report: Entry, last: PollState, claim: LastTakenTurn | None, now: Timestamp
-) -> bool:
-    return (
-        isinstance(report, Proven)
-        and report.lacks_usual_work
-        and _is_watching(report, last, claim, now)
-    )
-
-
 def _is_watching(
     report: Entry, last: PollState, claim: LastTakenTurn | None, now: Timestamp
 ) -> bool:
-    is_current = claim is not None and claim.candidate == report.candidate
-    return (
-        isinstance(report, Proven)
-        and is_current
-        and can_success_still_fail(report, BoardSettings(soak=last.soak), now)
-    )
+    if not (claim and isinstance(report, Proven)) or claim.candidate != report.candidate:
+        return False
+    return can_success_still_fail(report, BoardSettings(soak=last.soak), now)
 
 
 def _idle_poll_interval(report: Entry, last: PollState, now: Timestamp) -> float:
@@ -273,11 +257,9 @@ def seconds_until_slot_release(
     if has_given and asked_at <= known.membership.looked_at <= now:
         return None
     trial, claim = known.trial, known.membership.claim
-    if reservation_time_if_still_valid(known.reservation, now):
+    if reservation_time_if_still_valid(known.reservation, now) or trial.boot != boot:
         return SOON
-    if trial.boot != boot or why_keep_fleetlock_slot(trial, claim, now=now, uptime=uptime):
-        return SOON
-    return 0.0
+    return SOON if why_keep_fleetlock_slot(trial, claim, now=now, uptime=uptime) else 0.0
 
 
 def why_keep_fleetlock_slot(
@@ -296,14 +278,9 @@ def _reasons_to_keep_slot(
     trial: Trial, claim: LastTakenTurn | None, now: Timestamp, uptime: float
 ) -> Iterator[str]:
     for failed in (*trial.condemned, *open_inconclusive_failures(trial)):
-        if (
-            claim
-            and failed.fingerprint == claim.fingerprint
-            and (
-                first_inconclusive_failure(trial, failed.fingerprint)
-                or failed.control is not KnownGoodComparison.OVER
-            )
-        ):
+        is_explained = failed.control is KnownGoodComparison.OVER
+        is_open = first_inconclusive_failure(trial, failed.fingerprint) or not is_explained
+        if is_open and claim and failed.fingerprint == claim.fingerprint:
             what = "did not pass" if failed.is_shared else "failed"
             yield f"{failed.release} {what} here: {failed.why}"
     is_over = bool(trial.condemned) and trial.condemned[-1].control is KnownGoodComparison.OVER

@@ -182,16 +182,13 @@ def recheck_success(
     if seen is None or not runs:
         return report
     report, since = _with_failing_applications(report, seen), report.since or report.at
-    if seen.trouble:
+    boot = boot_id_on_board(trial)
+    if why := seen.trouble:
         relapsed = not (report.lacks_usual_work or seen.blamed)
-        at, boot = add_seconds(now, -board.rules.soak), boot_id_on_board(trial)
-        return report.as_kind(
-            Stalled, at=at, boot=boot, since=since, why=seen.trouble, relapsed=relapsed
-        )
+        at = add_seconds(now, -board.rules.soak)
+        return report.as_kind(Stalled, at=at, boot=boot, since=since, why=why, relapsed=relapsed)
     if report.idle and not (seen.missing_work or seen.is_vacant or seen.out_of_service):
-        return report.as_kind(
-            Soaking, at=now, since=since, boot=boot_id_on_board(trial), why="", days=0
-        )
+        return report.as_kind(Soaking, at=now, boot=boot, since=since, why="", days=0)
     is_worse = trial.outcome is Outcome.WORSE
     unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
     report = replace(report, unwell=unwell, why=seen.risk)

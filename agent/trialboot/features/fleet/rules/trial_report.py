@@ -104,11 +104,8 @@ def build_trial_result_report(
 def _time_of_earlier_inconclusive_failure(before: Entry | None, trial: Trial) -> Timestamp:
     """Return when a blessed update had failed inconclusively. Only the board remembers that."""
     at = before.doubted if isinstance(before, Trying | Passed) else NEVER
-    if (
-        before
-        and count_inconclusive_failures(before)
-        and not (isinstance(before, Failed) and before.shared)
-    ):
+    is_shared = isinstance(before, Failed) and before.shared
+    if before and count_inconclusive_failures(before) and not is_shared:
         at = at or before.at
     return at if at > trial.forgiven_at else NEVER
 
@@ -122,18 +119,15 @@ def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry |
     doubts = 0
     if first_inconclusive_failure(trial, failed.fingerprint):
         doubts = 1 if failed.in_doubt else 2
-    if (failed.recalled and not failed.in_soak) or (
-        failed.control is KnownGoodComparison.OVER and not doubts
-    ):
+    is_explained = failed.control is KnownGoodComparison.OVER and not doubts
+    if is_explained or (failed.recalled and not failed.in_soak):
         return None
     digits = short_fingerprint(failed.fingerprint)
     about = entry.as_kind(Rejected, at=failed.at, why=failed.why, boot_set=digits)
-    if (
-        failed.control in {KnownGoodComparison.DOUBTED, KnownGoodComparison.ELSEWHERE}
-        and not doubts
-    ):
+    is_undecided = failed.control in {KnownGoodComparison.DOUBTED, KnownGoodComparison.ELSEWHERE}
+    if is_undecided and not doubts:
         return about.as_kind(Undecided) if failed.is_shared else about.as_kind(Trying)
-    is_last = failed in trial.condemned[-1:]
+    goes_back = trial.phase is Phase.CONDEMNED or is_rolling_back_after_soak(trial, failed)
     report = about.as_kind(
         Failed,
         shared=failed.is_shared,
@@ -142,8 +136,7 @@ def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry |
         blamed=list_blamed_applications(entry),
         local=bool(doubts) and any(map(is_finding_specific_to_node_pool, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
-        unwell=is_last
-        and (trial.phase is Phase.CONDEMNED or is_rolling_back_after_soak(trial, failed)),
+        unwell=goes_back and failed in trial.condemned[-1:],
     )
     return limit_report_to_suspects(report, failed, trial, is_new=isinstance(entry, Trying))
 
@@ -188,11 +181,8 @@ def _may_be_failure_of(claim: LastTakenTurn, failed: Failure, trial: Trial) -> b
     """Return whether a failure has the permitted kernel and, if that is known, firmware."""
     if release := find_kernel_release(claim.candidate):
         return failed.release == release
-    named = {
-        x
-        for x in select_firmware_parts(claim.candidate.parts)
-        if not stands_for_many_firmware_files(x)
-    }
+    firmware = select_firmware_parts(claim.candidate.parts)
+    named = {part for part in firmware if not stands_for_many_firmware_files(part)}
     if failed.blame and named and named.isdisjoint(failed.blame.parts):
         return False
     return trial.known_good is None or failed.release == trial.known_good.release
@@ -206,10 +196,8 @@ def _is_permitted_trial_in_progress(trial: Trial, claim: LastTakenTurn, now: Tim
     if is_permission_for_withdrawn_failure(trial, claim.at):
         return False
     inconclusive = first_inconclusive_failure(trial, claim.fingerprint)
-    if (
-        inconclusive and trial.running and claim.at <= inconclusive.at
-    ):  # that of the first trial is spent too
-        return False
+    if inconclusive and trial.running and claim.at <= inconclusive.at:
+        return False  # the permission of the first trial is spent too
     return trial.running is None or seconds_between(claim.at, now) < LEAVE_LASTS
 
 
@@ -227,9 +215,8 @@ def _build_soak_report(
     runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
     verdict = trial.judged if runs else None
     success = replace(before, doubted=sound.doubted) if isinstance(before, Passed) else None
-    broke = (
-        before if before and not success and (isinstance(before, Failed) or before.why) else None
-    )
+    has_trouble = before and not success and (isinstance(before, Failed) or before.why)
+    broke = before if has_trouble else None
     if broke and verdict and verdict.outcome is Outcome.SOUND:
         broke = None
     elif claim.at < trial.forgiven_at and (
@@ -237,11 +224,8 @@ def _build_soak_report(
     ):
         return None  # «retry» has withdrawn the trouble, although it lasts
     is_fresh = seconds_between(before.at if before else claim.at, now) < rules.soak
-    is_idle = (
-        isinstance(success, Proven)
-        and success.lacks_usual_work
-        and can_success_still_fail(success, rules, now)
-    )
+    is_watched = success and can_success_still_fail(success, rules, now)
+    is_idle = is_watched and isinstance(success, Proven) and success.lacks_usual_work
     is_open = is_idle or isinstance(success, Soaking)
     if verdict and verdict.outcome is Outcome.WORSE and (broke or is_fresh or is_open):
         return _build_worse_report(broke, verdict, sound)
@@ -257,9 +241,8 @@ def _build_worse_report(before: Entry | None, verdict: Verdict, sound: Soaking) 
     why = summarize_verdict_reasons(verdict)
     if verdict.elsewhere:
         return before or sound.as_kind(Trying, why=why)
-    if before and (
-        _is_final(before) or (count_inconclusive_failures(before) and verdict.in_doubt)
-    ):
+    is_doubted_again = before and count_inconclusive_failures(before) and verdict.in_doubt
+    if before and (_is_final(before) or is_doubted_again):
         return before
     doubts = 1 + bool(sound.doubted) if verdict.in_doubt else 0
     return sound.as_kind(Failed, why=why, doubts=doubts, unwell=True)
