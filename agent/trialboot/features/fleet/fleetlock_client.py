@@ -6,6 +6,7 @@ granted the slot, so a node that asked always releases it.
 
 import http.client
 import ssl
+from contextlib import closing
 from typing import Final
 
 from trialboot.core.address_settings import FleetLockServer, parse_lock_server
@@ -65,13 +66,10 @@ def release_slot(url: str, group: str, node: str) -> None:
 def _send_post_request(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
     """Return the status and the beginning of the answer."""
     server = parse_lock_server(url)
-    connection = _create_connection(server)
-    try:
+    with closing(_create_connection(server)) as connection:
         connection.request("POST", server.path + path, build_request_body(group, node), HEADERS)
         response = connection.getresponse()
         return response.status, response.read(_MAX_BYTES)
-    finally:
-        connection.close()
 
 
 def _create_connection(server: FleetLockServer) -> http.client.HTTPConnection:

@@ -56,19 +56,20 @@ def entry_key(node: str) -> str:
 
 def parse_board(data: Mapping[str, str], version: str) -> Board:
     """Parse the data of the ConfigMap whose `resourceVersion` is given."""
-    said = {key: _parse_entry(key, data[key]) for key in sorted(data) if _entry_author(key)}
-    rules, mistakes = parse_rollout_rules(
-        {key: data[key] for key in sorted(data) if key not in said}
+    authors = {key: author for key in sorted(data) if (author := _entry_author(key))}
+    said = {key: _parse_entry(author, data[key]) for key, author in authors.items()}
+    settings = {key: data[key] for key in sorted(data) if key not in authors}
+    rules, mistakes = parse_rollout_rules(settings)
+    # The author of an unreadable entry may be trying anything.
+    entries = (
+        Trying(node=authors[key], at=NEVER, candidate=ANY) if isinstance(entry, Unknown) else entry
+        for key, entry in said.items()
     )
-    found = {**mistakes, **said}
     return Board(
         rules=rules,
-        entries=tuple(
-            _placeholder_for_unreadable_entry(key) if isinstance(entry, Unknown) else entry
-            for key, entry in said.items()
-        ),
+        entries=tuple(entries),
         version=version,
-        unread=tuple(_describe_parse_errors(found)),
+        unread=tuple(_describe_parse_errors({**mistakes, **said})),
         size=sum(len(value.encode("utf-8", "replace")) for value in data.values()),
     )
 
@@ -90,26 +91,21 @@ def _describe_parse_errors(found: Mapping[str, object]) -> Iterator[str]:
 # --- entries ------------------------------------------------------------------------------------
 
 
-def _placeholder_for_unreadable_entry(key: str) -> Entry:
-    """Return the placeholder for an unreadable entry: its author may be trying anything."""
-    return Trying(node=_entry_author(key), at=NEVER, candidate=ANY)
-
-
-def _parse_entry(key: str, text: str) -> Entry | Unknown:
+def _parse_entry(node: str, text: str) -> Entry | Unknown:
     found = _parse_json_object(text)
     if isinstance(found, Unknown):
         return found
-    entry, rows = _parse_report(key, found), found.get("earlier", [])
+    entry, rows = _parse_report(node, found), found.get("earlier", [])
     if isinstance(entry, Unknown):
         return entry
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
         return Unknown("`earlier` is not a list of JSON objects")
-    earlier = tuple(_parse_report(key, row) for row in rows)
+    earlier = tuple(_parse_report(node, row) for row in rows)
     unread = next((each for each in earlier if isinstance(each, Unknown)), None)
     return unread or replace(entry, earlier=tuple(e for e in earlier if isinstance(e, Entry)))
 
 
-def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
+def _parse_report(node: str, found: Mapping[str, Any]) -> Entry | Unknown:
     """Parse the JSON object of one report on a candidate."""
     try:
         said = BoardReportKind(found.get("is"))
@@ -122,20 +118,19 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         return parts
     if isinstance(unless, Unknown):
         return unless
-    if said in {BoardReportKind.SOUND, BoardReportKind.NEXT} and not (time and parts):
+    is_whole = bool(time and parts)
+    if said in {BoardReportKind.SOUND, BoardReportKind.NEXT} and not is_whole:
         return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
     hardware = _string_or_empty(found, "hardware")
     like += f".{hardware}" if like and hardware else ""
-    loads = found.get("loads_firmware") is True
+    loads = _parse_flag(found, "loads_firmware")
     candidate = BoardUpdate(parts=parts, like=replace_unprintable(like), loads_firmware=loads)
-    soaking = (
-        found.get("soaking") is True and said is BoardReportKind.TRYING and bool(time and parts)
-    )
+    soaking = _parse_flag(found, "soaking") and said is BoardReportKind.TRYING and is_whole
     values = {name: parse(found, key) for name, key, parse in _PLAIN_FIELDS}
     values["unless"], values["soaking"] = unless, soaking
     values["shared"] &= said in {BoardReportKind.TRYING, BoardReportKind.WORSE}
     stored = StoredEntry(
-        node=_entry_author(key),
+        node=node,
         said=BoardReportKind.SOUND if soaking else said,
         at=time,
         candidate=candidate,
@@ -222,9 +217,7 @@ def _entry_to_dict(report: Entry) -> dict[str, Any]:
         "at": entry.at,
         "like": like,
         "hardware": hardware,
-        "parts": list(
-            _truncate_parts_to_size_limit(map(replace_unprintable, entry.candidate.parts))
-        ),
+        "parts": list(_truncate_parts_to_size_limit(entry.candidate.parts)),
         "loads_firmware": entry.candidate.loads_firmware,
         "why": _truncate_reason(entry.why),
         **{key: getattr(entry, name) for name, key, _ in _PLAIN_FIELDS},
@@ -235,7 +228,7 @@ def _entry_to_dict(report: Entry) -> dict[str, Any]:
 
 def _truncate_parts_to_size_limit(parts: Iterable[str]) -> Iterator[str]:
     room = MAX_PARTS_BYTES
-    for part in parts:
+    for part in map(replace_unprintable, parts):
         room -= json_size(part)
         if room < 0:
             return

@@ -133,7 +133,7 @@ def _split_words(text: str) -> list[str]:
 
 def _find_invalid_node_name(patterns: list[str]) -> Unknown | None:
     odd = next((each for each in patterns if not _NODE_PATTERN.fullmatch(each)), None)
-    return Unknown(f"{_truncate_and_quote(odd)} cannot be the name of a Node") if odd else None
+    return _describe_mistake(odd, "cannot be the name of a Node") if odd else None
 
 
 def _find_intended_setting(key: str) -> str:
@@ -181,7 +181,7 @@ def _parse_gate_setting(text: str) -> Gate | Unknown:
     try:
         return Gate(text.strip())
     except ValueError:
-        return Unknown(f"{_truncate_and_quote(text)} is none of {', '.join(Gate)}, so nobody goes")
+        return _describe_mistake(text, f"is none of {', '.join(Gate)}, so nobody goes")
 
 
 def _parse_duration_setting(text: str) -> float | Unknown:
@@ -190,15 +190,13 @@ def _parse_duration_setting(text: str) -> float | Unknown:
         count, duration = int(found[1]), f"1{found[2]}"
     seconds = 0.0 if duration == "0" else parse_duration(duration)
     if seconds is None:
-        return Unknown(
-            f"{_truncate_and_quote(text)} is not a duration such as 1h30m, so one day is used"
-        )
+        return _describe_mistake(text, "is not a duration such as 1h30m, so one day is used")
     return count * seconds
 
 
 def _parse_failure_limit(text: str) -> int | Unknown:
     if not _FAILURES.fullmatch(text.strip()):
-        return Unknown(f"{_truncate_and_quote(text)} is not a positive number, so 1 is used")
+        return _describe_mistake(text, "is not a positive number, so 1 is used")
     return int(text)
 
 
@@ -206,7 +204,7 @@ def _parse_budget(text: str) -> Budget | Unknown:
     if found := _BUDGET.fullmatch(text.strip()):
         amount = int(found[1] or found[2])
         return Budget(amount, is_percent=bool(amount and found[2]))
-    return Unknown(f"{_truncate_and_quote(text)} is not a budget such as 3 or 10%, so 1 is used")
+    return _describe_mistake(text, "is not a budget such as 3 or 10%, so 1 is used")
 
 
 def _parse_recall_item(text: str) -> str | Unknown:
@@ -215,11 +213,9 @@ def _parse_recall_item(text: str) -> str | Unknown:
     if _RELEASE.fullmatch(part):
         return str(Part(PartKind.KERNEL, part))
     if part and not _PART.fullmatch(part):
-        return Unknown(
-            f"{_truncate_and_quote(part)} is not an update such as «kernel 6.12.9», so nobody goes"
-        )
+        return _describe_mistake(part, "is not an update such as «kernel 6.12.9», so nobody goes")
     return part
 
 
-def _truncate_and_quote(text: str) -> str:
-    return f"«{text[:_LONGEST_QUOTE]}»"
+def _describe_mistake(text: str, why: str) -> Unknown:
+    return Unknown(f"«{text[:_LONGEST_QUOTE]}» {why}")

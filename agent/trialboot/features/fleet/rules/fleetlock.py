@@ -6,9 +6,10 @@ A node asks for a slot before it reboots, and releases it when it is healthy aga
 import hmac
 import json
 import re
-from typing import Any, Final
+from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.json_tables import dict_or_empty
 from trialboot.core.rollout.board import Permission
 from trialboot.core.status_enums import BoardAnswer
 
@@ -50,12 +51,10 @@ def parse_permission(status: int, raw: bytes) -> Permission:
     if status == _OK:
         return Permission(answer=BoardAnswer.GO, why="the FleetLock server gave this node a slot")
     if words := _parse_refusal(raw):
-        return Permission(
-            answer=BoardAnswer.WAIT, why=f"the FleetLock server gives no slot: {words}"
-        )
-    return Permission(
-        answer=BoardAnswer.AWAY, why=f"no FleetLock server: {_describe_unexpected_status(status)}"
-    )
+        why = f"the FleetLock server gives no slot: {words}"
+        return Permission(answer=BoardAnswer.WAIT, why=why)
+    why = f"no FleetLock server: {_describe_unexpected_status(status)}"
+    return Permission(answer=BoardAnswer.AWAY, why=why)
 
 
 def why_slot_not_released(status: int, raw: bytes) -> str:
@@ -72,10 +71,8 @@ def _describe_unexpected_status(status: int) -> str:
 def _parse_refusal(raw: bytes) -> str:
     """Return the server's message as one line; empty if this is not a FleetLock answer."""
     try:
-        answer: Any = json.loads(raw)
+        answer = dict_or_empty(json.loads(raw))
     except (ValueError, RecursionError):
-        return ""
-    if not isinstance(answer, dict):
         return ""
     found = next((answer[key] for key in ("value", "kind") if answer.get(key)), "")
     if not isinstance(found, str):

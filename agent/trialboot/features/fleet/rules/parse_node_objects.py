@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.json_tables import dict_or_empty
 from trialboot.core.trial.desired_node_state import CONDITION, CONTROL_PLANE_ROLES
 from trialboot.features.fleet.rules.node_summary import RETRY, SUMMARY, NodeSummary, parse_summary
 
@@ -29,19 +30,17 @@ class ParsedNodeObject:
 
 def parse_node(found: Mapping[str, Any]) -> ParsedNodeObject:
     """Parse one Node object."""
-    metadata, status = _mapping_or_empty(found, "metadata"), _mapping_or_empty(found, "status")
-    annotations = _mapping_or_empty(metadata, "annotations")
+    metadata, status = dict_or_empty(found.get("metadata")), dict_or_empty(found.get("status"))
+    annotations = dict_or_empty(metadata.get("annotations"))
     conditions = {each.get("type"): each for each in status.get("conditions") or ()}
-    ours, summary = (
-        _mapping_or_empty(conditions, CONDITION),
-        parse_summary(annotations.get(SUMMARY, "")),
-    )
+    ours = dict_or_empty(conditions.get(CONDITION))
+    summary = parse_summary(annotations.get(SUMMARY, ""))
     return ParsedNodeObject(
         name=metadata.get("name", ""),
-        kernel=_mapping_or_empty(status, "nodeInfo").get("kernelVersion", ""),
-        is_ready=_mapping_or_empty(conditions, "Ready").get("status") == "True",
-        is_cordoned=bool(_mapping_or_empty(found, "spec").get("unschedulable")),
-        is_control_plane=not CONTROL_PLANE_ROLES.isdisjoint(_mapping_or_empty(metadata, "labels")),
+        kernel=dict_or_empty(status.get("nodeInfo")).get("kernelVersion", ""),
+        is_ready=dict_or_empty(conditions.get("Ready")).get("status") == "True",
+        is_cordoned=bool(dict_or_empty(found.get("spec")).get("unschedulable")),
+        is_control_plane=not CONTROL_PLANE_ROLES.isdisjoint(dict_or_empty(metadata.get("labels"))),
         reason=ours.get("reason", ""),
         message=ours.get("message", ""),
         summary=summary,
@@ -64,7 +63,3 @@ def parse_node_table(
         node: "Ready" in words and not (in_service and "SchedulingDisabled" in words)
         for node, words in found.items()
     }
-
-
-def _mapping_or_empty(found: Mapping[str, Any], key: str) -> Mapping[str, Any]:
-    return found.get(key) or {}
