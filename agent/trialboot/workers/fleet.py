@@ -29,7 +29,6 @@ from trialboot.features.fleet.board_client import (
     supports_admission_policies,
     update_entry_with_retries,
 )
-from trialboot.features.fleet.failed_soak_event import create_event_for_failing_soak
 from trialboot.features.fleet.large_cluster_polls import (
     prune_board,
     read_board_unless_unchanged,
@@ -61,7 +60,7 @@ from trialboot.features.fleet.rules.turn_reservation import (
     update_reservation,
     why_stop_requesting_reboots,
 )
-from trialboot.features.fleet.soak import judge_packages, judge_soak
+from trialboot.features.fleet.soak import create_event_for_failing_soak, judge_packages, judge_soak
 from trialboot.features.fleet.stored_board_answers import (
     LOOKED,
     RESERVATION,

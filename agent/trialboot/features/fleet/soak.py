@@ -1,15 +1,20 @@
-"""Judges the API server's view of a soaking node against its baseline and its past."""
+"""Judges the API server's view of a soaking node, and announces a failure with an Event."""
 
 from dataclasses import replace
 from typing import Final
 
+from trialboot.cluster.api import ApiClient
+from trialboot.cluster.update_node_object import create_event
 from trialboot.core.baseline.baseline import Baseline, BaselineAmendments, apply_amendments
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.daemon_paths import STATE
-from trialboot.core.errors import ConfigError
+from trialboot.core.errors import ClusterError, ConfigError
+from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.package_results import PackageWatch
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.desired_node_state import NodeEvent
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import (
     SoakBaseline,
@@ -17,6 +22,7 @@ from trialboot.features.fleet.rules.soak_checks import (
     check_workloads_during_soak,
 )
 from trialboot.host.host import Host
+from trialboot.host.output import print_error
 from trialboot.host.records import Record
 from trialboot.records.workload_records import load_known_workloads
 from trialboot.verification.baseline_amendments import read_baseline_amendments
@@ -75,6 +81,25 @@ def judge_packages(
     )
 
 
+def create_event_for_failing_soak(
+    api: ApiClient, this: OwnNodeFacts, asked: LastBoardAnswer
+) -> None:
+    """Create the Event, unless it is there. An error is only logged: the next poll tries again."""
+    if not asked.soak_trouble:
+        return
+    notice = NodeEvent(
+        key=f"SoakFailing-{this.trial.boot}",
+        kind="Warning",
+        reason="SoakFailing",
+        message=f"this node is unhealthy since its update: {asked.soak_trouble}",
+        at=api.server_time(),
+    )
+    try:
+        create_event(api, this.node, notice)
+    except ClusterError as error:
+        print_error(f"an Event has to wait: {error}")
+
+
 def _read_ignored(host: Host) -> tuple[str, ...]:
     try:
         return read_baseline_amendments(host).ignore
@@ -92,9 +117,8 @@ def _load_or_create_baseline(
     baseline = load_newest_baseline(host)
     if not isinstance(baseline, Baseline):
         return SoakBaseline(fingerprint=fingerprint)
-    baseline = apply_amendments(
-        baseline, BaselineAmendments(ignore=ignored)
-    )  # an acceptance may end
+    # Only what is ignored is left out, because an acceptance may end.
+    baseline = apply_amendments(baseline, BaselineAmendments(ignore=ignored))
     soak_baseline = SoakBaseline(
         fingerprint=fingerprint, workloads=baseline.workloads, resources=baseline.resources
     )

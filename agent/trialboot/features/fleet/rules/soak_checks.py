@@ -98,10 +98,8 @@ def check_workloads_during_soak(
     resources = [one for one in baseline.resources if not item_matches_any_pattern(one, ignored)]
     # The baseline of a trial lacks the workloads that it has left to the soak.
     ready = usual.workloads if usual else ()
-    expected = (
-        *baseline.workloads,
-        *(BaselineWorkload(name=e.name, revision=e.revision) for e in ready),
-    )
+    expected = [*baseline.workloads]
+    expected += (BaselineWorkload(name=one.name, revision=one.revision) for one in ready)
     workloads = [one for one in expected if not item_matches_any_pattern(one, ignored)]
     troubles = (
         *(words for _, words in find_resource_shortfalls(resources, view)),
@@ -136,9 +134,8 @@ def _describe_lost_workloads(
     for expected in items:
         pods = [pod for pod in view.pods if pod.workload == expected.name]
         if not any(pod.is_ready for pod in pods) and not why_workload_excused(expected, pods):
-            yield (
-                f"{expected.name} is not ready, it was before{describe_container_failure(pods[0])}"
-            )
+            failure = describe_container_failure(pods[0])
+            yield f"{expected.name} is not ready, it was before{failure}"
 
 
 def _is_agent_excused(
@@ -154,9 +151,8 @@ def _is_agent_excused(
     the soak, or if the DaemonSets of its namespace have left the node too.
     """
     own = f"daemonset {agent.name.partition('/')[0]}/"
-    has_controller_left = any(one.name.startswith(own) for one in workloads) and not any(
-        pod.workload.startswith(own) for pod in view.pods
-    )
+    had_controller = any(one.name.startswith(own) for one in workloads)
+    has_controller_left = had_controller and not any(p.workload.startswith(own) for p in view.pods)
     lacks_image = any(
         why_workload_excused(BaselineWorkload(name=pod.name, revision=pod.revision), [pod])
         for pod in view.agents
@@ -188,14 +184,12 @@ def _list_failures(
     for one, pods in present.items():
         if one.works or (one.is_task and has_worked):
             continue
-        lack = why_workload_excused(
-            BaselineWorkload(name=one.name, revision=pods[0].revision), pods
-        )
+        expected = BaselineWorkload(name=one.name, revision=pods[0].revision)
         yield FailingApplication(
             name=one.name,
             digest=one.digest,
             worked_before=before.get(one.digest, False),
-            has_other_cause=bool(lack) or one.digest in passed,
+            has_other_cause=bool(why_workload_excused(expected, pods)) or one.digest in passed,
             awaits_volume=one.has_volumes and all(map(_has_only_uncreated_containers, pods)),
         )
 
