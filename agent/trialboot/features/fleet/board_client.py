@@ -155,9 +155,8 @@ def _patch_board_if_unchanged(
         return _raise_if_board_deleted(_parse_board_response("write", answer))
     new = parse_board({key: text for key, text in data.items() if text}, version)
     kept = [each for each in board.entries if entry_key(each.node) not in data]
-    freed = sum(
-        len(serialize_entry(e).encode()) for e in board.entries if entry_key(e.node) in data
-    )
+    replaced = (each for each in board.entries if entry_key(each.node) in data)
+    freed = sum(len(serialize_entry(each).encode()) for each in replaced)
     entries = tuple(sorted((*kept, *new.entries), key=lambda each: each.node))
     return replace(board, entries=entries, version=version, size=board.size - freed + new.size)
 
@@ -180,10 +179,8 @@ def _is_board_not_found(answer: ApiResponse) -> bool:
     Another server at its address may also answer 404, and that must not give every node
     permission.
     """
-    is_not_found = (
-        answer.status == http.client.NOT_FOUND and answer.body.get("reason") == "NotFound"
-    )
-    return is_not_found and dict_or_empty(answer.body.get("details")).get("name") == NAME
+    reason, name = answer.body.get("reason"), dict_or_empty(answer.body.get("details")).get("name")
+    return answer.status == http.client.NOT_FOUND and reason == "NotFound" and name == NAME
 
 
 def _parse_board_response(verb: str, answer: ApiResponse) -> Board | None:

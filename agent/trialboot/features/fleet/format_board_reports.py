@@ -1,7 +1,6 @@
 """Formats the board's reports on a change, for `trialboot fleet` and `kubectl trialboot`."""
 
 from collections.abc import Iterable, Mapping
-from types import MappingProxyType
 from typing import Final
 
 from trialboot.core.status_enums import BoardReportKind
@@ -19,24 +18,20 @@ from trialboot.report.screen_layout import (
 from trialboot.report.state_json_types import BoardEntryJson, FleetJson
 
 MAX_REPORTS: Final = 10
-_WORDS: Final[Mapping[str, ColoredText]] = MappingProxyType(
-    {
-        BoardReportKind.WORSE: error_text("failed"),
-        BoardReportKind.REFUSED: error_text("refused"),
-        BoardReportKind.TRYING: warning_text("trying"),
-        BoardReportKind.NEXT: warning_text("next"),
-        BoardReportKind.SOUND: success_text("passed"),
-    }
-)
-_SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(
-    {
-        "in_doubt": warning_text("inconclusive"),
-        "shared": warning_text("undecided"),
-        "silent": error_text("not reporting"),
-        "soaking": warning_text("soaking"),
-        "idle": warning_text("no load"),
-    }
-)
+_WORDS: Final[Mapping[str, ColoredText]] = {
+    BoardReportKind.WORSE: error_text("failed"),
+    BoardReportKind.REFUSED: error_text("refused"),
+    BoardReportKind.TRYING: warning_text("trying"),
+    BoardReportKind.NEXT: warning_text("next"),
+    BoardReportKind.SOUND: success_text("passed"),
+}
+_SPECIAL: Final[Mapping[str, ColoredText]] = {
+    "in_doubt": warning_text("inconclusive"),
+    "shared": warning_text("undecided"),
+    "silent": error_text("not reporting"),
+    "soaking": warning_text("soaking"),
+    "idle": warning_text("no load"),
+}
 """The words for the flags of a report. Older state files lack these keys."""
 _WITH_DIGEST: Final = (PartKind.KERNEL, PartKind.FIRMWARE, PartKind.INITRD, PartKind.MODULES)
 """Parts whose text after the name only distinguishes builds."""
@@ -76,12 +71,8 @@ def render_board_error_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
 
 def _render_report_row(entry: BoardEntryJson, fleet: FleetJson) -> tuple[Cell, ...]:
     word = next((word for key, word in _SPECIAL.items() if entry.get(key)), _WORDS[entry["says"]])
-    return (
-        entry["node"],
-        word,
-        format_short_time(entry["at"]),
-        _format_report_remarks(entry, fleet),
-    )
+    remarks = _format_report_remarks(entry, fleet)
+    return entry["node"], word, format_short_time(entry["at"]), remarks
 
 
 def _format_report_remarks(entry: BoardEntryJson, fleet: FleetJson) -> str:

@@ -1,8 +1,5 @@
 """Decides which patch publishes a node's summary on its Node, or removes it."""
 
-from collections.abc import Mapping
-from typing import Any
-
 from trialboot.cluster.api import Body
 from trialboot.core.json_tables import dict_or_empty
 from trialboot.features.fleet.rules.node_summary import (
@@ -22,14 +19,12 @@ def decide_labels_patch(node: Body, summary: NodeSummary | None) -> Body | None:
     annotations = {SUMMARY: format_summary_annotation(summary) if summary else ""}
     if not is_retry_requested(node, summary):
         annotations[RETRY] = ""
-    changes = {
-        kind: _build_merge_patch_entries(dict_or_empty(node["metadata"].get(kind)), wanted)
-        for kind, wanted in (
-            ("labels", build_node_labels(summary)),
-            ("annotations", annotations),
-        )
-    }
-    metadata = {kind: changed for kind, changed in changes.items() if changed}
+    metadata = {}
+    for kind, wanted in {"labels": build_node_labels(summary), "annotations": annotations}.items():
+        found = dict_or_empty(node["metadata"].get(kind))
+        values = {key: text or None for key, text in wanted.items()}
+        if changed := {key: value for key, value in values.items() if found.get(key) != value}:
+            metadata[kind] = changed
     return {"metadata": metadata} if metadata else None
 
 
@@ -37,9 +32,3 @@ def is_retry_requested(node: Body, summary: NodeSummary | None) -> bool:
     """Return whether an operator has requested a retry of the failures in this summary."""
     request = dict_or_empty(node["metadata"].get("annotations")).get(RETRY)
     return summary is not None and request == summary.token
-
-
-def _build_merge_patch_entries(
-    found: Mapping[str, Any], wanted: Mapping[str, str]
-) -> dict[str, str | None]:
-    return {key: text or None for key, text in wanted.items() if found.get(key) != (text or None)}

@@ -27,10 +27,7 @@ def render_fleet_screen(state: StateJson, age: str, lock: str = "") -> list[Bloc
     rows = (
         ("update" if is_armed else "tried last", change),
         ("next boot", _describe_next_boot(state) if is_armed else ""),
-        (
-            "budget",
-            "none: nothing limits how many nodes are at risk" * fleet["lacks_budget"],
-        ),
+        ("budget", "none: nothing limits how many nodes are at risk" * fleet["lacks_budget"]),
         ("FleetLock", lock),
         ("asked", f"{age} ago"),
     )
@@ -49,9 +46,8 @@ def render_fleet_screen(state: StateJson, age: str, lock: str = "") -> list[Bloc
 
 def _render_no_board_headline(state: StateJson, lock: str) -> Headline:
     if lock:
-        return Headline(
-            TextColor.STRONG, "FLEETLOCK", f"each reboot that tries an update asks {lock}"
-        )
+        text = f"each reboot that tries an update asks {lock}"
+        return Headline(TextColor.STRONG, "FLEETLOCK", text)
     if state["mode"] == "observe":
         return Headline(TextColor.STRONG, "NO BOARD", "this node tries no update in observe mode")
     return Headline(TextColor.STRONG, "NO BOARD", "this node tries its updates without the others")

@@ -6,9 +6,7 @@ from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.remembered_pods import KnownWorkloads
-from trialboot.core.rollout.armed_update import (
-    wanted_update_as_named_on_board,
-)
+from trialboot.core.rollout.armed_update import wanted_update_as_named_on_board
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
@@ -55,9 +53,7 @@ def read_local_fleet_state(
 def read_reservation(host: Host, trial: Trial) -> TurnReservation | None:
     """Return the reservation for the armed candidate; None if there is none."""
     stored = RESERVATION.load(host)
-    return reservation_for_this_boot(
-        stored if isinstance(stored, TurnReservation) else None, trial
-    )
+    return None if isinstance(stored, Unknown) else reservation_for_this_boot(stored, trial)
 
 
 def read_if_node_is_control_plane(host: Host) -> bool | None:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from trialboot.core.errors import ClusterError
+from trialboot.core.json_tables import dicts_or_empty
 from trialboot.core.rollout.board import Board
 from trialboot.features.fleet.rules.board_format import NAME, NAMESPACE, parse_board
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node
@@ -39,19 +40,17 @@ def read_events(kubectl: Kubectl, node: str) -> list[dict[str, Any]]:
     """Return trialboot's Events for a node; none if the user may not list them."""
     selector = f"--field-selector=involvedObject.name={node},source=trialboot"
     try:
-        return [
-            *(kubectl.run("get", "events", "--namespace=default", selector).get("items") or ())
-        ]
+        found = kubectl.run("get", "events", "--namespace=default", selector)
     except ClusterError:
         return []
+    return dicts_or_empty(found.get("items"))
 
 
 def patch_board(kubectl: Kubectl, data: Mapping[str, str | None], version: str = "") -> Board:
     """Set or delete keys of the board; with `version`, only if it is still as it was read."""
     metadata = {"metadata": {"resourceVersion": version}} if version else {}
-    return _parse_stored_board(
-        _apply_merge_patch(kubectl, _BOARD, {**metadata, "data": dict(data)})
-    ).board
+    found = _apply_merge_patch(kubectl, _BOARD, {**metadata, "data": dict(data)})
+    return _parse_stored_board(found).board
 
 
 def annotate_node(kubectl: Kubectl, node: str, key: str, value: str) -> None:

@@ -85,13 +85,11 @@ def _build_parser() -> argparse.ArgumentParser:
 
 def _run_command(kubectl: Kubectl, given: dict[str, Any]) -> list[Block]:
     confirm = partial(_require_confirmation, yes=given.get("yes", False))
-    change = " ".join(given.get("change", ()))
+    change, all_nodes = " ".join(given.get("change", ())), given.get("all", False)
     if given.get("cancel"):
         return commands.cancel_recall(kubectl, change)
     run: dict[str, Callable[[], list[Block]]] = {
-        "status": lambda: commands.render_rollout_status(
-            kubectl, all_nodes=given.get("all", False)
-        ),
+        "status": lambda: commands.render_rollout_status(kubectl, all_nodes=all_nodes),
         "why": lambda: commands.explain_node(kubectl, given["node"]),
         "pause": lambda: commands.pause_rollout(kubectl),
         "resume": lambda: commands.resume_rollout(kubectl),
@@ -119,7 +117,5 @@ def _print_screen(stream: TextIO, screen: Sequence[Block], options: Sequence[str
         else block
         for block in screen
     )
-    write_and_flush(
-        stream,
-        "".join(f"{line}\n" for line in render_blocks(blocks, detect_terminal_style(stream))),
-    )
+    lines = render_blocks(blocks, detect_terminal_style(stream))
+    write_and_flush(stream, "".join(f"{line}\n" for line in lines))

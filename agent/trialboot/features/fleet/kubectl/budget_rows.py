@@ -41,16 +41,12 @@ def render_budget_rows(
         yield "at risk", describe_nodes_at_risk(users, _MAX_NAMES)
     if names := [each.node.name for each in find_next_nodes(found)]:
         more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
-        yield (
-            "next",
-            f"whichever is rebooted first in a free turn: {', '.join(names[:_MAX_NAMES])}{more}",
-        )
+        first = ", ".join(names[:_MAX_NAMES])
+        yield "next", f"whichever is rebooted first in a free turn: {first}{more}"
     if late := count_nodes_long_without_turn(found, board, now):
         remedy = "reboot more often, or in a longer window with kured, or raise «budget»"
-        yield (
-            warning_text("too slow"),
-            f"{late} nodes have had no turn in {KEEP_UP_DAYS} days: {remedy}",
-        )
+        text = f"{late} nodes have had no turn in {KEEP_UP_DAYS} days: {remedy}"
+        yield warning_text("too slow"), text
 
 
 def warn_of_missing_budget(board: Board | None) -> Iterator[Block]:
@@ -62,8 +58,5 @@ def warn_of_missing_budget(board: Board | None) -> Iterator[Block]:
 def recommend_settings(board: Board) -> Block:
     """Return the command that gives an older board the settings of a new one; or nothing."""
     missing = find_missing_settings(board.rules)
-    return (
-        SuggestedCommand(format_patch_command(missing), "Once all nodes run 0.6.0 or newer:")
-        if missing
-        else ""
-    )
+    label = "Once all nodes run 0.6.0 or newer:"
+    return SuggestedCommand(format_patch_command(missing), label) if missing else ""

@@ -97,7 +97,6 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
     """Request `trialboot retry` on a node; of a node that has left, remove the entry."""
     nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
     board = stored.board if stored else None
-    entry = board.entry_for_node(name) if board else None
     node = next((each for each in nodes if each.name == name), None)
     if stored and entry_key(name) in stored.data and not (node and node.summary):
         confirm([_explain_removal_of_entry(name, node)])
@@ -110,15 +109,10 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
             f"{name} has no entry on the rollout board, and is not armed or has trialboot 0.3.0 "
             "or older: run «trialboot retry» there"
         )
-    reports = (each for each in entry.all_reports if each.why) if entry else ()
+    reports = board.reports_by(name) if board else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
-    has_turn = entry is not None and any(
-        isinstance(each, ControlPlaneTurn | Upgrading) for each in entry.all_reports
-    )
-    if not (reasons or has_turn) and standing.stage not in {
-        RolloutStage.FAILED,
-        RolloutStage.STRANDED,
-    }:
+    has_turn = any(isinstance(each, ControlPlaneTurn | Upgrading) for each in reports)
+    if not (reasons or has_turn or standing.stage in {RolloutStage.FAILED, RolloutStage.STRANDED}):
         raise TrialbootError(f"nothing has failed on {name}")
     what = f"{name} will withdraw its failures, and each node may try these updates again."
     confirm([what, Table([("reason", reason) for reason in reasons], most=3)])
@@ -219,23 +213,16 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
         proven = (e for e in board.reports_by(node.name) if e.said is BoardReportKind.SOUND)
         last = max(proven, key=lambda e: e.at, default=None)
         kernel = kernel_part_without_build(summary.known_good if summary else node.kernel)
-        others = (
-            p
-            for p in (last.candidate.parts if last else ())
-            if parse_part(p).kind is not PartKind.KERNEL
-        )
+        parts = last.candidate.parts if last else ()
+        others = (one for one in parts if parse_part(one).kind is not PartKind.KERNEL)
         if find_recalled_change_part(rules, (kernel, *others)):
             (having if summary else older).append(node.name)
         elif find_recalled_change_part(rules, each.parts):
             (wanting if summary else older).append(node.name)
-    rows = (
-        ("will roll back", having),
-        ("will not try it", wanting),
-        ("will ignore this", older),
-    )
+    rows = {"will roll back": having, "will not try it": wanting, "will ignore this": older}
     table = [
         (what, f"{format_count(len(nodes), 'node')}: {format_node_names(nodes)}")
-        for what, nodes in rows
+        for what, nodes in rows.items()
         if nodes
     ]
     return [f"{part} will be recalled.", Table(table) if table else "  No node shows this update."]

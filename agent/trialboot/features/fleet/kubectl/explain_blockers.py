@@ -16,16 +16,11 @@ def with_explained_blockers(kubectl: Kubectl, standing: NodeRolloutStatus) -> No
     node, known = standing.node, list_blockers(standing)
     if node.summary is None or not any(each.is_unexplained for each in known):
         return standing
+    on_node = f"--field-selector=spec.nodeName={node.name}"
+    read_budgets = cache(partial(_read_budgets, kubectl))
     try:
-        pods = kubectl.run(
-            "get", "pods", "--all-namespaces", f"--field-selector=spec.nodeName={node.name}"
-        )
-        blockers = find_blockers(
-            [*parse_pods_in_drain(pods)],
-            cache(partial(_read_budgets, kubectl)),
-            kubectl.timestamp(),
-            known=known,
-        )
+        pods = [*parse_pods_in_drain(kubectl.run("get", "pods", "--all-namespaces", on_node))]
+        blockers = find_blockers(pods, read_budgets, kubectl.timestamp(), known=known)
     except ClusterError:
         return standing
     return replace(standing, node=replace(node, summary=replace(node.summary, blockers=blockers)))
