@@ -36,9 +36,11 @@ def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
         return False
     successes = [each for each in entry.all_reports if isinstance(each, Proven)]
     last = max(successes, key=lambda each: each.at, default=None)
-    if last is None or not is_node_deleted_within_a_day(board, last):
-        return False
-    return not has_peer_run_update_for_a_day(board, last, now)
+    return (
+        last is not None
+        and is_node_deleted_within_a_day(board, last)
+        and not has_peer_run_update_for_a_day(board, last, now)
+    )
 
 
 def _is_obsolete(report: Entry, now: Timestamp) -> bool:
