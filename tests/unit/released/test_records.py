@@ -19,6 +19,7 @@ from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.packages.transaction import Transaction
+from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.record_codec import to_json_value as plain
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.core.rollout.package_results import PackageResults, UpgradeRequest, UpgradeTurn
@@ -50,7 +51,6 @@ from trialboot.records import node_object_records, trial_records
 from trialboot.records.earlier_verification_records import UsualKernelErrors
 from trialboot.records.failures_of_older_release import FirmwareOfFailedUpdate
 from trialboot.records.worker_trouble import Trouble
-from trialboot.verification.remember_pods import KnownWorkloads
 
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
