@@ -243,7 +243,8 @@ def _with_new_losses(
         return results
     verdict, losses = event.verdict, tuple(sorted(new))
     digests = tuple(map(digest_text, losses[:MAX_FAILING]))
-    changed = list_changed_packages(runs, runs[0].time if runs else NEVER, event.at, verdict)
+    since = min((run.time for run in runs), default=NEVER)  # the clock may have been set back
+    changed = list_changed_packages(runs, since, event.at, verdict)
     if not changed.rows:
         onsets = (*results.onsets, *((digest, event.at) for digest in digests))
         old = (*results.old_losses, *losses)

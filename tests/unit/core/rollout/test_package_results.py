@@ -234,6 +234,15 @@ def test_retry_withdraws_the_failure_and_the_turn_of_a_clock_that_was_ahead():
     assert (node.failures, node.open_turn()) == ([], None)
 
 
+def test_run_from_a_clock_that_was_ahead_hides_no_later_one():
+    node = upgraded()
+    node.judge(SOUND)
+    node.wait(-MONTH)
+    node.install(vim=(1, 2))
+    node.judge(NO_ROUTES)
+    assert node.failures == [(("vim@2",), "open")]
+
+
 def test_retry_with_a_clock_that_is_ahead_withdraws_nothing_that_comes_later():
     node = Node()
     node.wait(MONTH)
