@@ -14,7 +14,7 @@ from trialboot.core.check_table import CheckName
 from trialboot.core.menus.bls import compare_versions
 from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.suspect_packages import list_changed_packages
-from trialboot.core.packages.transaction import Journal, PackageRunState
+from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
 from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
 from trialboot.core.rollout.board import PackageFinding
 from trialboot.core.rollout.package_results import (
@@ -94,7 +94,7 @@ def with_package_runs(
     """Return the results with the journal's latest runs. `work` is what runs on the node now."""
     last, watch = journal[-1].time if journal else NEVER, results.watch
     own = tuple(run for run in journal if run.boot == boot)
-    changed = list_changed_packages(own, _find_start_of_last_runs(own), last)
+    changed = list_changed_packages(journal, _find_start_of_last_runs(journal), last)
     if results.unbooted and not own:
         watch = PackageWatch(since=now, versions=results.unbooted, follows_boot=True, before=work)
     elif own and last != results.last_run:
@@ -123,6 +123,11 @@ def with_package_runs(
 def _find_start_of_last_runs(journal: Journal) -> Timestamp:
     last = journal[-1].time if journal else NEVER
     return last and find_start_of_finished_runs(journal, add_seconds(last, -AFTERMATH), last)
+
+
+def _was_cut_short(run: Transaction) -> bool:
+    """Return whether a run's versions begin their work only with the run that finishes it."""
+    return run.state is PackageRunState.INTERRUPTED
 
 
 def _find_last_booted_run(journal: Journal, boot: str) -> Timestamp:
@@ -190,7 +195,7 @@ def with_package_verdict(
             booted_run=_find_last_booted_run(journal, event.boot),
         )
     # A run that has only failed may fail each night, so it must not keep its turn for good.
-    was_cut_short = any(run.state is PackageRunState.INTERRUPTED for run in journal[-1:])
+    was_cut_short = any(map(_was_cut_short, journal[-1:]))
     has_failed = any(each.losses and not each.is_of_applications for each in results.failures)
     is_unused = turn and results.last_run < turn.at
     if is_blind or has_failed or is_unused or (was_cut_short and is_half_installed):
@@ -229,7 +234,7 @@ def _select_suspect_runs(
         for run in journal
         if (
             run.time >= since and (first == NEVER or (matters and is_fresh))
-            if run.boot == event.boot
+            if event.boot == (journal[-1].boot if _was_cut_short(run) else run.boot)
             else matters and run.time > (results.booted_run or NEVER)
         )
     )

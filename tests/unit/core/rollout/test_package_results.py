@@ -370,6 +370,20 @@ def test_turn_lasts_while_an_interrupted_run_is_unfinished(state, is_half_instal
     assert count_minutes_of_turn(node, is_half_installed=is_half_installed) == minutes
 
 
+@pytest.mark.parametrize("is_of_applications", [False, True])
+def test_run_that_a_power_cut_has_ended_is_the_suspect_once_it_is_finished(is_of_applications):
+    node = upgraded()
+    node.journal = (replace(node.journal[0], state=PackageRunState.INTERRUPTED),)
+    node.reboot()
+    node.judge(SOUND)
+    node.install()
+    if is_of_applications:
+        node.sees("db", is_blamed=True)
+    else:
+        node.judge(NO_ROUTES)
+    assert node.failures == [(BOTH, "open")]
+
+
 def test_turn_outlasts_any_new_loss_but_not_an_older_one():
     assert count_minutes_of_turn(upgraded(has_turn=True), NO_DAEMONSET) is None
     node = Node()
