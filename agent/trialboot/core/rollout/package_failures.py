@@ -11,10 +11,10 @@ from typing import Final
 from trialboot.core.baseline.cluster_items import RunningPods
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
-from trialboot.core.menus.bls import compare_versions
 from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
+from trialboot.core.packages.version_order import is_older_version
 from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
 from trialboot.core.rollout.board import PackageFinding
 from trialboot.core.rollout.package_results import (
@@ -152,7 +152,8 @@ def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure:
 
 def _is_put_back(suspect: str, now: str) -> bool:
     is_removal = name_version(get_source(suspect), "") in {suspect, now}
-    return now != suspect and (is_removal or compare_versions(now, suspect) < 0)
+    is_older = is_older_version(now.partition("@")[2], suspect.partition("@")[2])
+    return now != suspect and (is_removal or is_older)
 
 
 def with_package_verdict(

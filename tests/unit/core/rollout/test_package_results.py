@@ -513,10 +513,11 @@ def test_downgrade_outweighs_an_upgrade_that_the_broken_node_got_meanwhile():
     assert node.failures == [(("tzdata@2",), "final")]
 
 
-def test_newer_version_clears_no_other_suspect():
+@pytest.mark.parametrize("newer", ["3", "1:1"])
+def test_newer_version_clears_no_other_suspect(newer):
     node = upgraded()
     node.judge(NO_ROUTES)
-    node.install(tzdata=(2, 3))
+    node.install(tzdata=(2, newer))
     node.judge(SOUND)
     assert node.failures == [(BOTH, "doubt")]
 
