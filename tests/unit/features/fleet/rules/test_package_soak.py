@@ -7,8 +7,7 @@ import pytest
 from tests.unit.core.checks.cluster_views import view
 from tests.unit.core.trial.samples import WORSE
 from tests.unit.features.fleet.rules.applications import FALL, apps, broken
-from tests.unit.features.fleet.rules.samples import at
-from tests.unit.features.fleet.rules.test_package_turns import (
+from tests.unit.features.fleet.rules.package_polls import (
     ASKS,
     HEALTHY,
     NOW,
@@ -21,6 +20,7 @@ from tests.unit.features.fleet.rules.test_package_turns import (
     upgrading,
     wait,
 )
+from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.remembered_pods import KnownWorkloads

@@ -5,8 +5,25 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.samples import HERE, SOUND, STEADY, TRYING, UNSURE, WAITING, WORSE
-from tests.unit.features.fleet.rules.samples import NEW, at, board
+from tests.unit.core.trial.samples import SOUND, STEADY, TRYING, UNSURE, WAITING, WORSE
+from tests.unit.features.fleet.rules.package_polls import (
+    ASKS,
+    FAILURE,
+    HAS,
+    HEALTHY,
+    NOW,
+    PLAN,
+    TURN,
+    TWO,
+    failed,
+    fleet,
+    poll,
+    this,
+    upgrading,
+    wait,
+    with_failures,
+)
+from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import (
     BoardMembership,
@@ -14,24 +31,16 @@ from trialboot.core.rollout.board import (
     Budget,
     Gate,
     LastTakenTurn,
-    NodeObjectFacts,
 )
 from trialboot.core.rollout.board_entries import (
-    CONTROL,
-    PACKAGES,
     REBOOT,
-    UPGRADE,
-    ApplicationComparisonReport,
     Broken,
     Failed,
-    PackagesFailed,
     Proven,
     Rebooting,
-    Upgrading,
 )
 from trialboot.core.rollout.package_results import (
     PackageFacts,
-    PackageFailure,
     PackageResults,
     UpgradeRequest,
     UpgradeTurn,
@@ -40,16 +49,13 @@ from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Check, CheckAnswer
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_poll import must_list_nodes
 from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
 from trialboot.features.fleet.rules.evidence_on_update import DAY
-from trialboot.features.fleet.rules.package_reports import digest_version
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.place import ask_for_place
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
-    decide_poll,
     decide_shutdown,
     must_reserve_turn,
 )
@@ -61,64 +67,8 @@ from trialboot.features.fleet.rules.poll_times import (
 )
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 
-NOW, TWO = at(20), BoardSettings(budget=Budget(2))
-HEALTHY = replace(STEADY, judged=SOUND)
-PLAN = ("tzdata@2", "systemd@2")
-ASKS = PackageFacts(request=UpgradeRequest(at=NOW, plan=PLAN))
-HAS = PackageFacts(results=PackageResults(unbooted=PLAN))
-TURN = UpgradeTurn(at=at(10), plan=PLAN, takers=("",))
-FAILURE = PackageFailure(at=at(5), why="no routes", suspects=("systemd@2",), is_complete=True)
 REPLACED = replace(FAILURE, suspects=("systemd@1", "tzdata@2"))
 BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])
-
-
-def with_failures(facts, *failures):
-    return replace(facts, results=replace(facts.results, failures=failures))
-
-
-def upgrading(node, minute=19):
-    versions = tuple(sorted(PLAN))
-    return Upgrading(node=node, at=at(minute), candidate=UPGRADE, suspects=versions, complete=True)
-
-
-def failed(node, doubts=0, version="systemd@2"):
-    return PackagesFailed(
-        node=node,
-        at=at(5),
-        candidate=PACKAGES,
-        why="no routes",
-        suspects=(version,),
-        complete=True,
-        doubts=doubts,
-    )
-
-
-PROOF = ApplicationComparisonReport(
-    node="p",
-    at=at(6),
-    candidate=CONTROL,
-    proven=tuple(map(digest_version, (*PLAN, "curl@2"))),
-    since=at(6),
-)
-
-
-def fleet(*entries, rules=TWO, proof=(PROOF,), **nodes):
-    """Return a board on which the versions of these tests have passed their soak."""
-    return replace(board(*entries, *proof, rules=rules), nodes=NodeObjectFacts(**nodes))
-
-
-def this(facts, trial=HEALTHY, **more):
-    return OwnNodeFacts(node="x", trial=trial, claim=None, wanted=NEW, packages=facts, **more)
-
-
-def poll(on, facts, trial=HEALTHY, *, now=NOW, renews=True, **more):
-    node = this(facts, trial, **more)
-    return decide_poll(on, node, None, renews=renews, boot=HERE, clock=now, now=now)
-
-
-def wait(on, facts, trial=HEALTHY, **more):
-    asked = poll(on, facts, trial, **more).asked
-    return asked.upgrade_wait or asked.package_wait
 
 
 def test_yes_is_on_the_board_and_remembers_what_the_node_lacked():

@@ -1,0 +1,88 @@
+"""Boards with reports on packages, and the poll of a node that wants or has new ones."""
+
+from dataclasses import replace
+
+from tests.unit.core.trial.samples import HERE, SOUND, STEADY
+from tests.unit.features.fleet.rules.samples import NEW, at, board
+from trialboot.core.rollout.board import (
+    BoardSettings,
+    Budget,
+    NodeObjectFacts,
+)
+from trialboot.core.rollout.board_entries import (
+    CONTROL,
+    PACKAGES,
+    UPGRADE,
+    ApplicationComparisonReport,
+    PackagesFailed,
+    Upgrading,
+)
+from trialboot.core.rollout.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    UpgradeRequest,
+    UpgradeTurn,
+)
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.package_reports import digest_version
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    decide_poll,
+)
+
+NOW, TWO = at(20), BoardSettings(budget=Budget(2))
+HEALTHY = replace(STEADY, judged=SOUND)
+PLAN = ("tzdata@2", "systemd@2")
+ASKS = PackageFacts(request=UpgradeRequest(at=NOW, plan=PLAN))
+HAS = PackageFacts(results=PackageResults(unbooted=PLAN))
+TURN = UpgradeTurn(at=at(10), plan=PLAN, takers=("",))
+FAILURE = PackageFailure(at=at(5), why="no routes", suspects=("systemd@2",), is_complete=True)
+
+
+def with_failures(facts, *failures):
+    return replace(facts, results=replace(facts.results, failures=failures))
+
+
+def upgrading(node, minute=19):
+    versions = tuple(sorted(PLAN))
+    return Upgrading(node=node, at=at(minute), candidate=UPGRADE, suspects=versions, complete=True)
+
+
+def failed(node, doubts=0, version="systemd@2"):
+    return PackagesFailed(
+        node=node,
+        at=at(5),
+        candidate=PACKAGES,
+        why="no routes",
+        suspects=(version,),
+        complete=True,
+        doubts=doubts,
+    )
+
+
+PROOF = ApplicationComparisonReport(
+    node="p",
+    at=at(6),
+    candidate=CONTROL,
+    proven=tuple(map(digest_version, (*PLAN, "curl@2"))),
+    since=at(6),
+)
+
+
+def fleet(*entries, rules=TWO, proof=(PROOF,), **nodes):
+    """Return a board on which the versions of these tests have passed their soak."""
+    return replace(board(*entries, *proof, rules=rules), nodes=NodeObjectFacts(**nodes))
+
+
+def this(facts, trial=HEALTHY, **more):
+    return OwnNodeFacts(node="x", trial=trial, claim=None, wanted=NEW, packages=facts, **more)
+
+
+def poll(on, facts, trial=HEALTHY, *, now=NOW, renews=True, **more):
+    node = this(facts, trial, **more)
+    return decide_poll(on, node, None, renews=renews, boot=HERE, clock=now, now=now)
+
+
+def wait(on, facts, trial=HEALTHY, **more):
+    asked = poll(on, facts, trial, **more).asked
+    return asked.upgrade_wait or asked.package_wait
