@@ -1,4 +1,4 @@
-"""The real daemon and workers keep package results right despite a wrong clock or a power cut."""
+"""The real daemon and workers keep package results, also with a wrong clock or a power cut."""
 
 import pytest
 
@@ -6,13 +6,16 @@ from tests.bus.cluster_member import Member, member
 from tests.bus.states_before_upgrade import (
     DAY,
     describe,
+    downgrade,
     get,
+    hear_of_failure,
     install,
     offer,
     repair,
     run,
     verify,
 )
+from tests.fakes.pod_states import add_working_pod, report_crash_loop, report_running
 from trialboot.records.package_records import SPOOL
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
@@ -60,3 +63,32 @@ def test_power_cut_in_dpkg_keeps_the_turn_and_the_suspects_until_the_run_is_fini
         node.wait(120)
         assert "failure" in describe(node)
         assert node.server.board["node.a"].count("systemd@2") == 2, "in the turn and the failure"
+
+
+def test_pod_that_crashes_in_the_soak_stops_the_version_that_is_put_back() -> None:
+    with member() as node:
+        pods = node.server.cluster.pods
+        add_working_pod(pods, "web", node.name, node.host.timestamp())
+        for step in (verify, offer, run("may-upgrade"), install):
+            step(node)
+        node.wait(600, step=150)
+        assert describe(node) >= {"sound", "turn", "no-failure"}
+        report_crash_loop(pods, "web", node.host.timestamp())
+        node.wait(300, step=150)
+        assert describe(node) >= {"sound", "no-turn", "failure", "no-cordoned"}
+        downgrade(node)
+        report_running(pods, "web", node.host.timestamp())
+        verify(node)
+        code, screen = node.trialboot("may-upgrade")
+        assert (code, "systemd@2 has failed on a: applications" in screen) == (3, True)
+        node.offered = {"glibc": "2", "systemd": "3"}
+        run("may-upgrade")(node)
+
+
+def test_reboot_waits_for_a_stopped_version_before_any_verdict_on_its_run() -> None:
+    with member() as node:
+        node.verifies = False
+        install(node)
+        hear_of_failure(node)
+        code, screen = node.trialboot("may-reboot --no-reserve")
+        assert (code, "systemd@2 has failed on c" in screen) == (3, True)

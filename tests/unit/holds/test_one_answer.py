@@ -5,7 +5,7 @@ import tempfile
 from dataclasses import replace
 from pathlib import Path
 
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from tests.unit.cli.shell import Shell
@@ -73,8 +73,27 @@ FACTS = st.fixed_dictionaries(
 CODES = {"": 0, "other": 1, "turn": 3, "held_back": 3}
 
 
+FAILED_UPDATE = LastBoardAnswer(
+    at=NOW,
+    permission=Permission(answer=BoardAnswer.FAILED, why="it has failed"),
+    fingerprint=samples.NEW.boot_set.fingerprint,
+)
+
+
+def beside_failed_update(**holds):
+    """Return an example in which a package's request would turn the no for a trial into a yes."""
+    return example(
+        samples.WAITING, {"next_boot": NEXT_BOOT, "asked": replace(FAILED_UPDATE, **holds)}
+    )
+
+
 @settings(deadline=None)
 @given(TRIALS, FACTS)
+@beside_failed_update()
+@beside_failed_update(reboot_waits="w1 is broken")
+@beside_failed_update(quorum_waits="s2 is away")
+@beside_failed_update(storage_waits="the last replica")
+@beside_failed_update(package_wait=PackageWait("the budget is used up", "systemd"))
 def test_command_sentinel_metrics_and_screens_agree(trial, facts):
     made = state(trial, at=NOW, is_member=facts["asked"] is not None, **facts)
     with tempfile.TemporaryDirectory() as root:
@@ -82,6 +101,8 @@ def test_command_sentinel_metrics_and_screens_agree(trial, facts):
         code = shell.run("may-reboot", "--json", "--no-reserve")
         said = json.loads(shell.out)
         is_kured_told_yes = shell.run("kured", "sentinel", "--no-reserve") == 0
+        shell.write("/run/reboot-required", "")
+        is_libc_told_yes = shell.run("kured", "sentinel", "--no-reserve", "--reboot-required") == 0
         shell.knows(made)
         shell.run("status", "--verbose")
         screen = " ".join(shell.out.split())
@@ -92,6 +113,15 @@ def test_command_sentinel_metrics_and_screens_agree(trial, facts):
 
     assert is_kured_told_yes == (is_yes and made["next"]["boots_another"] is True)
     assert not (is_kured_told_yes and is_reboot_of_no_use(trial, facts["next_boot"]))
+
+    asked = facts["asked"] or FAILED_UPDATE
+    if asked.reboot_waits or asked.quorum_waits or asked.storage_waits or asked.package_wait:
+        assert not (is_yes or is_libc_told_yes)
+    elif is_yes or (trial, facts) == (samples.WAITING, {"next_boot": NEXT_BOOT, "asked": asked}):
+        assert is_libc_told_yes
+    if is_libc_told_yes:
+        has_failed = asked.permission.answer is BoardAnswer.FAILED
+        assert {*holds} <= ({"held_back", "rollout"} if has_failed else {"held_back"})
 
     page = render_metrics_page(made, 0.0).decode()
     assert f"\ntrialboot_may_reboot {is_yes:.1f}\n" in page
