@@ -15,6 +15,7 @@ from typing import Any, Final
 
 import pytest
 
+from tests.unit.features.fleet.rules.package_polls import NOW, PROOF, failed, upgrading
 from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
 from tests.vm.released import RELEASES
 from trialboot.core.rollout.board_entries import (
@@ -102,7 +103,7 @@ def asks(older: Path, *entries: Entry | None) -> Any:
 
 
 def test_an_older_node_waits_for_who_tries_and_keeps_off_what_failed(older: Path) -> None:
-    failed, proven = (
+    worse, proven = (
         says("new", BoardReportKind.WORSE),
         says("new", BoardReportKind.SOUND, 0, "kernel 1"),
     )
@@ -113,7 +114,7 @@ def test_an_older_node_waits_for_who_tries_and_keeps_off_what_failed(older: Path
     unread, answer, why, _ = asks(older, tries_it)  # after ten hours
     assert (unread, answer) == ([], "wait")
     assert re.fullmatch(silent if is_0_6_or_newer(older) else "new tries it first", why)
-    beside = joined(proven, failed, says("new", BoardReportKind.NEXT, 0, "kernel 3"))
+    beside = joined(proven, worse, says("new", BoardReportKind.NEXT, 0, "kernel 3"))
     assert asks(older, beside)[:3] == [[], "failed", "it failed on new"]
 
 
@@ -209,3 +210,63 @@ def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path
     )
     assert set(json.loads(old)) == {"go", "wait"}
     assert json.loads(new) == json.loads(old)
+
+
+_POLL: Final = """
+import json, sys
+from dataclasses import replace
+from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WAITING
+from tests.unit.features.fleet.rules.samples import NEW
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.board_format import parse_board
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import decide_poll
+now, boards = json.load(sys.stdin)
+
+def poll(board, trial, **more):
+    this = OwnNodeFacts(node="old", trial=replace(trial, judged=SOUND), claim=None, **more)
+    return decide_poll(board, this, None, renews=False, boot=HERE, clock=now, now=now).asked
+
+def list_waits(board):
+    yield from board.unread
+    if not poll(board, WAITING, wanted=NEW).permission.is_granted:
+        yield "trial"
+    if poll(board, STEADY).reboot_waits:
+        yield "reboot"
+    if "packages" in OwnNodeFacts.__slots__:
+        from trialboot.core.rollout.package_results import PackageFacts, UpgradeRequest
+        for version in ("systemd@2", "curl@2"):
+            facts = PackageFacts(request=UpgradeRequest(at=now, plan=(version,)))
+            if wait := poll(board, STEADY, packages=facts).upgrade_wait:
+                yield version + " stopped" * wait.is_stopped
+
+print(json.dumps({name: [*list_waits(parse_board(data, "1"))] for name, data in boards.items()}))
+"""
+
+
+@pytest.mark.parametrize("version", ["0.8.0", "0.9.0"])
+def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, version: str) -> None:
+    """0.8.0 takes no turns for packages. 0.9.0 heeds a soak and a failing application."""
+    if why := RELEASES[version].why_missing():
+        pytest.skip(why)
+    RELEASES[version].unpack(tmp_path, "agent", "tests/unit")
+    notes = replace(PROOF, node="new", wanted=("abc123",), failing=("d",), worked=("e",))
+    crash = replace(failed("new"), unwell=True, serves=True, applications=True, failing=("d",))
+    entries = {
+        "proof": notes,
+        "soak": joined(upgrading("new"), notes),
+        "crash": joined(crash, notes),
+        "blamed crash": joined(replace(crash, blamed=("d",)), notes),
+        "recovery": replace(failed("new", doubts=1), failing=("d",)),
+    }
+    boards = {name: {"budget": "1", "node.new": entry_text(x)} for name, x in entries.items() if x}
+    waits = subprocess.check_output(
+        [sys.executable, "-c", _POLL],
+        env={**os.environ, "PYTHONPATH": f"{tmp_path}/agent:{tmp_path}"},
+        cwd=tmp_path,
+        input=json.dumps([NOW, boards]).encode(),
+    )
+    expected: dict[str, list[str]] = {name: [] for name in entries}
+    if version == "0.9.0":
+        expected["soak"] = ["trial", "systemd@2", "curl@2"]
+        expected["crash"] = expected["blamed crash"] = ["systemd@2 stopped"]
+    assert json.loads(waits) == expected

@@ -1,7 +1,10 @@
 """Two nodes roll out packages with the real poll and the daemon's record, on one fake server."""
 
+import fcntl
 import json
 import os
+import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from email.utils import format_datetime
 
@@ -11,10 +14,11 @@ from tests.fakes import kubelet
 from tests.fakes.folder import write
 from tests.fakes.pod_states import add_working_pod, report_crash_loop, report_running
 from tests.unit.core.trial.samples import HERE, SOUND, WORSE
-from tests.unit.features.fleet.upgrading_node import TRIAL, Node
+from tests.unit.features.fleet.upgrading_node import STOPPED, TRIAL, Node
 from trialboot.cluster.api import ApiClient
 from trialboot.cluster.read_node_and_pods import read_node_and_pods
 from trialboot.core.baseline.cluster_items import RunningPods
+from trialboot.core.errors import StoreError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
@@ -24,6 +28,8 @@ from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.package_soak import CANARY_AWAITED
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
+from trialboot.records.fleet_records import LAST_ANSWER
+from trialboot.records.package_result_records import STOPS
 from trialboot.records.verdict_records import LAST_SOUND
 from trialboot.verification import baseline_amendments
 from trialboot.verification.remember_pods import remember_workloads
@@ -213,3 +219,28 @@ def test_absent_canary_is_awaited_from_the_first_question_of_a_series(nodes, ser
         assert (first.ask(), "node-b" in first.out) == (3, True)
         first.sleep(CANARY_AWAITED / 3)
     assert first.ask() == 0
+
+
+def find_draft(host, record):
+    return host.path(record).with_name(f".{host.path(record).name}.draft")
+
+
+def test_stops_are_stored_before_the_answer_for_which_may_upgrade_waits(nodes, server):
+    host = nodes[0].host
+    server.change_board(STOPPED)
+    with ThreadPoolExecutor() as pool, find_draft(host, LAST_ANSWER).open("w") as draft:
+        fcntl.flock(draft, fcntl.LOCK_EX)  # the poll waits here to store its answer
+        poll, end = pool.submit(poll_worker.work, host), time.monotonic() + 20
+        while not host.exists(STOPS) and time.monotonic() < end:
+            time.sleep(0.01)
+        assert (host.exists(STOPS), poll.done()) == (True, False)
+    poll.result()
+
+
+def test_answer_is_stored_although_the_stops_cannot_be(nodes, server):
+    first, _ = nodes
+    server.change_board(STOPPED)
+    find_draft(first.host, STOPS).mkdir()
+    with pytest.raises(StoreError):
+        poll_worker.work(first.host)
+    assert first.answer[:2] == (3, True)
