@@ -98,10 +98,9 @@ def with_package_runs(
     if results.unbooted and not own:
         watch = PackageWatch(since=now, versions=results.unbooted, follows_boot=True, before=work)
     elif own and last != results.last_run:
-        is_sequel = watch and abs(seconds_between(watch.since, last)) < AFTERMATH
-        watch = PackageWatch(
-            since=last, versions=(), before=watch.before if watch and is_sequel else work
-        )
+        if not (watch and abs(seconds_between(watch.since, last)) < AFTERMATH):
+            watch = PackageWatch(since=last, versions=(), before=work)
+        watch = replace(watch, since=last, follows_boot=False)
     if own and watch:
         watch = replace(
             watch, versions=list_versions(changed.rows), is_complete=not changed.why_incomplete

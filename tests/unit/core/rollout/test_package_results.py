@@ -647,6 +647,9 @@ def test_retry_releases_an_application_that_still_fails():
     retry(node)
     node.sees("db")
     assert node.failures == []
+    node.install(vim=(1, 2))
+    node.sees("db")
+    assert node.failures == []
 
 
 def test_finding_about_an_earlier_run_is_ignored():
