@@ -173,8 +173,9 @@ def test_deleted_board_is_a_new_answer(node):
 
 
 def test_answer_to_an_earlier_question_is_no_yes(node):
+    asked_at = node.host.timestamp()
     assert (node.ask(), node.ask("--done")) == (0, 0)
-    earlier = LAST_ANSWER.load(node.host)
+    earlier = replace(LAST_ANSWER.load(node.host), upgrade_asked_at=asked_at)
     node.host = replace(node.host, call=lambda *_: None)
     node.meanwhile(5, lambda: LAST_ANSWER.save(node.host, replace(earlier, soak=1.0)))
     assert (node.ask(), "not read in time" in node.out) == (3, True)
