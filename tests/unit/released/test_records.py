@@ -19,8 +19,8 @@ from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.record_codec import to_json_value as plain
+from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.core.rollout.package_results import PackageResults, UpgradeRequest, UpgradeTurn
 from trialboot.core.sample.cluster_view import ClusterView

@@ -38,7 +38,8 @@ from trialboot.workers import fleet as poll_worker
 BOTH = ("systemd@2", "tzdata@2")
 NO_ROUTES = replace(WORSE, checks=(Check(name="routes", answer=CheckAnswer.FAIL),))
 NO_POD_STARTS = replace(
-    WORSE, checks=(Check(name="workloads", answer=CheckAnswer.FAIL, broken=(RunningPods.SUBJECT,)),)
+    WORSE,
+    checks=(Check(name="workloads", answer=CheckAnswer.FAIL, broken=(RunningPods.SUBJECT,)),),
 )
 
 
