@@ -175,7 +175,7 @@ def modules_of_daemon() -> str:
     return done.stdout.decode()
 
 
-@pytest.mark.parametrize("module", ["core.baseline.baseline", "core.update.host_snapshot"])
+@pytest.mark.parametrize("module", ["core.baseline", "core.sample", "core.update.host_snapshot"])
 def test_daemon_does_not_load_what_only_workers_read(module: str) -> None:
     """Their classes would take the daemon over its limit of memory."""
     assert find_spec(f"trialboot.{module}")

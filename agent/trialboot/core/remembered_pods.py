@@ -2,10 +2,13 @@
 
 from dataclasses import dataclass
 from hashlib import sha256
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp
+
+CONTAINERS_START: Final = "containers: start"
+"""The subject that a node has lost if it starts no pod."""
 
 
 def digest_text(text: str) -> str:

@@ -6,6 +6,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.baseline.network_items import BaselineItem
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.remembered_pods import CONTAINERS_START
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 
 STEADY_SECONDS: Final = 30.0
@@ -42,7 +43,7 @@ class RunningPods(BaselineItem):
     """The pods of the pod network that were running. Containers must start for one of them."""
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
-    SUBJECT: ClassVar[str] = "containers: start"
+    SUBJECT: ClassVar[str] = CONTAINERS_START
 
     uids: tuple[str, ...]
 

@@ -8,14 +8,13 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.baseline.cluster_items import RunningPods
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
 from trialboot.core.packages.version_order import is_older_version
-from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
+from trialboot.core.remembered_pods import CONTAINERS_START, UsualApplicationHealth, digest_text
 from trialboot.core.rollout.board import PackageFinding
 from trialboot.core.rollout.package_results import (
     PackageFailure,
@@ -227,7 +226,7 @@ def _select_suspect_runs(
     matters = does_work_fail(verdict) or not {NO_VERDICT, *needed}.isdisjoint(new)
     is_fresh = has_turn or abs(seconds_between(first or results.last_run, event.at)) < AFTERMATH
     since = _find_start_of_last_runs(journal)
-    if RunningPods.SUBJECT in new and last_start < results.last_run:
+    if CONTAINERS_START in new and last_start < results.last_run:
         is_fresh, since = True, min(since, last_start)
     return tuple(
         run
