@@ -87,6 +87,22 @@ def beside_failed_update(**holds):
     )
 
 
+def check_request_of_package(trial, facts, holds, *, is_libc_told_yes):
+    """A request waives only that no trial will come: never the budget, servers or storage."""
+    asked = facts["asked"] or FAILED_UPDATE
+    if asked.reboot_waits or asked.quorum_waits or asked.storage_waits or asked.package_wait:
+        assert holds
+        assert not is_libc_told_yes
+    elif not holds or (trial, facts) == (
+        samples.WAITING,
+        {"next_boot": NEXT_BOOT, "asked": asked},
+    ):
+        assert is_libc_told_yes
+    if is_libc_told_yes:
+        has_failed = asked.permission.answer is BoardAnswer.FAILED
+        assert {*holds} <= ({"held_back", "rollout"} if has_failed else {"held_back"})
+
+
 @settings(deadline=None)
 @given(TRIALS, FACTS)
 @beside_failed_update()
@@ -113,15 +129,7 @@ def test_command_sentinel_metrics_and_screens_agree(trial, facts):
 
     assert is_kured_told_yes == (is_yes and made["next"]["boots_another"] is True)
     assert not (is_kured_told_yes and is_reboot_of_no_use(trial, facts["next_boot"]))
-
-    asked = facts["asked"] or FAILED_UPDATE
-    if asked.reboot_waits or asked.quorum_waits or asked.storage_waits or asked.package_wait:
-        assert not (is_yes or is_libc_told_yes)
-    elif is_yes or (trial, facts) == (samples.WAITING, {"next_boot": NEXT_BOOT, "asked": asked}):
-        assert is_libc_told_yes
-    if is_libc_told_yes:
-        has_failed = asked.permission.answer is BoardAnswer.FAILED
-        assert {*holds} <= ({"held_back", "rollout"} if has_failed else {"held_back"})
+    check_request_of_package(trial, facts, holds, is_libc_told_yes=is_libc_told_yes)
 
     page = render_metrics_page(made, 0.0).decode()
     assert f"\ntrialboot_may_reboot {is_yes:.1f}\n" in page
