@@ -16,6 +16,7 @@ from trialboot.core.rollout.package_results import (
     get_source,
     name_version,
 )
+from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, seconds_between
 from trialboot.host.host import Host
@@ -23,7 +24,7 @@ from trialboot.readers.package_hook_notes import read_package_hook_notes
 from trialboot.readers.upgrade_plan import PlanInputs, read_plan_inputs, read_upgrade_plan
 from trialboot.records import trial_records
 from trialboot.records.fleet_records import LAST_ANSWER
-from trialboot.records.package_result_records import DONE, REQUEST, load_package_facts
+from trialboot.records.package_result_records import DONE, REQUEST, STOPS, load_package_facts
 
 SHORTEST_PAUSE, PAUSE = 10.0, 120.0
 """Seconds between two questions: the board's soak, within these limits."""
@@ -108,6 +109,8 @@ def _store_question(host: Host, versions: tuple[str, ...] | Unknown, taker: str)
     if isinstance(before, UpgradeRequest) and before.at == host.timestamp():
         host.sleep(1.0)
     since = (before.since or before.at) if isinstance(before, UpgradeRequest) else NEVER
+    if isinstance(stops := STOPS.load(host), UpgradeStops) and stops.pause:
+        since = NEVER  # no canary has had its chance yet
     request = UpgradeRequest(at=host.timestamp(), plan=versions, taker=taker, since=since)
     if isinstance(done_at, str) and done_at > request.at:  # the clock was set back
         DONE.remove(host)

@@ -234,6 +234,8 @@ class PackageFinding:
     why: str = ""
     is_blamed: bool = False
     """They worked here until the run, and no other cause shows."""
+    is_first: bool = False
+    """The node is soaking these versions."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

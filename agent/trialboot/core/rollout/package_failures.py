@@ -4,7 +4,7 @@ A failure begins with a new loss after a run or at its first boot, and outlasts 
 operator has put suspects back, the others are cleared. Any other recovery is inconclusive.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
@@ -46,6 +46,10 @@ AFTERMATH: Final = 1800.0
 """Seconds for which a run stays a suspect, with or without a turn."""
 NO_VERDICT: Final = "no verdict"
 """What a node has lost if its verdict is unsure."""
+_BRIEF: Final = 900.0
+"""Seconds within which an outage ends without a repair. Other nodes may not even notice it."""
+_ANY_APPLICATION: Final = digest_text("any application")
+"""The loss by which nodes compare an outage that has hit different applications on each."""
 _RECENT_RUNS: Final = 32
 _NEEDED_BY_PODS: Final = frozenset(
     {
@@ -95,15 +99,15 @@ def with_package_runs(
     own = tuple(run for run in journal if run.boot == boot)
     changed = list_changed_packages(journal, _find_start_of_last_runs(journal), last)
     if results.unbooted and not own:
-        watch = PackageWatch(since=now, versions=results.unbooted, follows_boot=True, before=work)
+        booted = results.unbooted
+        watch = PackageWatch(since=now, versions=booted, booted=booted, before=work)
     elif own and last != results.last_run:
         if not (watch and abs(seconds_between(watch.since, last)) < AFTERMATH):
             watch = PackageWatch(since=last, versions=(), before=work)
-        watch = replace(watch, since=last, follows_boot=False)
+        watch = replace(watch, since=last)
     if own and watch:
-        watch = replace(
-            watch, versions=list_versions(changed.rows), is_complete=not changed.why_incomplete
-        )
+        versions = tuple(dict.fromkeys((*list_versions(changed.rows), *watch.booted)))
+        watch = replace(watch, versions=versions, is_complete=not changed.why_incomplete)
     if last != results.last_run:
         results = replace(results, last_run=last, sound_since=NEVER, first_verdict=NEVER)
     return replace(
@@ -186,7 +190,7 @@ def with_package_verdict(
     results = _with_new_losses(results, event, runs if trial.pinned else (), new)
     results = replace(results, first_verdict=results.first_verdict or event.at)
     if not is_blind:
-        failures = tuple(filter(None, (_recover_by_verdict(x, verdict) for x in results.failures)))
+        failures = tuple(filter(None, (_recover_by_verdict(x, event) for x in results.failures)))
         results = replace(
             results,
             failures=failures,
@@ -250,9 +254,8 @@ def _with_new_losses(
     since = min((run.time for run in runs), default=NEVER)  # the clock may have been set back
     changed = list_changed_packages(runs, since, event.at, verdict)
     if not changed.rows:
-        onsets = (*results.onsets, *((digest, event.at) for digest in digests))
         old = (*results.old_losses, *losses)
-        return replace(results, old_losses=old, onsets=onsets[-2 * MAX_FAILING :])
+        return _with_onsets(replace(results, old_losses=old), digests, event.at)
     failure = PackageFailure(
         at=event.at,
         why=summarize_verdict_reasons(verdict),
@@ -265,6 +268,11 @@ def _with_new_losses(
         followed_boot=any(run.boot != event.boot for run in runs),
     )
     return _add_failure(results, failure)
+
+
+def _with_onsets(results: PackageResults, digests: Iterable[str], at: Timestamp) -> PackageResults:
+    onsets = (*results.onsets, *((digest, at) for digest in digests))
+    return replace(results, onsets=onsets[-2 * MAX_FAILING :])
 
 
 def _add_failure(results: PackageResults, new: PackageFailure) -> PackageResults:
@@ -287,21 +295,27 @@ def _add_failure(results: PackageResults, new: PackageFailure) -> PackageResults
     return replace(results, failures=tuple(sorted(kept[-MAX_FAILURES:], key=lambda x: x.at)))
 
 
-def _recover_by_verdict(failure: PackageFailure, verdict: Verdict) -> PackageFailure | None:
+def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFailure | None:
     if failure.is_of_applications or not failure.losses:
         return failure
-    is_only_elsewhere = failure.is_certain and not has_own_loss(verdict)
-    is_back = is_only_elsewhere or list_losses(verdict).isdisjoint(failure.losses)
-    return _end_failure(failure) if is_back else failure
+    is_only_elsewhere = failure.is_certain and not has_own_loss(event.verdict)
+    is_back = is_only_elsewhere or list_losses(event.verdict).isdisjoint(failure.losses)
+    return _end_failure(failure, event.at) if is_back else failure
 
 
-def _end_failure(failure: PackageFailure) -> PackageFailure | None:
+def _end_failure(failure: PackageFailure, now: Timestamp) -> PackageFailure | None:
     """Return a failure after the node's recovery; None if it is withdrawn."""
     ended = replace(failure, losses=(), is_certain=True, stops_work=False)
     if failure.put_back:
         return replace(ended, suspects=failure.put_back, is_complete=True)
-    has_no_control = failure.is_of_applications and not failure.is_certain
-    return None if failure.is_accepted or has_no_control else replace(ended, in_doubt=True)
+    was_brief = abs(seconds_between(failure.at, now)) < _BRIEF
+    if not failure.is_of_applications:
+        is_withdrawn = failure.is_accepted or (was_brief and not failure.is_certain)
+        return None if is_withdrawn else replace(ended, in_doubt=True)
+    # The first node's failure stands, because it may be what has broken the others' applications.
+    digests = failure.digests if failure.was_first else (_ANY_APPLICATION,)
+    lasts = failure.is_certain and not was_brief
+    return replace(ended, in_doubt=True, digests=digests) if lasts else None
 
 
 def _clear_suspects(
@@ -330,12 +344,7 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
     watch = results.watch
     if watch is None or watch.since != found.run:
         return results
-    failures = (
-        _end_failure(x)
-        if x.is_of_applications and x.losses and {*x.losses}.isdisjoint(found.failing)
-        else x
-        for x in results.failures
-    )
+    failures = (_recover_by_finding(each, found) for each in results.failures)
     results = replace(results, failures=tuple(filter(None, failures)))
     known = (
         x for each in results.failures if each.is_certain >= found.is_blamed for x in each.losses
@@ -351,6 +360,16 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
         is_of_applications=True,
         is_certain=found.is_blamed,
         stops_work=False,
-        followed_boot=watch.follows_boot,
+        followed_boot=bool(watch.booted),
+        was_first=found.is_first,
     )
+    if new and not found.is_blamed:
+        results = _with_onsets(results, (_ANY_APPLICATION,), found.at)
     return _add_failure(results, failure) if new and watch.versions else results
+
+
+def _recover_by_finding(failure: PackageFailure, found: PackageFinding) -> PackageFailure | None:
+    losses = {*failure.losses} if failure.is_of_applications else set()
+    if not losses or losses.intersection(found.failing):
+        return failure
+    return _end_failure(failure, found.at)

@@ -38,6 +38,8 @@ class PackageFailure:
     digests: tuple[str, ...] = ()
     """Those of its losses, by which other nodes answer."""
     is_of_applications: bool = False
+    was_first: bool = False
+    """For applications: no other node had soaked these versions."""
     is_certain: bool = True
     """False while the cause may lie outside the node, or in the application."""
     stops_work: bool = True
@@ -55,7 +57,8 @@ class PackageWatch:
     since: Timestamp
     versions: tuple[str, ...]
     is_complete: bool = True
-    follows_boot: bool = False
+    booted: tuple[str, ...] = ()
+    """Those of them that this boot is the first to load."""
     before: UsualApplicationHealth | None = None
     released: tuple[str, ...] = ()
     """The applications that a control or the operator has cleared."""

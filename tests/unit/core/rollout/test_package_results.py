@@ -204,6 +204,7 @@ def test_verdict_without_the_api_server_is_no_recovery():
 def test_accepting_the_loss_withdraws_the_failure(loss, failures):
     node = upgraded()
     node.judge(NO_GPU)
+    node.wait(900)
     node.results = with_accepted_losses(node.results, [loss])
     node.judge(SOUND)
     assert node.failures == failures
@@ -295,6 +296,7 @@ def test_losses_from_under_0_8_0_blame_no_package_but_later_ones_do(first):
 def test_failure_of_a_node_that_was_cut_off_outlasts_the_repair(repair, then, failures):
     node = upgraded(has_turn=True)
     node.judge(CUT_OFF)
+    node.wait(900)
     node.install(**repair)
     node.judge(then)
     assert node.failures == failures
@@ -584,6 +586,7 @@ def test_pods_that_cannot_start_count_against_all_runs_since_one_has_started(las
 def test_loss_that_comes_and_goes_in_one_turn_is_one_failure():
     node = upgraded(has_turn=True)
     for verdict in (NO_DAEMONSET, SOUND, NO_DAEMONSET, SOUND):
+        node.wait(900)
         node.judge(verdict)
     assert node.failures == [(BOTH, "doubt")]
 
@@ -628,6 +631,7 @@ def test_failure_of_an_application_lasts_only_with_a_control(is_blamed, repair, 
     assert node.failures == [(BOTH, "open" if is_blamed else "uncertain")]
     if repair:
         node.install(**repair)
+    node.wait(900)
     node.sees()
     assert node.failures == failures
 
@@ -667,4 +671,29 @@ def test_applications_are_compared_with_the_time_before_the_runs_or_their_first_
     assert (node.results.watch.before, node.results.watch.versions) == (before, BOTH)
     node.reboot()
     watch = node.results.watch
-    assert (watch.before, watch.versions, watch.follows_boot) == (after, BOTH, True)
+    assert (watch.before, watch.versions, watch.booted) == (after, BOTH, BOTH)
+
+
+def test_application_that_is_back_within_minutes_leaves_no_failure():
+    node = upgraded()
+    node.sees("db", is_blamed=True)
+    node.sees()
+    assert node.failures == []
+
+
+def test_run_just_after_a_boot_does_not_clear_the_versions_of_that_boot():
+    node = upgraded()
+    node.reboot()
+    node.install(vim=(1, 2))
+    node.sees("db")
+    assert node.failures == [(("vim@2", *BOTH), "uncertain")]
+
+
+@pytest.mark.parametrize(
+    ("verdict", "failures"), [(UNSURE, []), (CUT_OFF, []), (NO_ROUTES, [(BOTH, "doubt")])]
+)
+def test_fault_that_may_lie_elsewhere_and_ends_within_minutes_is_withdrawn(verdict, failures):
+    node = upgraded(has_turn=True)
+    node.judge(verdict)
+    node.judge(SOUND)
+    assert node.failures == failures

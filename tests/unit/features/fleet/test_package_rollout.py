@@ -245,3 +245,11 @@ def test_answer_is_stored_although_the_stops_cannot_be(nodes, server):
     with pytest.raises(StoreError):
         poll_worker.work(first.host)
     assert first.answer[:2] == (3, True)
+
+
+def test_pause_does_not_use_up_the_time_of_the_named_canary(nodes):
+    first, _ = nodes
+    first.hears({"first": "nobody", "gate": "closed"})
+    assert first.ask("--wait", "7h") == 3
+    first.server.change_board({"gate": "asks"})
+    assert (first.ask("--wait", "10m"), "names nobody" in first.out) == (3, True)

@@ -65,7 +65,9 @@ class Node(Screen):
             raise self.plan
         return self.plan
 
-    def _call(self, *_words, **_):
+    def _call(self, *words, **_):
+        if words[3] == "LoadUnit":
+            raise HostError("this host has no systemd")
         if not self.daemon_runs():
             raise HostError("the daemon does not answer")
         self.polls += 1

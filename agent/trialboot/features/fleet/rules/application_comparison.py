@@ -158,7 +158,7 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
 def _list_losses_without(this: OwnNodeFacts, report: PackagesFailed) -> list[str]:
     """Return the digests of what this node has lost too, and not through those packages."""
     results, work = this.packages.results, this.work
-    if not report.applications:
+    if not (report.applications and report.unwell):
         return [
             x for x, at in results.onsets if abs(seconds_between(at, report.at)) < SAME_MINUTES
         ]

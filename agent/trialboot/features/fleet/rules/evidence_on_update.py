@@ -76,13 +76,18 @@ def gather_evidence(
         each
         for each in reports
         if (each.node != node or count_inconclusive_failures(each))
-        and (not has_worked or is_same_node_group(each, candidate))
+        and (not has_worked or is_same_node_group(each, candidate) or _holds_all_groups(each))
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
         and each not in split
         and not _is_explained_by_firmware(board, each, candidate)
         and not is_firmware_due_for_own_trial(board, each, candidate)
     )
     return ReportsOnUpdate(others=others, successes=successes, proven=proven, against=against)
+
+
+def _holds_all_groups(report: Entry) -> bool:
+    """Return whether applications fail on a node. A drain can send them to any other."""
+    return isinstance(report, Passed) and report.unwell and bool(report.failing)
 
 
 def list_tested_parts(report: Entry, candidate: BoardUpdate) -> tuple[str, ...]:

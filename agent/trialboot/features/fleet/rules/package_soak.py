@@ -121,7 +121,7 @@ def follow_packages(
     )
     turn = facts.turn and _advance_soak(board, this, facts.turn, now)
     if seen and watch and board.rules.soak and not seen.out_of_service:
-        is_late = abs(seconds_between(watch.since, clock)) > board.rules.soak + HOUR / 4
+        is_late = not turn and abs(seconds_between(watch.since, clock)) > HOUR / 4
         trouble = seen.trouble
         seen = compare_with_nodes_without_update(board, this, UPGRADE, seen, is_past_stale=is_late)
         is_stalled = bool(turn and isinstance(turn.soak, Stalled) and trouble)
@@ -133,6 +133,7 @@ def follow_packages(
             holding=seen.holding or (_AGENTS,) * is_stalled,
             why=seen.risk or trouble,
             is_blamed=is_stalled or not kernels.issuperset(seen.blamed),
+            is_first=bool(turn and turn.new),
         )
     results = with_finding(facts.results, found)
     after = _end_soak(replace(facts, results=results, turn=turn))
@@ -149,7 +150,8 @@ def _end_soak(facts: PackageFacts) -> PackageFacts:
     if any(each.at >= turn.at for each in results.failures):
         turn = replace(turn, new=(), soak=None)
     elif isinstance(turn.soak, Proven):
-        facts = replace(facts, proven=tuple(x for x in turn.new if x in results.recent))
+        # That includes what apt has kept back, or each node would soak for it each night.
+        facts = replace(facts, proven=turn.new)
         turn = replace(turn, new=(), soak=None)
     return replace(facts, turn=turn if turn.new or turn.at != results.passed_turn else None)
 

@@ -290,3 +290,8 @@ def test_retry_ends_a_hold_for_good_and_the_application_is_still_reported():
         entry = poll(this, entry)
         assert not is_held(entry)
     assert answer_of(this, entry).failing_applications == ("d",)
+
+
+def test_hold_applies_in_a_node_group_in_which_the_update_works():
+    held = poll(canary_with(work=KnownWorkloads(worked=(DB,))), PASSED)
+    assert is_held(replace(held, candidate=replace(NEW, like="other")))

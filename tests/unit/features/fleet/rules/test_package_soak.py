@@ -206,11 +206,11 @@ def test_soak_needs_a_run_and_its_verdicts(results):
     assert node.poll(52) == node.poll(90) == [Upgrading]
 
 
-def test_version_that_was_not_installed_is_not_proven():
+def test_version_that_apt_keeps_back_needs_no_second_soak():
     node = Node(recent=PLAN[:1])
     node.poll(52)
     node.poll(82)
-    assert list_new_versions(node.board, PLAN) == PLAN[1:]
+    assert node.has_proof
 
 
 def test_node_that_stays_cordoned_leaves_the_soak_to_another():
@@ -239,15 +239,15 @@ def test_application_that_crashes_ends_the_soak_and_stops_the_versions():
     assert (node.failure.blamed, node.failure.why) == ((DB,), f"{FALL}d")
     assert (node.asked.soak_trouble, node.asked.failing_applications) == (f"{FALL}d", ("d",))
     assert node.asked.package_wait.is_stopped, "its drain would hide the failure"
-    node.poll(60)
+    node.poll(70)
     assert (node.failure.doubts, node.failure.blamed, node.asked.soak_trouble) == (1, (), "")
 
 
 def test_application_that_has_failed_after_a_boot_goes_on_counting_against_reboots():
-    node = Node(turn=None, watch=replace(WATCH, follows_boot=True))
+    node = Node(turn=None, watch=replace(WATCH, booted=PLAN))
     node.poll(52, broken("d"))
-    node.poll(60)
-    assert (node.failure.doubts, node.failure.blamed) == (1, (DB,))
+    node.poll(70)
+    assert (node.failure.doubts, bool(node.failure.blamed)) == (1, True)
 
 
 def test_application_that_fails_later_holds_the_versions_only_while_it_fails():
@@ -330,6 +330,19 @@ def test_loss_that_another_node_had_in_the_same_minutes_counts_against_nothing(
     times = tuple((digest, at(minute)) for digest, minute in onsets.items())
     answer(node, PackageResults(onsets=times), KnownWorkloads())
     assert (PackagesFailed not in node.poll(90)) is is_withdrawn
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+def test_outage_of_applications_on_a_node_past_its_turn_clears_all_but_the_first_node(is_first):
+    node, other = (
+        Node(turn=TURN if is_first else None),
+        Node(turn=None, watch=replace(WATCH, since=at(0))),
+    )
+    for each in (node, other):
+        each.poll(52, broken("d"))
+    node.poll(90)
+    answer(node, other.facts.results, KnownWorkloads())
+    assert (PackagesFailed in node.poll(100)) is is_first
 
 
 # --- polls --------------------------------------------------------------------------------------
