@@ -14,16 +14,18 @@ from trialboot.cli.terminal import (
 from trialboot.core.daemon_paths import STATE_FILE
 from trialboot.core.errors import HostError
 from trialboot.host.host import Host
+from trialboot.records.package_records import SPOOL
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.report import daemon_down, state_file
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, StatusWithAdvice
-from trialboot.report.common_screen_rows import boot_set_if_last_trial_failed
+from trialboot.report.common_screen_rows import AT_REST, boot_set_if_last_trial_failed
 from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.monitoring_summary import (
     NOT_KNOWN,
     format_one_line_status,
     monitoring_exit_code,
 )
+from trialboot.report.next_boot import is_snapshot_due
 from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.screen_layout import Block, SuggestedCommand
 from trialboot.report.skipped_upgrade_json import skipped_upgrade_to_json
@@ -43,7 +45,7 @@ _PAUSE: Final = 1.0
 def status_command(
     host: Host, *, as_json: bool, short: bool, exit_code: bool, watch: bool, verbose: bool = False
 ) -> int:
-    """Print the status of this host; with `watch`, until this boot has a verdict."""
+    """Print the status of this host; with `watch`, until no verdict is due."""
     is_for_people = not (as_json or short)
     display = LiveScreen()
     try:
@@ -88,17 +90,20 @@ def _render_status_screen(host: Host, state: StateJson, *, verbose: bool) -> lis
 
 
 def _wait_for_verdict(host: Host, display: LiveScreen | None, *, verbose: bool) -> None:
-    """Show the status until this boot has a verdict, or the daemon will not give one.
+    """Show the status until no verdict is due, or the daemon will not give one.
 
     A person also waits for what follows by itself, such as the first known-good.
     """
-    left = _AFTER_VERDICT if display else 0.0
+    left, patience = _AFTER_VERDICT if display else 0.0, refresh_daemon_state.SNAPSHOT_PATIENCE
     while not daemon_down.is_daemon_down(host) or daemon_down.is_daemon_starting(host):
         blocks: list[Block] = []
         if host.exists(STATE_FILE):
+            has_notes = any(host.path(SPOOL).glob("*.ev"))  # before the state that may have them
             state = state_file.read_state(host)
-            if state["verdict"] and not state_file.stale_state_warning_lines(host, state):
-                if left <= 0 or choose_most_urgent_status(state).command != WATCH:
+            if not (state["due_verdict"] or state_file.stale_state_warning_lines(host, state)):
+                if patience > 0 and (has_notes or _may_lack_package_run(state)):
+                    patience -= _PAUSE
+                elif left <= 0 or choose_most_urgent_status(state).command != WATCH:
                     return
                 left -= _PAUSE
             blocks = _render_status_screen(host, state, verbose=verbose)
@@ -106,6 +111,11 @@ def _wait_for_verdict(host: Host, display: LiveScreen | None, *, verbose: bool) 
             blocks = blocks or [_starting_situation(host).headline]
             display.show([block for block in blocks if block != _HINT])
         host.sleep(_PAUSE)
+
+
+def _may_lack_package_run(state: StateJson) -> bool:
+    """Return whether a snapshot is to come, which alone finds a run that has called no hook."""
+    return state["phase"] in AT_REST and (not state["next"] or is_snapshot_due(state["next"]))
 
 
 def next_command(

@@ -295,6 +295,7 @@ class Daemon:
             stale=snapshots.stale,
             without_change=self._settings.config.may_reboot.without_change,
             verifying=self._judging.worker.run is not None,
+            failing_so_far=self._judging.due_verdict.failing,
             desires_cordon=isinstance(desired, DesiredNodeState) and desired.cordoned,
             delivered=delivered
             if isinstance(delivered, node_object_records.DeliveredNodeState)

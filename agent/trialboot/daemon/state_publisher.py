@@ -29,6 +29,7 @@ def _hash_for_metrics(state: StateJson) -> int:
         **state,
         "at": None,
         "verifying": None,
+        "due_verdict": None,
         "next": state["next"] and {**state["next"], "at": None},
         "cluster": {**state["cluster"], "seen_at": None},
     }

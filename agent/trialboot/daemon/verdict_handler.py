@@ -20,6 +20,7 @@ from trialboot.core.trial.execution.verdict_timing import (
 from trialboot.daemon import journal_logging
 from trialboot.daemon.bus import ask_systemd, is_system_shutting_down
 from trialboot.daemon.current_config import CurrentConfig
+from trialboot.daemon.due_verdict import DueVerdictTracker
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import CANCELED, DaemonContext, Worker
 from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
@@ -50,6 +51,7 @@ class VerdictHandler:
         self._runner = runner
         self._settings = settings
         self.verifications = VerificationScheduler(self._host, self._first_verification_delay)
+        self.due_verdict = DueVerdictTracker(tools, snapshots.runs, runner)
         self.worker = Worker(
             VERIFY,
             self.verifications.due,
@@ -96,7 +98,10 @@ class VerdictHandler:
             with suppress(StoreError):  # then more packages are suspected of a later fault
                 verdict_records.LAST_SOUND.save(self._host, judgement)
         self._runner.process_event(self.add_suspects(judgement))
+        self.due_verdict.record_verdict()
         repeat = self._settings.config.verify.repeat_seconds
+        if self.due_verdict.has_missed_package_run:
+            repeat = min(repeat, SHORTEST_PAUSE)
         unlearned = verdict_records.UNLEARNED.load(self._host)
         after = self._runner.decision.trial
         is_broken = bool(after.broken) and after.phase is not Phase.CONDEMNED  # or it reboots now
@@ -181,6 +186,7 @@ class VerdictHandler:
     def _on_verification_started(self) -> None:
         self._began_unknown = not self._runner.is_running_boot_set_known
         self.verifications.record_start()
+        self.due_verdict.record_start()
         self._publisher.write_state_file()
 
     def _verify_again_once_boot_is_known(self) -> None:

@@ -13,6 +13,8 @@ from trialboot.host.records import Record
 JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
 LAST_SOUND: Final = Record(f"{RUN}/last-sound.json", Judgement)
 """The last sound verdict of this boot."""
+DUE_VERDICT: Final = Record(f"{RUN}/due-verdict.json", tuple[str, ...])
+"""What fails so far, while a boot or a package run lacks its verdict. No file: none is due."""
 UNLEARNED: Final = Record(f"{STATE}/unlearned.json", NoBaselineReason)
 """Why the last verification learned no baseline. No file: it learned one."""
 

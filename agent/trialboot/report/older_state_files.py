@@ -148,6 +148,7 @@ def _classify_refusal(answer: Any, state: Any) -> RebootRefusal:
 
 _ORIGIN: Final = {"needs_action": _needs_action, "removes_kernel": _removes_kernel}
 _DERIVED_KEYS: Final[Mapping[str, Mapping[str, Callable[[Any, Any], object]]]] = {
+    "": {"due_verdict": lambda state, _: None if state["verdict"] else {"failing": []}},
     "brought": _ORIGIN,
     "condemned": {"caused_by_verifier": _is_caused_by_verifier},
     "differences": {"only_kernel": _names_only_kernel},

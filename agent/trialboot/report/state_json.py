@@ -125,6 +125,8 @@ class StateFileInputs(RebootFacts):
 
     verifying: bool = False
     """This boot is being verified: the verdict of `trial`, if it has one, is an older one."""
+    failing_so_far: tuple[str, ...] | None = None
+    """What fails while a boot or a package run lacks its verdict; None if none is due."""
     boot_duration: float | None = None
     """Seconds from power-on to the first verdict on this boot."""
     away: float | None = None
@@ -163,6 +165,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
     trial = view.trial
     skipped = view.skipped_upgrade if view.is_member and view.mode == "armed" else None
     drain = view.delivered.drain_in_boot(trial.boot) if view.delivered else None
+    is_due = trial.judged is None or view.failing_so_far is not None
     return {
         "format": FORMAT,
         "version": __version__,
@@ -206,6 +209,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
         "awaits_verdict": is_boot_still_being_judged(trial),
+        "due_verdict": {"failing": list(view.failing_so_far or ())} if is_due else None,
         "broken": trial.broken,
         "broken_by_upgrade": has_upgrade_broken_node(trial),
         "verifying": view.verifying,

@@ -247,6 +247,12 @@ class ProgramSizeJson(TypedDict):
     verified_instructions: int
 
 
+class DueVerdictJson(TypedDict):
+    """The verdict that a boot or a package run still lacks."""
+
+    failing: list[str]
+
+
 class VerdictJson(TypedDict):
     """The verdict on this boot."""
 
@@ -480,6 +486,7 @@ class StateJson(BlameJson):
     refused: RefusedJson | None
     verdict: VerdictJson | None
     awaits_verdict: bool
+    due_verdict: DueVerdictJson | None
     broken: str
     broken_by_upgrade: bool
     verifying: bool

@@ -48,8 +48,17 @@ def delete_verification_progress(host: Host) -> None:
 
 def read_verification_progress(host: Host, state: StateJson) -> VerifyProgress | None:
     """Return the progress, with the time as of now; None if no verification has reported any."""
-    if not state["verifying"]:
-        return None
+    return _read_progress(host) if state["verifying"] else None
+
+
+def read_failures_so_far(host: Host) -> dict[str, str]:
+    """Return the reason of each failing check, by its name; none while the boot is young."""
+    progress = _read_progress(host)
+    checks = progress.checks if progress and host.uptime() >= _STARTING_SECONDS else {}
+    return {name: why for name, (said, why) in checks.items() if said == "fail"}
+
+
+def _read_progress(host: Host) -> VerifyProgress | None:
     try:
         found = json.loads(host.read_text(FILE))
     except (HostError, ValueError):  # an older version wrote a sentence

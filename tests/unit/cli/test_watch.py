@@ -16,6 +16,7 @@ from tests.unit.report.states import (
     NEW,
     PROVEN,
     WAITING,
+    WORSE,
     awaiting_baseline,
     next_boot,
     state,
@@ -26,6 +27,7 @@ from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state_types import Probation
+from trialboot.records.package_records import SPOOL
 from trialboot.report.verification_progress import (
     FILE,
     VerifyProgress,
@@ -149,3 +151,19 @@ def test_status_names_the_unit_that_delays_the_daemon(tmp_path: Path) -> None:
     (tmp_path / "sys/fs/cgroup/system.slice").mkdir(parents=True)
     assert shell.run("status") == 74
     assert shell.err.startswith("trialboot: trialbootd waits for k3s-agent.service, which has ")
+
+
+def test_watch_waits_for_the_verdict_on_a_package_run(shell: Shell) -> None:
+    due = {**BLESSED, "due_verdict": {"failing": []}}
+    shell.knows(due)
+    shell.becomes = [due, state(trial(Phase.STEADY, judged=WORSE))]
+    assert shell.run("status", "--short", "--exit-code") == 0, "monitoring raises no alarm"
+    assert shell.run("status", "--watch", "--short", "--exit-code") == 2
+
+
+def test_watch_waits_a_minute_for_notes_that_the_daemon_has_not_read(shell: Shell) -> None:
+    shell.knows(BLESSED)
+    shell.write(f"{SPOOL}/1-end.ev", "")
+    began = shell.clock.monotonic()
+    assert shell.run("status", "--watch", "--short") == 0
+    assert shell.clock.monotonic() - began == 60

@@ -180,6 +180,7 @@ class Rig:
             trial=self.trial,
             next_boot=None,
             verifying=self.judging.worker.run is not None,
+            failing_so_far=self.judging.due_verdict.failing,
         )
 
     def _pin(self) -> str:

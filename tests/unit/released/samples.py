@@ -97,6 +97,7 @@ def states() -> Iterator[dict[str, Any]]:
     yield with_losses()
     skipped = SkippedUpgrade(at=AT, why="w", taker="")
     yield state(trial(Phase.STEADY), is_member=True, skipped_upgrade=skipped)
+    yield state(trial(Phase.STEADY), failing_so_far=("f",))
     unknown = Unknown("why")
     yield state(Trial(), next_boot=next_boot(changes=unknown, wanted=unknown))
 
