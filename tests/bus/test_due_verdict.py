@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.bus.cluster_member import Member, member
+from trialboot.features.fleet.rules.node_summary import SUMMARY
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 AWAIT_VERDICT = "status --watch --short --exit-code"
@@ -39,6 +40,17 @@ def test_verdict_stays_due_through_a_restart_of_the_daemon() -> None:
         node.start_daemon()
         node.verifies = True
         assert node.trialboot(AWAIT_VERDICT)[0] == 2
+
+
+def test_summary_on_the_node_says_that_it_is_being_checked() -> None:
+    with member() as node:
+        annotations = node.server.nodes["a"]["metadata"]["annotations"]
+        assert "checking" not in annotations[SUMMARY]
+        node.run_apt("apt-get upgrade", {"vim": "2"})
+        node.wait(1)
+        assert '"checking":true' in node.server.nodes["a"]["metadata"]["annotations"][SUMMARY]
+        node.wait(120)
+        assert "checking" not in node.server.nodes["a"]["metadata"]["annotations"][SUMMARY]
 
 
 def test_script_gets_the_verdict_on_a_run_that_has_called_no_hook() -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from math import inf
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon
@@ -26,6 +27,8 @@ PATIENCE: Final = 5.0
 """Seconds to wait for such a poll: the API server may be unreachable."""
 SNAPSHOT_PATIENCE: Final = 60.0
 """Seconds to wait for a snapshot. It takes a few, and more on a busy host."""
+NEWS_PATIENCE: Final = 1.3
+"""Seconds to wait for a poll that only brings warnings. Without it they show their age."""
 PAUSE: Final = 0.1
 
 
@@ -33,12 +36,26 @@ def read_state_after_cluster_poll(host: Host) -> StateJson:
     """Return the state after a poll of the Node object and the board, if that is possible."""
     read = partial(state_file.read_state, host)
     _read_state_after_poll(host, "LookAtNode", read, _last_node_poll_time)
-    return read_state_after_board_poll(host, read)
+    return with_fresh_board_news(host, read_state_after_board_poll(host, read))
 
 
 def read_latest_state(host: Host) -> StateJson:
     """Return the state with the latest change, so that `next` is right just after `apt-get`."""
     return read_state_after_board_poll(host, partial(_read_state_after_snapshot, host))
+
+
+def with_fresh_board_news(host: Host, state: StateJson) -> StateJson:
+    """Return the state for a screen: after a poll if the shared rate allows one, and as of now."""
+    fleet, until = state["fleet"], host.monotonic() + NEWS_PATIENCE
+    age = seconds_between(fleet["at"], host.timestamp()) if fleet and fleet["at"] else inf
+    is_polled = _last_board_poll_time_if_waiting(state)  # the caller has waited for that
+    if fleet and not is_polled and age >= max(FRESH, fleet["spacing"]):
+        with suppress(TrialbootError):  # only root may call it, and the daemon may be down
+            call_daemon(host, "LookAtBoard")
+            while state["fleet"] == fleet and host.monotonic() < until:
+                host.sleep(PAUSE)
+                state = state_file.read_state(host)
+    return {**state, "at": host.timestamp()} if state["board_news"] else state
 
 
 def read_state_after_board_poll(host: Host, read: Callable[[], StateJson]) -> StateJson:

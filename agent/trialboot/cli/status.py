@@ -138,6 +138,8 @@ def next_command(
     if as_json:
         print_json({key: state[key] for key in ("phase", "refused", "next")})
     else:
+        if not (now or exit_code):
+            state = refresh_daemon_state.with_fresh_board_news(host, state)
         stale = None if now else _explain_why_state_is_stale(host, state)
         print_screen(build_next_boot_screen(state, verbose=verbose).to_blocks(stale))
     return _exit_code_for_next_boot(state["next"]) if exit_code else 0

@@ -86,4 +86,5 @@ class DueVerdictTracker:
                 DUE_VERDICT.remove(self._host)
             else:
                 DUE_VERDICT.save(self._host, failing)
+        self._runner.node.update_labels()
         self._publisher.write_state_file()

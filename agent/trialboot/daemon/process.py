@@ -17,6 +17,7 @@ from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
 from trialboot.core.trial.state import Decision
 from trialboot.daemon import journal_logging
 from trialboot.daemon.action_retries import TRY_AGAIN
+from trialboot.daemon.board_news import BoardNewsTracker
 from trialboot.daemon.board_polling import FleetPollScheduler
 from trialboot.daemon.bus import Bus, BusMethodCallbacks, DaemonBusMethods
 from trialboot.daemon.current_config import CurrentConfig
@@ -122,13 +123,14 @@ class Daemon:
         self._judging.add_suspects = lambda found: packages.follow_verdict(
             runner.decision.trial, found, runner.next_boot
         )
-        scheduler.reconcilers.append(packages.follow_journal)
-        scheduler.reconcilers.append(self._follow_trial)
+        scheduler.reconcilers += [packages.follow_journal, self._follow_trial]
+        self._news = BoardNewsTracker(tools, snapshots, self._fleet)
 
     def run(self) -> None:
         """Run until SIGTERM, and until the boot loader is written: do what is due, then sleep."""
         self._subscribe_to_events()
         self._read_settings()
+        self._news.follow_poll()
         mode, scheduler = self._runner.mode, self._scheduler
         journal_logging.log(
             f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}"
@@ -225,6 +227,7 @@ class Daemon:
 
     def _pass_on_news_of_poll(self) -> None:
         """Update the Node for a new wait, and request a snapshot if firmware has failed."""
+        self._news.follow_poll()
         asked, before = self._fleet.last_answer, self._waits
         waits = (asked.storage_waits, asked.package_wait, asked.upgrade_wait) if asked else ()
         self._waits = waits if any(waits) else None
@@ -262,6 +265,8 @@ class Daemon:
             ):
                 journal_logging.log_transaction(transaction, next_boot.sentence)
                 self._verifications.request()
+            else:  # somebody may have held a package
+                self._news.compare_with_own_packages()
         self._runner.handle_snapshot(next_boot, is_settled=not snapshots.disturbed)
 
     # --- the configuration and the state
@@ -322,6 +327,7 @@ class Daemon:
             second_trial_at=runner.second_trial_at,
             skipped_upgrade=load_skipped_upgrade(self._host),
             asked=self._fleet.last_answer,
+            board_news=self._news.as_json,
             is_member=self._fleet.is_member,
             needs_slot=self._fleet.needs_fleetlock_slot,
             # After «disarm» the loader is still ours, until the next snapshot.

@@ -5,10 +5,11 @@ was taken meanwhile is not used for decisions. Nor is one that overlaps a run of
 would take a known-good that is still being stored for a damaged one.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -72,6 +73,8 @@ class SnapshotScheduler:
         scheduler.add_worker(self.worker)
         self._notes = scheduler.add_task(self.process_hook_notes)
         self.runs = PackageRuns(tools.host, tools.host.boot_id())
+        self.on_notes: Callable[[Sequence[HookNote]], object] = lambda _notes: None
+        """Called after each look into the spool, also if it had no note."""
         self._watches: list[FolderWatch] = []
         self._changes = self._changes_at_start = self._changes_decided = 0
         """How many changes and requests there were: by now, and when certain snapshots began."""
@@ -170,6 +173,7 @@ class SnapshotScheduler:
             self._notes.mark(TRY_AGAIN)
             return
         self._publisher.clear_trouble("transactions")
+        self.on_notes(notes)
         ends = sum(note.event == "end" for note in notes)
         self._publisher.increment_counter("transactions", ends)
         if self.runs.active_package_manager:

@@ -30,6 +30,7 @@ def _hash_for_metrics(state: StateJson) -> int:
         "at": None,
         "verifying": None,
         "due_verdict": None,
+        "board_news": None,
         "next": state["next"] and {**state["next"], "at": None},
         "cluster": {**state["cluster"], "seen_at": None},
     }

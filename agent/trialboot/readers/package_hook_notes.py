@@ -64,6 +64,15 @@ def remove_package_hook_notes(host: Host, files: Iterable[str]) -> None:
                 draft.unlink()
 
 
+def read_time_of_lists(host: Host) -> Timestamp:
+    """Return when apt has last fetched its lists, as the hook has noted; empty if not known."""
+    try:
+        changed = (host.path(FOLDER) / "lists").stat().st_mtime
+    except OSError:
+        return NEVER
+    return to_timestamp(datetime.fromtimestamp(changed, timezone.utc))
+
+
 def _read_hook_note_text(path: Path) -> str:
     with path.open("rb") as file:
         raw = file.read(_MAX_NOTE_BYTES)

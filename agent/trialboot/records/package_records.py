@@ -4,7 +4,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.basic_host_facts import Package
-from trialboot.core.daemon_paths import STATE
+from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.transaction import Transaction
 from trialboot.host.files import reraise_oserror_as, sync_folder
@@ -17,6 +17,8 @@ PACKAGES: Final = Record(f"{STATE}/packages.json", tuple[Package, ...])
 """The package list whose changes are all in the journal of transactions."""
 PACKAGES_SEEN: Final = Record(f"{STATE}/packages-seen.json", tuple[Package, ...], is_large=True)
 """The package list of the last snapshot."""
+PLAN: Final = Record(f"{RUN}/upgrade-plan.json", tuple[str, ...])
+"""The versions that a full upgrade would install. No file: they are not known."""
 
 
 def promote_package_list_to_baseline(host: Host) -> None:

@@ -6,6 +6,7 @@ Both come from one `StatusWithAdvice`, so that the state word and the advice can
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
+from trialboot.core.packages.failed_elsewhere import Exposure
 from trialboot.core.protection_level import FIRST_REBOOT
 from trialboot.core.status_enums import (
     BoardAnswer,
@@ -18,6 +19,7 @@ from trialboot.report.accept_command_hint import REBOOT_IN_TURN, build_accept_co
 from trialboot.report.advice import (
     ATTENTION,
     BLESS,
+    FAILING,
     FLEET,
     HELD,
     NEEDS_YOU,
@@ -37,6 +39,7 @@ from trialboot.report.advice import (
     StatusWithAdvice,
 )
 from trialboot.report.blocked_drain_advice import advise_on_own_blocked_drain
+from trialboot.report.board_news import describe_failed_versions, find_failed_versions
 from trialboot.report.broken_node import advise_on_broken_node, with_known_remedy
 from trialboot.report.common_screen_rows import (
     AT_REST,
@@ -88,7 +91,7 @@ def choose_most_urgent_status(
     """Return the most urgent thing that is true of this node."""
     is_at_rest = state["phase"] in AT_REST
     found = (
-        next(_situations_at_rest(state))
+        _unless_too_early(state, next(_situations_at_rest(state)), progress)
         if is_at_rest
         else advise_on_trial_or_rollback(state, progress)
     )._replace(accept=build_accept_command(state))
@@ -104,6 +107,24 @@ def choose_most_urgent_status(
 
 
 # --- at rest -------------------------------------------------------------------------------------
+
+
+def _unless_too_early(
+    state: StateJson, found: StatusWithAdvice, progress: VerifyProgress | None
+) -> StatusWithAdvice:
+    """Replace good news while a verdict is due, or this node has or gets a failed version."""
+    due, is_good = state["due_verdict"], found.word in {OK, OBSERVING, READY}
+    checked = "this node is being checked"
+    is_early = progress and progress.is_in_grace_period
+    if due and due["failing"] and found.word != NEEDS_YOU and not is_early:
+        todo = "upgrade or reboot no other node before the verdict"
+        return StatusWithAdvice(FAILING, f"{checked}, and fails so far", todo, WATCH)
+    concerns = (Exposure.UNBOOTED, *[Exposure.PLANNED] * (found.word != READY))
+    for failure in find_failed_versions(state, *concerns)[:1] if is_good else ():
+        step = "reboot" if failure["here"] == Exposure.UNBOOTED else "upgrade"
+        todo = f"before you {step} this node, see what «kubectl trialboot status» advises"
+        return StatusWithAdvice(ATTENTION, describe_failed_versions(failure), todo)
+    return StatusWithAdvice(WAITING, checked, command=WATCH) if due and is_good else found
 
 
 def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:

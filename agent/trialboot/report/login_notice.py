@@ -1,10 +1,13 @@
 """Builds the short notice that is shown at login and after a package run."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from trialboot.core.failure_cause import summarize_cause
+from trialboot.core.packages.failed_elsewhere import Exposure
 from trialboot.core.status_enums import Phase, phase_display_name
+from trialboot.report.board_news import describe_age_if_old, find_failed_versions, list_warnings
+from trialboot.report.common_screen_rows import AT_REST, format_month_day_time
 from trialboot.report.monitoring_summary import is_rolled_back, is_verdict_worse
 from trialboot.report.next_boot import (
     describe_next_boot,
@@ -71,18 +74,48 @@ def build_login_notice_lines(state: StateJson) -> list[str]:
 
     They are wrapped here, because nothing wraps them later. Each text is cut after two lines.
     """
-    width = WIDTH - len(_PREFIX)
-    lines = [
-        line
-        for text in _notices_by_urgency(state)
-        for line in wrap_text(text, width, others="  ", most=2)
-    ]
-    if not lines:
-        return []
-    is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
-    more = "status" if state["report_only"] or is_verdict_worse(state) else "next"
-    end = f"more: trialboot {more if is_calm and not is_rolled_back(state) else 'why'}"
-    return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end)]
+    is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED} and not is_rolled_back(state)
+    more = "next" if is_calm else "why"
+    if [*_warnings(state)] or (
+        is_calm and (state["report_only"] or is_verdict_worse(state) or state["due_verdict"])
+    ):
+        more = "status"
+    return _format_notice(state, _notices_by_urgency(state), more)
+
+
+def build_warning_lines(state: StateJson) -> list[str]:
+    """Return what the end of any package run says of other nodes; usually nothing."""
+    age = describe_age_if_old(state)
+    old = [f"The rollout board was {age}, so a failure on another node may be missing."]
+    return _format_notice(state, [*_warnings(state)] or old * bool(age), "status")
+
+
+def _format_notice(state: StateJson, texts: Iterable[str], more: str) -> list[str]:
+    """Return the first lines. They may be shown much later, so news get their time."""
+    width, news = WIDTH - len(_PREFIX), state["board_news"]
+    lines = [line for text in texts for line in wrap_text(text, width, others="  ", most=2)]
+    end = f"more: trialboot {more}"
+    if news and [*_warnings(state)]:
+        end += f" (the board was read {format_month_day_time(news['at'])} UTC)"
+    return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end) if lines]
+
+
+def _warnings(state: StateJson) -> Iterator[str]:
+    """Yield the news. A reboot may also be held for a version that has failed on this node."""
+    waits = state["fleet"]["package_waits"] if state["fleet"] else []
+    if not (state["next"] and state["next"]["outdated"]) and not find_failed_versions(
+        state, Exposure.UNBOOTED
+    ):
+        held = (x["why"] for x in waits if x["stopped"] and x["what"] == "reboot")
+        yield from (f"No reboot: {why}" for why in held)
+    yield from (f"Warning: {text}." for text in list_warnings(state))
+
+
+def _due_verdict_notices(state: StateJson) -> Iterator[str]:
+    if (due := state["due_verdict"]) and due["failing"]:
+        yield f"This node is being checked, and so far fails: {summarize_cause(due['failing'])}"
+    elif due and state["phase"] in AT_REST:
+        yield "This node is being checked: wait for its verdict before you go on."
 
 
 def _notices_by_urgency(state: StateJson) -> Iterator[str]:
@@ -90,9 +123,15 @@ def _notices_by_urgency(state: StateJson) -> Iterator[str]:
     next_boot, refused = state["next"], state["refused"]
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
     yield from (f"No reboot yet: {row['what']}." for row in state["half_installed"])
+    yield from _due_verdict_notices(state)
+    if is_calm and is_verdict_worse(state):
+        yield _describe_worse_verdict(state)
+    # A rollback may be weeks old, but one that is under way comes first.
+    yield from _warnings(state) if state["phase"] in AT_REST else ()
     yield from (
         _notices_when_steady_or_armed(state) if is_calm else _notices_during_or_after_trial(state)
     )
+    yield from () if state["phase"] in AT_REST else _warnings(state)
     if next_boot and (next_boot["changes"] != [] or next_boot["damage"]) and (is_calm or refused):
         yield describe_next_boot(state)
     yield from _known_good_damage_lines(state)
@@ -109,14 +148,15 @@ def _notices_by_urgency(state: StateJson) -> Iterator[str]:
     yield from protection_warning_lines(state)
 
 
+def _describe_worse_verdict(state: StateJson) -> str:
+    cause = summarize_cause(verdict_reasons_and_evidence(state["verdict"]))
+    bad = find_running_update_never_sound(state)
+    return f"{describe_observed_boot(bad) if bad else 'this node is worse than before'}: {cause}"
+
+
 def _notices_when_steady_or_armed(state: StateJson) -> Iterator[str]:
     if state["report_only"]:
         yield "the record could not be read: only reports are made"
-    if is_verdict_worse(state):
-        cause = summarize_cause(verdict_reasons_and_evidence(state["verdict"]))
-        bad = find_running_update_never_sound(state)
-        what = describe_observed_boot(bad) if bad else "this node is worse than before"
-        yield f"{what}: {cause}"
     if is_rolled_back(state):
         yield _describe_last_failure(state)
     if failed := failure_that_boots_next(state):

@@ -52,6 +52,8 @@ def format_one_line_status(state: StateJson) -> str:
     running, verdict = state["running"], state["verdict"]
     release = running["release"] if running else "what runs is not known"
     judged = verdict["outcome"] if verdict else "no verdict yet"
+    if verdict and state["due_verdict"]:
+        judged += " before, being checked"
     return "; ".join(
         (
             f"{phase_display_name(state['phase'])}: {release}, {judged}",

@@ -5,9 +5,11 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
+from trialboot.core.packages.failed_elsewhere import Exposure
 from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea, ChangeRisk, Phase
 from trialboot.core.update.next_boot_change import ChangeKind
 from trialboot.report.advice import NEEDS_YOU
+from trialboot.report.board_news import find_failed_versions, warning_rows
 from trialboot.report.common_screen_rows import (
     AT_REST,
     Row,
@@ -181,6 +183,8 @@ def build_next_boot_screen(state: StateJson, *, verbose: bool = False) -> Screen
         headline = headline._replace(tone=TextColor.BAD, state="DANGER")
     elif next_boot["outdated"]:
         headline = headline._replace(tone=TextColor.WARNING, state="OUTDATED")
+    elif headline.tone is TextColor.GOOD and find_failed_versions(state, Exposure.UNBOOTED):
+        headline = headline._replace(tone=TextColor.BAD, state="DANGER")
     facts = [*_reason_and_problem_rows(state, following, verbose=verbose)]
     told = "\n".join(_cell_text(value) for _, value in facts)
     changes = [*_change_rows(_pending_changes(state), told, verbose=verbose)]
@@ -221,6 +225,7 @@ def _reason_and_problem_rows(
         yield "reason", following.why
     yield from rows_on_why_change_is_not_tried(state, verbose=verbose, lines=0)
     yield from failed_firmware_rows(state)
+    yield from warning_rows(state, verbose=verbose)
     yield from labeled_rows(
         error_text("damage"), (f"the known-good: {why}" for why in next_boot["damage"])
     )

@@ -23,6 +23,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "": {
         "awaits_verdict": False,  # up to 0.7.0, kured waits only for a trial's verdict
         "behind": None,
+        "board_news": None,
         "boot_duration_seconds": None,
         "broken": "",
         "broken_by_upgrade": False,

@@ -20,7 +20,7 @@ from trialboot.report.daemon_down import (
     is_daemon_down,
     is_shutting_down,
 )
-from trialboot.report.login_notice import build_login_notice_lines
+from trialboot.report.login_notice import build_login_notice_lines, build_warning_lines
 from trialboot.report.monitoring_summary import format_duration
 from trialboot.report.older_state_files import add_missing_state_keys
 from trialboot.report.state_json_types import StateJson, require_present
@@ -30,7 +30,9 @@ MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
 _MESSAGE_FOR_PAM: Final = "/run/motd.d/trialboot"
 """A copy that SELinux lets sshd read. Only the rpm creates it: other hosts would show it twice."""
 NOTICE: Final = f"{RUN}/notice"
-"""packaging/dpkg/package-notice prints this file at the end of a package run."""
+"""packaging/dpkg/package-notice prints this file after a package run that touches what boots."""
+WARNINGS: Final = f"{RUN}/warnings"
+"""It prints this one after any other run."""
 
 
 def to_json_without_type_tags(value: Any) -> Any:
@@ -78,8 +80,10 @@ def write_state_and_login_message(host: Host, state: StateJson) -> None:
     target = host.path(STATE_FILE)
     target.parent.mkdir(parents=True, exist_ok=True)
     write_durably(target, f"{to_printable_json(state, indent=1)}\n".encode(), mode=0o644)
-    lines = build_login_notice_lines(mask_json(state))
+    masked = mask_json(state)
+    lines = build_login_notice_lines(masked)
     _write_lines(host, MESSAGE_OF_THE_DAY, lines)
+    _write_lines(host, WARNINGS, build_warning_lines(masked))
     with suppress(OSError):  # the folder is not ours, and the state must not depend on it
         if host.exists(_MESSAGE_FOR_PAM):
             _write_lines(host, _MESSAGE_FOR_PAM, lines)
@@ -87,8 +91,10 @@ def write_state_and_login_message(host: Host, state: StateJson) -> None:
 
 def write_package_run_notice(host: Host, state: StateJson) -> None:
     """Write the notice that is printed at the end of a package run."""
-    lines = build_login_notice_lines(mask_json(state)) or [
-        f"trialboot: {require_present(state['next'])['sentence']}"
+    state = mask_json({**state, "due_verdict": None})  # one always is; the room is for the rest
+    lines = build_login_notice_lines(state) or [
+        f"trialboot: {require_present(state['next'])['sentence']}",
+        *build_warning_lines(state),
     ]
     _write_lines(host, NOTICE, lines)
 

@@ -75,6 +75,7 @@ from trialboot.report.probation_and_crashes_json import (
 from trialboot.report.skipped_upgrade_json import skipped_upgrade_to_json
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
 from trialboot.report.state_json_types import (
+    BoardNewsJson,
     BootSetJson,
     BootSetWithEntryJson,
     ChangeJson,
@@ -151,6 +152,7 @@ class StateFileInputs(RebootFacts):
     """What the history says that the last failed boot set changed."""
     losses: LossesJson | None = None
     """What the operator has accepted or could accept, by `accepted_losses_json`."""
+    board_news: BoardNewsJson | None = None
     ends: BootEnds | None = None
     probation_seconds: float = 0.0
     behind: PendingUpdate | None = None
@@ -237,6 +239,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
             "seen_at": view.node_seen_at,
             "waiting": view.waiting,
         },
+        "board_news": view.board_news,
         "fleet": fleet_answer_to_json(
             view.asked,
             is_member=view.is_member,

@@ -247,6 +247,25 @@ class ProgramSizeJson(TypedDict):
     verified_instructions: int
 
 
+class FailedVersionsJson(TypedDict):
+    """The versions of a failure on another node that concern this node."""
+
+    node: str
+    why: str
+    versions: list[str]
+    in_doubt: bool
+    here: str
+
+
+class BoardNewsJson(TypedDict):
+    """What this node has last read of the others."""
+
+    at: Timestamp
+    failures: list[FailedVersionsJson]
+    broken: list[str]
+    checking: list[str]
+
+
 class DueVerdictJson(TypedDict):
     """The verdict that a boot or a package run still lacks."""
 
@@ -496,6 +515,7 @@ class StateJson(BlameJson):
     transactions: list[TransactionJson]
     story: list[TimelineEntryJson]
     cluster: ClusterJson
+    board_news: BoardNewsJson | None
     fleet: FleetJson | None
     skipped_upgrade: SkippedUpgradeJson | None
     counters: dict[str, int]

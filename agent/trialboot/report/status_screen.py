@@ -7,6 +7,7 @@ from trialboot.core.status_enums import Outcome, Phase, ProtectionLevel
 from trialboot.core.timestamp import seconds_between
 from trialboot.report.blocked_drain_advice import read_blockers
 from trialboot.report.blocked_drain_text import describe_blocker
+from trialboot.report.board_news import warning_rows
 from trialboot.report.common_screen_rows import (
     ANSWERS,
     AT_REST,
@@ -86,6 +87,7 @@ def build_status_screen(
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
+        *(warning_rows(state, verbose=verbose) if is_full else ()),
         *labeled_rows("no reboot", [why for why in holds if why != situation.text]),
         *labeled_rows("no upgrade", [x["why"] for x in waits if x["what"] == "upgrade"]),
         *_skipped_upgrade_rows(state),
@@ -155,15 +157,20 @@ def _describe_missing_known_good(state: StateJson) -> Cell:
 def _verdict_rows(
     state: StateJson, progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
-    verdict = state["verdict"]
-    if not verdict:
+    verdict, due = state["verdict"], state["due_verdict"]
+    if not verdict or (due and verdict["outcome"] == Outcome.SOUND):
         checks = progress.checks if progress else {}
         awaited = ", ".join(
             check_label(name) for name, (said, _) in checks.items() if said != "pass"
         )
-        yield "verdict", f"none yet; waiting for {awaited}" if awaited else "none yet"
+        none = "none since the last package run or boot" if verdict else "none yet"
+        yield "verdict", f"{none}; waiting for {awaited}" if awaited else none
+        reasons = due["failing"] if due else []
+        yield from labeled_rows(
+            "so far", truncate_value_list(reasons, _MAX_REASONS, verbose=verbose)
+        )
         return
-    again = "; checking again" if state["verifying"] else ""
+    again = "; checking again" if state["verifying"] or due else ""
     if verdict["outcome"] == Outcome.SOUND:
         yield "verdict", success_text("sound", f": {format_passed_check_count(verdict)}{again}")
         reasons = undecided_check_reasons(verdict)
@@ -194,7 +201,7 @@ def _check_result_rows(
     """Yield a row for each check, the worst first. Passing ones share a row if room is short."""
     verdict = state["verdict"]
     checks: Mapping[str, tuple[str, str]] = progress.checks if progress else {}
-    if verdict and verbose:
+    if verdict and verbose and not state["due_verdict"]:
         idle = verdict["idle"]
         checks = {name: (said, "") for name, said in verdict["checks"].items() if name not in idle}
     passing = [name for name, (said, _) in checks.items() if said == "pass"]

@@ -13,6 +13,7 @@ from trialboot.cluster.read_node_and_pods import has_control_plane_role, read_no
 from trialboot.cluster.update_node_object import resolve_node_name
 from trialboot.config import Config, is_armed, read_config
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.board_news import collect_board_news
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
@@ -40,6 +41,7 @@ from trialboot.features.fleet.read_storage import with_volumes
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.board_poll import without_stale_running_boot_set
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.package_reports import list_package_failures
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     collect_own_node_facts,
@@ -283,6 +285,9 @@ def _update_entry_and_reservation(
         at=empty.asked.at,
         must_reserve=must_reserve,
         was_missed=was_missed,
+        news=collect_board_news(
+            member.node, settled.reports, list_package_failures(settled), board.nodes.gone
+        ),
         has_given_up=bool(member.in_vain),
         lacks_budget=settled.rules.budget is None,
         soak_trouble=find_own_soak_trouble(settled, member),

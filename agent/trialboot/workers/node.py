@@ -37,6 +37,8 @@ from trialboot.core.errors import (
     StoreError,
     TrialbootError,
 )
+from trialboot.core.failure_cause import summarize_cause
+from trialboot.core.safe_text import shorten_text
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.core.trial.execution.broken_node_cordon import (
@@ -64,6 +66,7 @@ from trialboot.records import (
 from trialboot.records.node_object_records import PODS, DeliveredNodeState, LastPodCheck
 from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.request_records import RETRY_REQUEST
+from trialboot.records.verdict_records import DUE_VERDICT
 from trialboot.report.blocked_drain_text import describe_blocked_drain
 from trialboot.workers import service
 
@@ -72,6 +75,7 @@ _OVERRULED: Final = (
     "another trial begins"
 )
 _UNCORDONED: Final = "; somebody has uncordoned it, which stands until its next boot"
+_LONGEST_CAUSE: Final = 160
 _LEAVING_SECONDS: Final = 2.0
 """The timeout of each wait for the API server while the package is being removed."""
 
@@ -250,7 +254,7 @@ def _read_node_summary(
     )
     if desired.reason == OBSERVING and not trial.pinned:
         return None
-    return build_node_summary(
+    summary = build_node_summary(
         trial,
         next_boot if isinstance(next_boot, NextBoot) else None,
         late=config.fleet.late_seconds,
@@ -260,6 +264,10 @@ def _read_node_summary(
         asked=read_last_fleet_answer(host),
         packages=load_package_facts(host, trial),
     )
+    if isinstance(failing := DUE_VERDICT.load(host), tuple):
+        cause = shorten_text(summarize_cause(failing), _LONGEST_CAUSE) if failing else ""
+        return replace(summary, checking=True, failing=cause)
+    return summary
 
 
 def _handle_node_update_result(host: Host, result: NodeWriteResult) -> None:

@@ -131,18 +131,18 @@ def test_status_refreshes_stale_cordon_state(tmp_path: Path) -> None:
     assert "cluster     not cordoned" in desk.out
 
 
-def test_status_polls_board_only_if_a_change_is_armed(tmp_path: Path) -> None:
+def test_status_polls_board_once_whether_or_not_a_change_is_armed(tmp_path: Path) -> None:
     desk = Desk(tmp_path, "")
     asked = LastBoardAnswer(
         at=OLD, permission=Permission(answer=BoardAnswer.GO, why="this node tries it first")
     )
     view = {"asked": asked, "is_member": True}
     armed = trial(Phase.ARMED, candidate=CANDIDATE)
-    for made, asks in ((armed, ["LookAtBoard"]), (trial(Phase.STEADY), [])):
+    for made in (armed, trial(Phase.STEADY)):
         desk.calls.clear()
         desk.knows(state(made, **view))
         desk.status()
-        assert desk.asked == asks
+        assert desk.asked == ["LookAtBoard"]
 
 
 def test_status_shows_cached_node_state_after_api_server_timeout(tmp_path: Path) -> None:

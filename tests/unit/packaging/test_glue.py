@@ -41,6 +41,7 @@ def apt_configuration(folder: Path) -> list[str]:
 def test_apt_is_configured_to_run_package_hook_before_notice_script(tmp_path: Path) -> None:
     dump = apt_configuration(tmp_path)
     assert f'DPkg::Pre-Install-Pkgs:: "{HOOK} begin 2>/dev/null || true";' in dump
+    assert f'APT::Update::Post-Invoke:: "{HOOK} lists 2>/dev/null || true";' in dump
     assert f'DPkg::Tools::Options::{HOOK}::Version "3";' in dump
     assert [line for line in dump if line.startswith("DPkg::Post-Invoke::")] == [
         f'DPkg::Post-Invoke:: "{HOOK} end 2>/dev/null || true";',
@@ -53,7 +54,7 @@ def test_apt_hook_commands_start_with_program_path_and_tolerate_missing_program(
 ) -> None:
     dump = apt_configuration(tmp_path)
     lines = [line.split('"')[1] for line in dump if "/usr/lib/trialboot/" in line and "||" in line]
-    assert len(lines) == 3
+    assert len(lines) == 4
     for line in lines:
         assert line.split()[0] in {HOOK, NOTICE}, "apt takes the protocol from the first word"
         assert line.endswith(" 2>/dev/null || true")

@@ -347,3 +347,11 @@ def test_only_spool_file_is_written_if_run_folder_is_missing(place: Place, event
     place.run(event, CONFIGURATION + "linux-image-1 1 a s < 2 a s /l.deb\n")
     assert len(place.names()) == 1
     assert not place.mark.parent.exists()
+
+
+def test_new_lists_renew_one_file_and_leave_no_note(place: Place) -> None:
+    place.run("lists")
+    place.run("lists")
+    assert place.names() == ["lists"]
+    place.move(spool=place.spool / "missing")
+    place.run("lists")

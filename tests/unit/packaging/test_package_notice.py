@@ -24,6 +24,7 @@ class Place:
         self.folder = folder
         self.mark = folder / "plan-touches-boot"
         self.notice = folder / "notice"
+        self.warnings = folder / "warnings"
         self.spool = folder / "spool"
         self.spool.mkdir()
         self.clock = folder / "uptime"
@@ -36,6 +37,7 @@ class Place:
             "packaging/dpkg/package-notice",
             plan_touches_boot=self.mark,
             notice=self.notice,
+            warnings=self.warnings,
             spool=self.spool,
             clock=self.clock,
             PATH=f"{self.bin}:/usr/bin:/bin",
@@ -79,6 +81,21 @@ def test_nothing_is_printed_if_no_boot_package_changed(place: Place) -> None:
     assert place.run() == ""
 
 
+def test_warnings_follow_any_other_run_without_a_wait(place: Place) -> None:
+    place.warnings.write_text("runc@2 has \x1bfailed\n")
+    place.on_sleep("1010.05")
+    assert (place.run(), place.turns()) == ("runc@2 has failed\n", 0)
+
+
+def test_warnings_are_printed_only_if_the_notice_that_has_them_is_late(place: Place) -> None:
+    place.warnings.write_text("runc@2 has failed\n")
+    place.on_sleep("1011.45")
+    place.answer()
+    assert place.run() == SAID
+    place.answer(newer=False)
+    assert place.run() == f"runc@2 has failed\n{WITHOUT_ANSWER}"
+
+
 @pytest.mark.parametrize("answer", [SAID, ""])
 def test_notice_is_printed_at_once_if_daemon_has_already_written_it(
     place: Place, answer: str
@@ -108,15 +125,15 @@ def test_stale_notice_is_replaced_by_fallback_message(place: Place) -> None:
 @pytest.mark.parametrize(
     ("spooled", "clocks", "turns"),
     [
-        ("", ["1010.08", "1010.09", "1011.44", "1011.45", "1012.00"], 4),
-        ("", ["1011.45"], 1),
+        ("", ["1010.08", "1010.09", "1011.19", "1011.20", "1012.00"], 4),
+        ("", ["1011.20"], 1),
         ("", ["1099.00"], 1),
         ("", [f"1010.{n:02}" for n in range(30)], 15),
         ("1-end.tmp", ["1010.25", "1011.45"], 2),  # a draft is no note
         ("1-end.ev", ["1010.05", "1010.24", "1010.25", "1010.35"], 3),
     ],
 )
-def test_wait_ends_after_1500_ms_or_earlier_if_daemon_does_not_read_spool(
+def test_wait_ends_after_1250_ms_or_earlier_if_daemon_does_not_read_spool(
     place: Place, spooled: str, clocks: list[str], turns: int
 ) -> None:
     place.mark.touch()

@@ -50,6 +50,7 @@ EXPOSURE = {
     "trialboot-view-cluster.service": 21,  # as node
     "trialboot-notify.service": 20,
     "trialboot-operator-checks.service": 22,
+    "trialboot-plan.service": 15,
     "trialboot-pin.service": 22,
     "trialboot-take.service": 19,  # as pin
     "trialboot-prove.service": 16,

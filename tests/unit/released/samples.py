@@ -97,7 +97,9 @@ def states() -> Iterator[dict[str, Any]]:
     yield with_losses()
     skipped = SkippedUpgrade(at=AT, why="w", taker="")
     yield state(trial(Phase.STEADY), is_member=True, skipped_upgrade=skipped)
-    yield state(trial(Phase.STEADY), failing_so_far=("f",))
+    failed = {"node": "n", "why": "w", "versions": ["a@1"], "in_doubt": False, "here": "planned"}
+    news = {"at": AT, "failures": [failed], "broken": ["b"], "checking": ["c"]}
+    yield state(trial(Phase.STEADY), failing_so_far=("f",), board_news=news)
     unknown = Unknown("why")
     yield state(Trial(), next_boot=next_boot(changes=unknown, wanted=unknown))
 

@@ -69,7 +69,7 @@ def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
         fingerprint=NEW.boot_set.fingerprint,
         control_plane=True,
     )
-    armed = state(trial(Phase.ARMED, candidate=NEW), is_member=True, asked=asked)
+    armed = state(trial(Phase.ARMED, candidate=NEW, judged=PROVEN), is_member=True, asked=asked)
     assert choose_most_urgent_status(armed).command == "trialboot may-reboot && systemctl reboot"
 
 

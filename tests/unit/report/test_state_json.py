@@ -13,6 +13,7 @@ from tests.fakes.folder import write
 from tests.unit.report.states import (
     GOOD_SHOWN,
     NEW,
+    PROVEN,
     REFUSED,
     UNTIL,
     awaiting_baseline,
@@ -35,6 +36,7 @@ from trialboot.host.host import Host
 from trialboot.report import screen_frame, state_file
 from trialboot.report.login_notice import build_login_notice_lines
 
+SOUND: Final = trial(Phase.STEADY, judged=PROVEN)
 STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 
 
@@ -42,7 +44,7 @@ STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 
 
 def test_login_notice_warns_if_change_will_boot_despite_failed_pre_check() -> None:
-    found = state(trial(Phase.STEADY, refused=REFUSED, pinned=False))
+    found = state(trial(Phase.STEADY, refused=REFUSED, pinned=False, judged=PROVEN))
     assert build_login_notice_lines(found)[1] == (
         "trialboot: A pre-check failed, and nothing holds it back here: ice is missing"
     )
@@ -70,8 +72,8 @@ def test_login_notice_shows_obstacle_to_trial() -> None:
 
 def test_login_notice_is_empty_if_nothing_changes() -> None:
     calm = next_boot(changes=())
-    assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=calm)) == []
-    assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=None)) == []
+    assert build_login_notice_lines(state(SOUND, next_boot=calm)) == []
+    assert build_login_notice_lines(state(SOUND, next_boot=None)) == []
 
 
 def test_may_reboot_command_warns_of_reduced_protection_before_a_trial() -> None:
@@ -93,14 +95,14 @@ def test_may_reboot_command_warns_of_reduced_protection_before_a_trial() -> None
     unseen = state(trial(Phase.ARMED), next_boot=None, against_reboot=())
     assert screen_frame.format_may_reboot_answer(unseen)[1:] == []
     unknown = next_boot(changes=Unknown("no menu"), sentence="It is not known.")
-    assert build_login_notice_lines(state(trial(Phase.STEADY), next_boot=unknown))[0] == (
+    assert build_login_notice_lines(state(SOUND, next_boot=unknown))[0] == (
         "trialboot: It is not known."
     )
 
 
 def test_login_notice_has_at_most_five_lines_with_worst_first() -> None:
     seen = next_boot(damage=("a is gone", "b is gone", "c is gone"))
-    found = state(trial(Phase.RECOVERED, refused=REFUSED), next_boot=seen)
+    found = state(trial(Phase.RECOVERED, refused=REFUSED, judged=PROVEN), next_boot=seen)
     lines = build_login_notice_lines(found)
     assert len(lines) == 5
     assert (

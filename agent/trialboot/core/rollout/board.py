@@ -11,6 +11,7 @@ from math import ceil
 from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import EntryId, Unknown
+from trialboot.core.board_news import BoardNews
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.board_entries import Entry, Soaking
@@ -239,6 +240,7 @@ class LastBoardAnswer:
             "lacks_budget",
             "soak_trouble",
             "spacing",
+            "news",
             "reboot_waits",
             "storage_waits",
             "storage_unknown",
@@ -295,6 +297,7 @@ class LastBoardAnswer:
     """The board has no `budget`."""
     soak_trouble: str = ""
     """What does not work on this node since it passed its trial; or empty."""
+    news: BoardNews | None = None
     spacing: float = 0.0
     """Seconds until the next poll that nobody waits for. It is 0 in a small cluster."""
 

@@ -172,6 +172,8 @@ def format_stage_details(standing: NodeRolloutStatus, now: Timestamp) -> str:
     is_calm = standing.stage in {RolloutStage.STEADY, *_WAITS}
     facts = (
         standing.why,
+        "being checked" if is_calm and node.summary and node.summary.checking else "",
+        node.summary and node.summary.failing and f"fails so far: {node.summary.failing}",
         standing.since and f"since {format_short_time(standing.since)}",
         until,
         _describe_time_behind(standing, now),
@@ -268,33 +270,34 @@ def _headlines_by_urgency(
             Headline(TextColor.WARNING, "PAUSED", "the budget is 0, so no trial begins"),
             _EDIT_BOARD,
         )
+    if failing := [x for x in found if x.node.summary and x.node.summary.failing]:
+        text = f"checks fail so far on {_format_names(failing)}"
+        yield Headline(TextColor.BAD, "CHECKING", text), _format_kubectl_why_command(failing[0])
     yield from _rollout_progress_headlines(fleet, board, now)
     if upgrading := fleet.nodes_in_stages(RolloutStage.UPGRADING):
-        yield (
-            Headline(TextColor.GOOD, "UPGRADING", _format_node_names_from_statuses(upgrading)),
-            "",
-        )
+        yield Headline(TextColor.GOOD, "UPGRADING", _format_names(upgrading)), ""
+    if checking := fleet.nodes_in_stages(RolloutStage.CHECKING):
+        text = f"no verdict yet on the reboot or package run of {_format_names(checking)}"
+        yield Headline(TextColor.WARNING, "CHECKING", text), ""
     if steady := fleet.nodes_in_stages(RolloutStage.STEADY):
         text = f"no update is under way on {format_count(len(steady), 'armed node')}"
         yield Headline(TextColor.GOOD, "STEADY", text), ""
-    yield (
-        Headline(TextColor.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"),
-        "",
-    )
+    text = "trialboot is armed on no node of this cluster"
+    yield Headline(TextColor.WARNING, "NOT ARMED", text), ""
 
 
 def _format_kubectl_why_command(standing: NodeRolloutStatus) -> str:
     return f"kubectl trialboot why {standing.node.name}"
 
 
-def _format_node_names_from_statuses(found: Iterable[NodeRolloutStatus]) -> str:
+def _format_names(found: Iterable[NodeRolloutStatus]) -> str:
     return format_node_names(each.node.name for each in found)
 
 
 def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_Answer]:
     if urgent := fleet.nodes_in_stages(*NEEDS_PERSON):
         first, *others = urgent
-        more = f"; see also {_format_node_names_from_statuses(others)}" if others else ""
+        more = f"; see also {_format_names(others)}" if others else ""
         yield (
             Headline(TextColor.BAD, "NEEDS YOU", f"{first.node.name} is {first.stage}{more}"),
             _format_kubectl_why_command(first),
@@ -308,13 +311,8 @@ def _blocked_drain_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
     """Yield the headline for rollbacks that wait for a person. `advise_on_blocked_drain` helps."""
     stages = (RolloutStage.ROLLING_BACK, RolloutStage.RECALLED)
     if nodes := [*filter(list_blockers, fleet.nodes_in_stages(*stages))]:
-        names = _format_node_names_from_statuses(nodes)
-        yield (
-            Headline(
-                TextColor.BAD, "NEEDS YOU", f"a blocked drain keeps {names} from rolling back"
-            ),
-            "",
-        )
+        text = f"a blocked drain keeps {_format_names(nodes)} from rolling back"
+        yield Headline(TextColor.BAD, "NEEDS YOU", text), ""
 
 
 def _bad_soak_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
@@ -323,7 +321,7 @@ def _bad_soak_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
         (RolloutStage.UNHEALTHY, "FAILING", "is failing its soak"),
     ):
         if nodes := fleet.nodes_in_stages(stage):
-            names = _format_node_names_from_statuses(nodes)
+            names = _format_names(nodes)
             text = f"{format_change(nodes[0].parts)} {what} on {names}"
             yield Headline(TextColor.BAD, word, text), _format_kubectl_why_command(nodes[0])
 
@@ -331,14 +329,12 @@ def _bad_soak_headlines(fleet: _NodesByStage) -> Iterator[_Answer]:
 def _recall_and_failure_headlines(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_Answer]:
     """Yield the headlines for recalls, failures, and nodes that got worse."""
     if recalled := fleet.nodes_in_stages(RolloutStage.RECALLED):
-        text = (
-            f"{format_count(len(recalled), 'node')} still to roll back: "
-            f"{_format_node_names_from_statuses(recalled)}"
-        )
+        count = format_count(len(recalled), "node")
+        text = f"{count} still to roll back: {_format_names(recalled)}"
         yield Headline(TextColor.WARNING, "RECALLING", text), ""
     yield from _failure_headlines(fleet, rules)
     if worse := fleet.nodes_in_stages(RolloutStage.WORSE):
-        text = f"{_format_node_names_from_statuses(worse)} got worse, with no update to blame"
+        text = f"{_format_names(worse)} got worse, with no update to blame"
         yield Headline(TextColor.BAD, "WORSE", text), _format_kubectl_why_command(worse[0])
 
 
@@ -355,7 +351,7 @@ def _failure_headlines(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_
             _nodes_sharing_part_of_change(fleet.nodes_in_stages(RolloutStage.FAILED), first),
             _nodes_sharing_part_of_change(going, first),
         )
-        where = f" on {_format_node_names_from_statuses(failed)}" if failed else ""
+        where = f" on {_format_names(failed)}" if failed else ""
         text = f"{format_change(first.parts) or 'an update'} has failed{where}"
         command = _format_kubectl_why_command((*failed, first)[0])
         if exposed:
@@ -387,7 +383,7 @@ def _rollout_progress_headlines(
     if fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):
         yield Headline(TextColor.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
     elif cleared := fleet.nodes_in_stages(RolloutStage.CLEARED):
-        text = f"{what} needs a reboot of {_format_node_names_from_statuses(cleared)}"
+        text = f"{what} needs a reboot of {_format_names(cleared)}"
         yield Headline(TextColor.WARNING, "WAITING", text), ""
     else:
         yield (

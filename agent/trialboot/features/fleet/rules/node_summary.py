@@ -80,6 +80,9 @@ class NodeSummary:
     unbooted: str = ""
     planned: str = ""
     """Digests of the package versions of this boot, and of those that an upgrade waits with."""
+    checking: bool = False
+    failing: str = ""
+    """A boot or a package run lacks its verdict; what fails so far."""
     blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
 

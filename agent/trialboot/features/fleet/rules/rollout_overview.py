@@ -24,6 +24,7 @@ from trialboot.core.rollout.board_entries import (
     PackageReport,
     Passed,
     Proven,
+    Rebooting,
     Rejected,
     Soaking,
     Stalled,
@@ -83,6 +84,7 @@ class RolloutStage(TextEnum):
     SOAKING = "soaking"
     UPGRADING = "upgrading"
     """It has its turn for an upgrade of packages."""
+    CHECKING = "being checked"
     RECALLED = "recalled"
     BLOCKED = "blocked"
     """Its change has failed on another node, or is recalled."""
@@ -149,11 +151,8 @@ def derive_node_statuses(
     found = [*_with_permissions(found, board, now)]
     wanted = [*{part for each in found if each.stage in _WAITS for part in each.parts}]
     for name in board.nodes.gone if board else ():
-        turns = (
-            e
-            for e in (board.reports_by(name) if board else ())
-            if e.is_under_way or isinstance(e, Soaking)
-        )
+        said = board.reports_by(name) if board else ()
+        turns = (e for e in said if e.is_under_way or isinstance(e, Soaking))
         if report := next((e for e in turns if is_entry_about_any_part(e, wanted)), None):
             gone, parts = ParsedNodeObject(name=name), report.candidate.parts
             found.append(
@@ -187,11 +186,8 @@ def _with_permissions(
         if each.stage is not RolloutStage.WAITING or summary is None:
             yield each
             continue
-        own = (
-            (e for e in board.reports_by(node.name) if is_entry_about_any_part(e, summary.parts))
-            if board
-            else iter(())
-        )
+        said = board.reports_by(node.name) if board else ()
+        own = (e for e in said if is_entry_about_any_part(e, summary.parts))
         is_special = node.is_control_plane or any(own) or node.name in at_risk
         asks = replace(
             summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
@@ -214,9 +210,7 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
             is_named_as_canary(BoardSettings(first=(pattern,)), node.name) for node in nodes
         ):
             yield f"first: «{pattern}» matches no node"
-    parts = {
-        part for e in board.entries for each in e.all_reports for part in each.candidate.parts
-    }
+    parts = {part for each in board.reports for part in each.candidate.parts}
     parts |= {part for each in found for part in each.parts}
     parts |= {part for node in nodes if node.summary for part in node.summary.parts}
     parts |= {kernel_part_without_build(node.kernel) for node in nodes}
@@ -238,22 +232,23 @@ def _is_about_change(report: Entry) -> bool:
 def _derive_node_status(
     node: ParsedNodeObject, board: Board | None, now: Timestamp
 ) -> NodeRolloutStatus:
-    said = (
-        each for each in (board.reports_by(node.name) if board else ()) if _is_about_change(each)
-    )
-    reports = sorted(said, key=lambda each: each.at, reverse=True)
+    own = board.reports_by(node.name) if board else ()
+    reports = sorted(filter(_is_about_change, own), key=lambda each: each.at, reverse=True)
     if node.summary and node.summary.returns and node.reason not in _BY_REASON:
         return _status_of_returning_node(node, node.summary, board)
     stages = (
         *_status_if_on_trial(node, reports, now),
-        *_status_if_broken(node, board.reports_by(node.name) if board else (), now),
+        *_status_if_broken(node, own, now),
         *_status_if_soaking(node, reports, board.rules if board else BoardSettings(), now),
-        *_status_if_upgrading(node, board.reports_by(node.name) if board else (), now),
+        *_status_if_upgrading(node, own, now),
     )
     if stages:
         return stages[0]
     if node.summary:
-        return _status_from_summary(node, node.summary, board)
+        found = _status_from_summary(node, node.summary, board)
+        is_due = node.summary.checking or any(isinstance(each, Rebooting) for each in own)
+        is_steady = found.stage is RolloutStage.STEADY
+        return replace(found, stage=RolloutStage.CHECKING) if is_due and is_steady else found
     return _status_from_reports(node, reports, now)
 
 
@@ -372,11 +367,8 @@ def _status_from_summary(
     """Return the standing of a node at rest."""
     release = (kernel_part_without_build(summary.release),) if summary.release else ()
     found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY, parts=summary.parts or release)
-    recalled = (
-        find_recalled_change_part(board.rules, (kernel_part_without_build(summary.known_good),))
-        if board
-        else ""
-    )
+    good = (kernel_part_without_build(summary.known_good),)
+    recalled = find_recalled_change_part(board.rules, good) if board else ""
     if summary.failure and not summary.waits:
         is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
         if is_recalled:
@@ -493,9 +485,7 @@ def summarize_changes(
 ) -> list[UpdateProgress]:
     """Return the changes that nodes are busy with, and the last finished one; the newest first."""
     board = board or Board(rules=BoardSettings(), entries=(), version="")
-    said = (
-        each for entry in board.entries for each in entry.all_reports if _is_about_change(each)
-    )
+    said = (each for x in board.entries for each in x.all_reports if _is_about_change(each))
     reports = sorted(said, key=lambda each: each.at, reverse=True)
     own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)
     changes = dict.fromkeys(filter(None, (*(each.candidate.parts for each in reports), *own)))
@@ -526,7 +516,7 @@ def _summarize_change(
     }
     waiting = {name for name, stage in stages.items() if stage in _WAITS}
     idle = {RolloutStage.STEADY, RolloutStage.WORSE, RolloutStage.RECALLED, RolloutStage.GONE}
-    busy = {name for name, stage in stages.items() if stage not in idle}
+    busy = {name for name, x in stages.items() if x not in {*idle, RolloutStage.CHECKING}}
     return UpdateProgress(
         parts=parts,
         is_recalled=bool(find_recalled_change_part(rules, parts)),

@@ -7,9 +7,11 @@ from tests.unit.features.fleet.rules.samples import altered, at, says
 from trialboot.core.drain_blockers import DrainBlocker
 from trialboot.core.rollout.board_entries import (
     PACKAGES,
+    REBOOT,
     UPGRADE,
     Entry,
     PackagesFailed,
+    Rebooting,
     Upgrading,
 )
 from trialboot.core.status_enums import BoardReportKind, Phase
@@ -239,6 +241,17 @@ SAMPLES = {
     ),
     "upgrading": Sample(
         [node("w1", STEADY), node("w2", STEADY)], data(upgrading("w1"), **SHIPPED)
+    ),
+    "checking": Sample(
+        [node("w1", STEADY), node("w2", replace(STEADY, checking=True)), node("w3", STEADY)],
+        data(Rebooting(node="w1", at=at(58), candidate=REBOOT), **SHIPPED),
+    ),
+    "checks_fail_so_far": Sample(
+        [
+            node("w1", replace(STEADY, checking=True, failing="no pod on another node answers")),
+            node("w2", replace(ARMED, checking=True)),
+        ],
+        data(**SHIPPED),
     ),
     "upgrade_not_back": Sample(
         [node("w1", STEADY, ready=False), node("w2", STEADY, "NetworkWorse", "no GPU")],

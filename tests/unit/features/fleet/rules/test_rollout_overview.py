@@ -73,6 +73,8 @@ def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> NodeRol
         "failed": "failed, blocked, blocked",
         "stranded": "stranded, blocked, blocked",
         "worse": "worse",
+        "checking": "being checked, being checked, steady",
+        "checks_fail_so_far": "being checked, cleared",
         "paused": "soaking, waiting, waiting",
         "recalled": "recalled, blocked, recalled, steady",
         "older_releases": "failed, blocked, soaking",

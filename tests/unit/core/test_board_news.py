@@ -1,0 +1,49 @@
+"""Tests what a node tells its administrator of the other nodes."""
+
+from dataclasses import replace
+
+import pytest
+
+from trialboot.core.board_news import BoardNews, FailedVersions, collect_board_news
+from trialboot.core.rollout.board_entries import (
+    ANY,
+    PACKAGES,
+    REBOOT,
+    Broken,
+    Entry,
+    Failed,
+    PackagesFailed,
+    Proven,
+    Rebooting,
+    Trying,
+    Upgrading,
+)
+
+AT = "2026-01-01T00:00:00Z"
+
+
+def says(kind: type[Entry], node: str = "w1", **more: object) -> Entry:
+    return kind(node=node, at=AT, candidate=REBOOT, **more)
+
+
+@pytest.mark.parametrize(
+    ("reports", "news"),
+    [
+        *(([says(kind)], BoardNews(checking=("w1",))) for kind in (Trying, Rebooting, Upgrading)),
+        ([says(Broken), says(Rebooting)], BoardNews(broken=("w1",))),
+        ([says(Failed, shared=True)], BoardNews(broken=("w1",))),
+        ([says(Failed, shared=True, serves=True), says(Failed), says(Proven)], BoardNews()),
+        ([says(Broken, "me"), says(Broken, "deleted")], BoardNews()),
+        ([Trying(node="unreadable", at="", candidate=ANY)], BoardNews()),
+    ],
+)
+def test_other_nodes_are_named_while_broken_or_without_a_result(reports, news) -> None:
+    assert collect_board_news("me", reports, (), {"deleted"}) == news
+
+
+def test_failures_of_other_nodes_count_even_if_the_node_is_deleted() -> None:
+    own = PackagesFailed(node="me", at=AT, candidate=PACKAGES, why="w", suspects=("runc@2",))
+    failures = [own, replace(own, node="deleted", doubts=1)]
+    assert collect_board_news("me", failures, failures, {"deleted"}).failures == (
+        FailedVersions(node="deleted", at=AT, why="w", versions=("runc@2",), in_doubt=True),
+    )
