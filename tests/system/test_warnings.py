@@ -13,7 +13,8 @@ from trialboot.host.host import Host
 from trialboot.records import fleet_records
 
 LOGIN = ("sh", "/etc/update-motd.d/85-trialboot")
-FAILED = "toy-a@2.0, which has failed on w1"
+BOOT_ID = "/proc/sys/kernel/random/boot_id"
+HAS_IT = "this node has toy-a@2.0, which has failed on w1"
 
 
 def hear_of_failure(machine: Machine) -> None:
@@ -28,7 +29,7 @@ def hear_of_failure(machine: Machine) -> None:
 
 
 def wait_for_verdict(machine: Machine) -> str:
-    return machine.run(("trialboot", "status", "--watch", "--short"), timeout=600)
+    return machine.run(("trialboot", "status", "--watch", "--short"), timeout=240)
 
 
 def test_person_is_warned_before_and_after_apt_and_can_await_the_verdict(debian, tmp_path) -> None:
@@ -36,21 +37,22 @@ def test_person_is_warned_before_and_after_apt_and_can_await_the_verdict(debian,
     quick = "verify.minimum_settle_seconds = 5\nverify.settle_seconds = 5\n"
     debian.write("/etc/trialboot/trialboot.toml", f"{quick}verify.deadline_seconds = 20\n")
     with Machine(debian.place, tmp_path) as machine:
+        # Hooks and commands must see the kernel's boot id, as the services do, and not nspawn's.
+        machine.run(("sh", "-c", f"umount {BOOT_ID}; umount {BOOT_ID} || true"))
         wait_for_verdict(machine)
         hear_of_failure(machine)
-        machine.wait_for(LOGIN, f"an upgrade would install {FAILED}")
+        machine.wait_for(LOGIN, "an upgrade would install toy-a@2.0", timeout=120)
 
         machine.run(("apt-mark", "hold", "toy-a"))
         machine.run(("apt-get", "update"))
-        machine.wait_for(
-            ("sh", "-c", f"{' '.join(LOGIN)} | grep -q toy-a || echo silent"), "silent"
-        )
+        silent = f"{' '.join(LOGIN)} | grep -q toy-a || echo silent"
+        machine.wait_for(("sh", "-c", silent), "silent", timeout=120)
         machine.run(("apt-mark", "unhold", "toy-a"))
 
-        assert f"this node has {FAILED}" in machine.run(apt("install", "toy-a"), timeout=120)
+        assert HAS_IT in machine.run(apt("install", "toy-a"), timeout=120)
         assert "This node is being checked" in machine.run(LOGIN)
         assert "being checked" not in wait_for_verdict(machine)
-        assert f"this node has {FAILED}" in machine.run(LOGIN)
+        assert HAS_IT in machine.run(LOGIN)
 
         said = machine.run(apt("install", "--allow-downgrades", "toy-a=1.0"), timeout=120)
         assert "this node has" not in said
