@@ -1,17 +1,7 @@
-"""Selects from the rollout board what a person at another node should know. No rule reads it."""
+"""Defines what a person at one node should know of the others. No rule reads it."""
 
-from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from trialboot.core.rollout.board_entries import (
-    Broken,
-    Entry,
-    Failed,
-    PackagesFailed,
-    Rebooting,
-    Trying,
-    Upgrading,
-)
 from trialboot.core.timestamp import Timestamp
 
 
@@ -34,24 +24,3 @@ class BoardNews:
     broken: tuple[str, ...] = ()
     checking: tuple[str, ...] = ()
     """The nodes that have no result yet of a trial, another reboot, or a turn to upgrade."""
-
-
-def collect_board_news(
-    node: str, reports: Iterable[Entry], failures: Iterable[PackagesFailed], gone: Collection[str]
-) -> BoardNews:
-    """Return the news for a node. A failure counts even if its node is `gone`."""
-    others = [x for x in reports if x.node != node and x.node not in gone and not x.is_blank]
-    stranded = {x.node for x in others if isinstance(x, Failed) and x.shared and not x.serves}
-    broken = stranded | {x.node for x in others if isinstance(x, Broken)}
-    checking = {x.node for x in others if isinstance(x, Trying | Rebooting | Upgrading)}
-    return BoardNews(
-        failures=tuple(
-            FailedVersions(
-                node=x.node, at=x.at, why=x.why, versions=x.suspects, in_doubt=bool(x.doubts)
-            )
-            for x in failures
-            if x.node != node
-        ),
-        broken=tuple(sorted(broken)),
-        checking=tuple(sorted(checking - broken)),
-    )

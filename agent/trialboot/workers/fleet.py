@@ -13,7 +13,7 @@ from trialboot.cluster.read_node_and_pods import has_control_plane_role, read_no
 from trialboot.cluster.update_node_object import resolve_node_name
 from trialboot.config import Config, is_armed, read_config
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.board_news import collect_board_news
+from trialboot.core.collect_board_news import collect_board_news
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.board_news import BoardNews, FailedVersions, collect_board_news
+from trialboot.core.board_news import BoardNews, FailedVersions
+from trialboot.core.collect_board_news import collect_board_news
 from trialboot.core.rollout.board_entries import (
     ANY,
     PACKAGES,

@@ -173,7 +173,7 @@ def format_stage_details(standing: NodeRolloutStatus, now: Timestamp) -> str:
     facts = (
         standing.why,
         "being checked" if is_calm and node.summary and node.summary.checking else "",
-        node.summary and node.summary.failing and f"fails so far: {node.summary.failing}",
+        f"fails so far: {node.summary.failing}" if node.summary and node.summary.failing else "",
         standing.since and f"since {format_short_time(standing.since)}",
         until,
         _describe_time_behind(standing, now),
