@@ -100,7 +100,7 @@ class BoardNewsTracker:
         if 0 <= age < pause:
             self._refresh.mark(pause - age)
         elif self._fleet.is_member:
-            self._fleet.due.mark()
+            self._fleet.request_news()
 
     def _on_plan_ended(self, result: str) -> None:
         plan = PLAN.load(self._host)

@@ -74,6 +74,7 @@ class FleetPollScheduler:
         self._pause = FIRST_PAUSE
         self._not_before = 0.0
         """The earliest time of the next poll, by `Host.monotonic`."""
+        self._is_for_news = False
 
     # --- when to poll
 
@@ -85,6 +86,11 @@ class FleetPollScheduler:
         self._known = present
         self._update_reboot_required_flag()
         self._schedule_next_poll()
+
+    def request_news(self) -> None:
+        """Start a poll for the screens. It must not put off a report that comes soon after."""
+        self._is_for_news = True
+        self.due.mark()
 
     def _is_poll_needed(self) -> bool:
         """Return whether a poll that is due or requested is of use; if not, plan the next one."""
@@ -105,11 +111,10 @@ class FleetPollScheduler:
             self._handle_board_errors_and_recall()
         elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
-        pause = (
-            SHORTEST
-            if result == "done" and do_others_wait_for_own_report(self._read_local_state().last)
-            else self._pause
+        is_short = result == "done" and (
+            self._is_for_news or do_others_wait_for_own_report(self._read_local_state().last)
         )
+        pause, self._is_for_news = SHORTEST if is_short else self._pause, False
         self._not_before = self._host.monotonic() + pause
         if result != "done":
             longest = (

@@ -229,6 +229,7 @@ class Daemon:
         """Update the Node for a new wait, and request a snapshot if firmware has failed."""
         self._news.follow_poll()
         asked, before = self._fleet.last_answer, self._waits
+        self._packages.follow_poll(asked)
         waits = (asked.storage_waits, asked.package_wait, asked.upgrade_wait) if asked else ()
         self._waits = waits if any(waits) else None
         if self._waits != before:

@@ -27,6 +27,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "boot_duration_seconds": None,
         "broken": "",
         "broken_by_upgrade": False,
+        "was_sound": False,
         "brought": None,
         "crashes": {"by_release": {}, "last": None},
         "differences": None,
@@ -81,6 +82,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "reserved_at": None,
         "return_waits": "",
         "soak_trouble": "",
+        "failing_applications": [],
         "spacing": 0,
         "storage_unknown": "",
         "storage_unread": False,
@@ -104,8 +106,8 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "next.protection": {"this_boot_only": []},
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
-    "other_packages": {"hold": "", "settings": [], "undo": "", "why_no_undo": ""},
-    "verdict": {"elsewhere": False, "idle": [], "only_cni": False},
+    "other_packages": {"hold": "", "restarted": [], "settings": [], "undo": "", "why_no_undo": ""},
+    "verdict": {"elsewhere": False, "idle": [], "only_cni": False, "work_fails": False},
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""
 

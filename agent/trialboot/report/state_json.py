@@ -31,8 +31,10 @@ from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.blame import describe_new_dependency_version
 from trialboot.core.trial.checks_of_this_boot import (
+    EVERY_CHECK,
     has_upgrade_broken_node,
     is_boot_still_being_judged,
+    list_passed_checks,
 )
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnds
@@ -61,7 +63,7 @@ from trialboot.core.trial.state_machine.failure_list import (
 from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.next_boot_change import Change
-from trialboot.core.verdict import CheckAnswer, Verdict, had_nothing_to_check
+from trialboot.core.verdict import CheckAnswer, Verdict, does_work_fail, had_nothing_to_check
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.blocked_drain_json import blocked_drain_to_json
 from trialboot.report.board_answer_json import fleet_answer_to_json
@@ -214,6 +216,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "due_verdict": {"failing": list(view.failing_so_far or ())} if is_due else None,
         "broken": trial.broken,
         "broken_by_upgrade": has_upgrade_broken_node(trial),
+        "was_sound": EVERY_CHECK in list_passed_checks(trial),
         "verifying": view.verifying,
         "next": _next_boot_to_json(view),
         "may_reboot": reboot_holds_to_json(list_reboot_holds(replace(view, drain=drain))),
@@ -427,6 +430,7 @@ def _verdict_to_json(verdict: Verdict | None) -> VerdictJson | None:
         "reasons": list(verdict.reasons),
         "elsewhere": verdict.elsewhere,
         "only_cni": lacks_only_work_of_cni(verdict),
+        "work_fails": does_work_fail(verdict),
         "notes": list(verdict.notes),
         "evidence": list(verdict.evidence),
         "headroom": [to_json_without_type_tags(size) for size in verdict.headroom],

@@ -233,6 +233,7 @@ class OtherPackagesJson(TypedDict):
     changes: list[PackageChangeJson]
     source_count: int
     sources: list[SourceChangeJson]
+    restarted: list[str]
     unknown: str
     undo: str
     why_no_undo: str
@@ -279,6 +280,7 @@ class VerdictJson(TypedDict):
     reasons: list[str]
     elsewhere: bool
     only_cni: bool
+    work_fails: bool
     notes: list[str]
     evidence: list[str]
     headroom: list[ProgramSizeJson]
@@ -453,6 +455,7 @@ class FleetJson(TypedDict):
     has_given_up: bool
     lacks_budget: bool
     soak_trouble: str
+    failing_applications: list[str]
     spacing: float
 
 
@@ -508,6 +511,7 @@ class StateJson(BlameJson):
     due_verdict: DueVerdictJson | None
     broken: str
     broken_by_upgrade: bool
+    was_sound: bool
     verifying: bool
     next: NextBootJson | None
     may_reboot: MayRebootJson

@@ -7,11 +7,14 @@ the baseline, so such a loss counts until it is back or accepted.
 from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.packages.run_times_and_restarts import (
+    may_have_changed_packages,
+    measure_run_duration,
+)
 from trialboot.core.packages.transaction import (
     Journal,
     PackageRunState,
     Transaction,
-    count_changed_packages,
 )
 from trialboot.core.timestamp import seconds_between
 
@@ -27,6 +30,5 @@ def has_package_run_followed_baseline(journal: Journal, baseline: Baseline, boot
 def _may_have_acted_after(run: Transaction, baseline: Baseline) -> bool:
     if run.state is PackageRunState.OPEN:
         return True
-    lasted = (run.closed_at or run.opened_at) - run.opened_at
-    is_recent = seconds_between(run.time, baseline.learned_at) < lasted + _AFTERMATH
-    return is_recent and not (run.settled and count_changed_packages(run) == 0)
+    after_end = seconds_between(run.time, baseline.learned_at) - measure_run_duration(run)
+    return after_end < _AFTERMATH and may_have_changed_packages(run)
