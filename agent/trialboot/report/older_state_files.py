@@ -23,6 +23,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "": {
         "awaits_verdict": False,  # up to 0.7.0, kured waits only for a trial's verdict
         "behind": None,
+        "board_news": None,
         "boot_duration_seconds": None,
         "broken": "",
         "broken_by_upgrade": False,
@@ -150,6 +151,7 @@ def _classify_refusal(answer: Any, state: Any) -> RebootRefusal:
 
 _ORIGIN: Final = {"needs_action": _needs_action, "removes_kernel": _removes_kernel}
 _DERIVED_KEYS: Final[Mapping[str, Mapping[str, Callable[[Any, Any], object]]]] = {
+    "": {"due_verdict": lambda state, _: None if state["verdict"] else {"failing": []}},
     "brought": _ORIGIN,
     "condemned": {"caused_by_verifier": _is_caused_by_verifier},
     "differences": {"only_kernel": _names_only_kernel},

@@ -77,6 +77,7 @@ from trialboot.report.probation_and_crashes_json import (
 from trialboot.report.skipped_upgrade_json import skipped_upgrade_to_json
 from trialboot.report.state_file import FORMAT, to_json_without_type_tags
 from trialboot.report.state_json_types import (
+    BoardNewsJson,
     BootSetJson,
     BootSetWithEntryJson,
     ChangeJson,
@@ -127,6 +128,8 @@ class StateFileInputs(RebootFacts):
 
     verifying: bool = False
     """This boot is being verified: the verdict of `trial`, if it has one, is an older one."""
+    failing_so_far: tuple[str, ...] | None = None
+    """What fails while a boot or a package run lacks its verdict; None if none is due."""
     boot_duration: float | None = None
     """Seconds from power-on to the first verdict on this boot."""
     away: float | None = None
@@ -151,6 +154,7 @@ class StateFileInputs(RebootFacts):
     """What the history says that the last failed boot set changed."""
     losses: LossesJson | None = None
     """What the operator has accepted or could accept, by `accepted_losses_json`."""
+    board_news: BoardNewsJson | None = None
     ends: BootEnds | None = None
     probation_seconds: float = 0.0
     behind: PendingUpdate | None = None
@@ -165,6 +169,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
     trial = view.trial
     skipped = view.skipped_upgrade if view.is_member and view.mode == "armed" else None
     drain = view.delivered.drain_in_boot(trial.boot) if view.delivered else None
+    is_due = trial.judged is None or view.failing_so_far is not None
     return {
         "format": FORMAT,
         "version": __version__,
@@ -208,6 +213,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
         "awaits_verdict": is_boot_still_being_judged(trial),
+        "due_verdict": {"failing": list(view.failing_so_far or ())} if is_due else None,
         "broken": trial.broken,
         "broken_by_upgrade": has_upgrade_broken_node(trial),
         "was_sound": EVERY_CHECK in list_passed_checks(trial),
@@ -236,6 +242,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
             "seen_at": view.node_seen_at,
             "waiting": view.waiting,
         },
+        "board_news": view.board_news,
         "fleet": fleet_answer_to_json(
             view.asked,
             is_member=view.is_member,

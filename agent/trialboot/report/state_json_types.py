@@ -248,6 +248,31 @@ class ProgramSizeJson(TypedDict):
     verified_instructions: int
 
 
+class FailedVersionsJson(TypedDict):
+    """The versions of a failure on another node that concern this node."""
+
+    node: str
+    why: str
+    versions: list[str]
+    in_doubt: bool
+    here: str
+
+
+class BoardNewsJson(TypedDict):
+    """What this node has last read of the others."""
+
+    at: Timestamp
+    failures: list[FailedVersionsJson]
+    broken: list[str]
+    checking: list[str]
+
+
+class DueVerdictJson(TypedDict):
+    """The verdict that a boot or a package run still lacks."""
+
+    failing: list[str]
+
+
 class VerdictJson(TypedDict):
     """The verdict on this boot."""
 
@@ -483,6 +508,7 @@ class StateJson(BlameJson):
     refused: RefusedJson | None
     verdict: VerdictJson | None
     awaits_verdict: bool
+    due_verdict: DueVerdictJson | None
     broken: str
     broken_by_upgrade: bool
     was_sound: bool
@@ -493,6 +519,7 @@ class StateJson(BlameJson):
     transactions: list[TransactionJson]
     story: list[TimelineEntryJson]
     cluster: ClusterJson
+    board_news: BoardNewsJson | None
     fleet: FleetJson | None
     skipped_upgrade: SkippedUpgradeJson | None
     counters: dict[str, int]
