@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from operator import attrgetter
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
@@ -41,7 +42,7 @@ class PackageResultTracker:
     def __init__(
         self, host: Host, runs: PackageRuns, verify: DueTime, on_change: Callable[[], object]
     ) -> None:
-        """`on_change` is called when the failures or the versions of this boot have changed."""
+        """`on_change` is called when something has changed that the Node's summary shows."""
         self._host, self._runs, self._verify, self._on_change = host, runs, verify, on_change
         self._journal: Journal | None = None
         stored = RESULTS.load(host)
@@ -51,6 +52,11 @@ class PackageResultTracker:
         fresh = PackageResults(are_old_losses_unknown=stored is None and host.exists(HISTORY))
         self._results = stored if isinstance(stored, PackageResults) else fresh
         self._stored = self._results
+
+    @property
+    def are_new_pods_untested(self) -> bool:
+        """Whether no container has started since the last package run."""
+        return self._results.are_new_pods_untested
 
     def follow_journal(self) -> None:
         """Store the versions that new package runs have installed in this boot."""
@@ -115,5 +121,6 @@ class PackageResultTracker:
             with suppress(StoreError):  # the node keeps its turn, and the next verdict tries again
                 RESULTS.save(self._host, results)
                 self._stored = results
-            if (results.failures, results.unbooted) != (before.failures, before.unbooted):
+            shown = attrgetter("failures", "unbooted", "are_new_pods_untested")
+            if shown(results) != shown(before):
                 self._on_change()

@@ -329,6 +329,7 @@ class Daemon:
             skipped_upgrade=load_skipped_upgrade(self._host),
             asked=self._fleet.last_answer,
             board_news=self._news.as_json,
+            are_new_pods_untested=self._packages.are_new_pods_untested,
             is_member=self._fleet.is_member,
             needs_slot=self._fleet.needs_fleetlock_slot,
             # After «disarm» the loader is still ours, until the next snapshot.

@@ -155,6 +155,7 @@ class StateFileInputs(RebootFacts):
     losses: LossesJson | None = None
     """What the operator has accepted or could accept, by `accepted_losses_json`."""
     board_news: BoardNewsJson | None = None
+    are_new_pods_untested: bool = False
     ends: BootEnds | None = None
     probation_seconds: float = 0.0
     behind: PendingUpdate | None = None
@@ -214,6 +215,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "verdict": _verdict_to_json(trial.judged),
         "awaits_verdict": is_boot_still_being_judged(trial),
         "due_verdict": {"failing": list(view.failing_so_far or ())} if is_due else None,
+        "new_pods_untested": view.are_new_pods_untested,
         "broken": trial.broken,
         "broken_by_upgrade": has_upgrade_broken_node(trial),
         "was_sound": EVERY_CHECK in list_passed_checks(trial),

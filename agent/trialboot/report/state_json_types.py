@@ -509,6 +509,7 @@ class StateJson(BlameJson):
     verdict: VerdictJson | None
     awaits_verdict: bool
     due_verdict: DueVerdictJson | None
+    new_pods_untested: bool
     broken: str
     broken_by_upgrade: bool
     was_sound: bool

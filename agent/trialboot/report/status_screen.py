@@ -48,6 +48,7 @@ from trialboot.report.why_boot_failed import (
     verdict_reasons_and_evidence,
 )
 
+_UNTESTED: Final = "untested: no container has started since the last package run"
 _MAX_REASONS: Final = 3
 _NOTABLY_BEHIND: Final = 3600.0
 """Seconds after which a waiting update gets a row of its own."""
@@ -87,6 +88,7 @@ def build_status_screen(
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
+        *labeled_rows("new pods", [_UNTESTED] if state["new_pods_untested"] else []),
         *(warning_rows(state, verbose=verbose) if is_full else ()),
         *labeled_rows("no reboot", [why for why in holds if why != situation.text]),
         *labeled_rows("no upgrade", [x["why"] for x in waits if x["what"] == "upgrade"]),

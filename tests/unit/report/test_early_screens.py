@@ -161,3 +161,11 @@ def test_screens_poll_within_the_shared_rate_and_wait_only_briefly(
     shell.calls.clear()
     shell.run(command, "--exit-code")
     assert shell.asked == []
+
+
+@pytest.mark.parametrize("is_untested", [False, True])
+def test_status_says_if_no_pod_has_started_since_the_upgrade(
+    shell: Shell, is_untested: bool
+) -> None:
+    screen = show(shell, node(are_new_pods_untested=is_untested))
+    assert ("new pods untested: no container has started" in screen) is is_untested

@@ -188,7 +188,11 @@ def with_package_verdict(
     new = losses.difference(known, results.old_losses, turn.losses if turn else ())
     runs = _select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
     results = _with_new_losses(results, event, runs if trial.pinned else (), new)
-    results = replace(results, first_verdict=results.first_verdict or event.at)
+    results = replace(
+        results,
+        first_verdict=results.first_verdict or event.at,
+        are_new_pods_untested=bool(results.unbooted) and NEVER < last_start < results.last_run,
+    )
     if not is_blind:
         failures = tuple(filter(None, (_recover_by_verdict(x, event) for x in results.failures)))
         results = replace(

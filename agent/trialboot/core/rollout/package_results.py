@@ -83,6 +83,8 @@ class PackageResults:
     booted_run: Timestamp | None = None
     """The last run whose first boot has a verdict. None up to 0.9.0."""
     watch: PackageWatch | None = None
+    are_new_pods_untested: bool = False
+    """The node has had pods, and none has started since the packages of this boot."""
     sound_since: Timestamp = NEVER
     """In a turn: the first verdict after the last run of a series without a new loss."""
     passed_turn: Timestamp = NEVER

@@ -697,3 +697,12 @@ def test_fault_that_may_lie_elsewhere_and_ends_within_minutes_is_withdrawn(verdi
     node.judge(verdict)
     node.judge(SOUND)
     assert node.failures == failures
+
+
+@pytest.mark.parametrize(
+    ("last_start", "is_untested"), [(START, True), ("2026-01-01T07:00:00Z", False), ("", False)]
+)
+def test_new_pods_are_untested_until_a_container_has_started(last_start, is_untested):
+    node = upgraded()
+    node.judge(SOUND, last_start=last_start)
+    assert node.results.are_new_pods_untested is is_untested

@@ -174,6 +174,7 @@ def format_stage_details(standing: NodeRolloutStatus, now: Timestamp) -> str:
         standing.why,
         "being checked" if is_calm and node.summary and node.summary.checking else "",
         f"fails so far: {node.summary.failing}" if node.summary and node.summary.failing else "",
+        "new pods are untested" if is_calm and node.summary and node.summary.untested else "",
         standing.since and f"since {format_short_time(standing.since)}",
         until,
         _describe_time_behind(standing, now),

@@ -84,6 +84,8 @@ class NodeSummary:
     checking: bool = False
     failing: str = ""
     """A boot or a package run lacks its verdict; what fails so far."""
+    untested: bool = False
+    """As `PackageResults.are_new_pods_untested`."""
     blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
 
@@ -119,6 +121,7 @@ def build_node_summary(
         token=short_fingerprint(sha256(repr(history).encode()).hexdigest()),
         behind_since=behind.since if behind else NEVER,
         behind_reason=str(behind.reason) if behind else "",
+        untested=packages.results.are_new_pods_untested,
         unbooted=" ".join(map(digest_version, packages.results.unbooted[:MAX_VERSIONS])),
         planned=""
         if isinstance(plan, Unknown)

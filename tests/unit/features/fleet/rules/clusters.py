@@ -240,7 +240,8 @@ SAMPLES = {
         ),
     ),
     "upgrading": Sample(
-        [node("w1", STEADY), node("w2", STEADY)], data(upgrading("w1"), **SHIPPED)
+        [node("w1", STEADY), node("w2", replace(STEADY, untested=True))],
+        data(upgrading("w1"), **SHIPPED),
     ),
     "checking": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, checking=True)), node("w3", STEADY)],
