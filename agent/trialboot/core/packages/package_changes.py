@@ -31,7 +31,11 @@ class SourceChange:
 
     name: str
     before: str
-    """The version of the source; empty if all these packages are new."""
+    """The version of the source; empty if all these packages are new.
+
+    If the source was only rebuilt, both versions end as those of its packages do: `1.1-3+b6`.
+    Otherwise they do not, because a node may have only packages that are never rebuilt.
+    """
     after: str
     """Empty if all these packages were removed."""
     packages: tuple[PackageChange, ...]
@@ -39,6 +43,7 @@ class SourceChange:
 
 RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
+_REBUILD: Final = re.compile(r"\+b\d+$")
 _ABSENT: Final = Package(name="", architecture="", version="")
 
 
@@ -118,15 +123,21 @@ def group_by_source(changes: Iterable[PackageChange]) -> tuple[SourceChange, ...
     groups: dict[str, list[PackageChange]] = {}
     for row in changes:
         groups.setdefault(row.source or row.name, []).append(row)
-    return tuple(
-        SourceChange(
-            name=name,
-            before=next((x.source_before or x.before for x in rows if x.before), ""),
-            after=next((x.source_after or x.after for x in rows if x.after), ""),
-            packages=tuple(rows),
-        )
-        for name, rows in groups.items()
-    )
+    return tuple(_make_source_change(name, rows) for name, rows in groups.items())
+
+
+def _make_source_change(name: str, rows: Sequence[PackageChange]) -> SourceChange:
+    before = next((x.source_before or x.before for x in rows if x.before), "")
+    after = next((x.source_after or x.after for x in rows if x.after), "")
+    if before == after and (row := next((x for x in rows if x.before and x.after), None)):
+        before, after = add_rebuild(before, row.before), add_rebuild(after, row.after)
+    return SourceChange(name=name, before=before, after=after, packages=tuple(rows))
+
+
+def add_rebuild(source_version: str, package_version: str) -> str:
+    """Return a source's version with the ending by which Debian marks a rebuilt package."""
+    found = _REBUILD.search(package_version.removeprefix(source_version))
+    return source_version + (found[0] if found else "")
 
 
 def describe_package_changes(changes: Sequence[PackageChange], most: int = 4) -> str:
@@ -145,7 +156,7 @@ def describe_versions(name: str, before: str, after: str, packages: Sequence[str
         name = ", ".join(packages)  # the rest of the source may be as it was
     if not after:
         return f"{name} (removed)"
-    if before == after:  # a part of the source was rebuilt, or has replaced another one
+    if before == after:  # a part of the source has replaced another one
         return f"{name} {after} (other packages of it)"
     return f"{name} {before} → {after}" if before else f"{name} {after} (new)"
 

@@ -122,3 +122,29 @@ def test_boot_related_packages_are_recognized(name: str) -> None:
 def test_unrelated_packages_are_not_recognized_as_boot_packages() -> None:
     assert not has_boot_package(OTHERS.split())
     assert not has_boot_package(())
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "sources", "expected"),
+    [
+        ("1-3+b5", "1-3+b6", ("1-3", "1-3"), ("1-3+b5", "1-3+b6")),
+        ("1-3+b1", "1-3", ("1-3", ""), ("1-3+b1", "1-3")),
+        ("2:1-3", "2:1-3+b1", ("1-3", "1-3"), ("1-3", "1-3+b1")),
+        ("1+b1", "1+b1+b1", ("", "1+b1"), ("1+b1", "1+b1+b1")),
+        # A node that has only the source's data gets this name too, and so does 0.9.0.
+        ("1-2+b9", "1-3+b6", ("1-2", "1-3"), ("1-2", "1-3")),
+    ],
+)
+def test_rebuild_is_named_only_if_it_is_the_whole_change(
+    old: str, new: str, sources: tuple[str, str], expected: tuple[str, str]
+) -> None:
+    row = PackageChange(
+        name="tool",
+        architecture="amd64",
+        before=old,
+        after=new,
+        source_before=sources[0],
+        source_after=sources[1],
+    )
+    (found,) = group_by_source([row])
+    assert (found.before, found.after) == expected
