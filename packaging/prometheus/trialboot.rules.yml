@@ -634,21 +634,25 @@ groups:
             nodes to repair.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootsheld
 
+      # The value is the start of the longest wait. Nodes with 0.9.0 do not export that.
       - alert: TrialbootPackageStopped
         expr: |
-          count by (cluster, package) (
-            group by (cluster, job, instance, package) (trialboot_package_wait{reason="failed"})
+          (
+            min by (cluster, package) (trialboot_package_left_out_timestamp_seconds{reason!="freed"})
+            or
+            0 * count by (cluster, package) (trialboot_package_wait{reason="failed"})
           )
           unless on (cluster) cluster:trialboot_alerts_pause_kured
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.package }} has failed on a node, so others do not upgrade or reboot"
+          summary: "Nodes do not install or boot the new version of {{ $labels.package }}"
           description: >-
-            {{ $value }} nodes would install or boot that version of {{ $labels.package }}. They get
-            no security update, or no reboot, until that ends. 'kubectl trialboot status' names the
-            suspects, and says how to go on.
+            That version, or one that it needs, has failed on a node.
+            {{ if gt $value 0.0 }}It has waited since {{ $value | humanizeTimestamp }}. {{ end }}'kubectl
+            trialboot status' names the nodes and the step that fits: 'trialboot accept' on the failed
+            node if that node works, or a retry once a suspect has a newer version.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootpackagestopped
 
       - alert: TrialbootPackageWaits

@@ -38,6 +38,7 @@ from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permissio
 from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
+from trialboot.core.waiting_packages import WaitCause, WaitingPackage, WaitingPackages
 
 ROOT: Final = Path(__file__).parents[2]
 RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
@@ -52,10 +53,12 @@ def waiting(**waits: Any) -> dict[str, Any]:
     return node(asked=LastBoardAnswer(at=NOON, permission=yes, **waits), is_member=True)
 
 
+LEFT_OUT: Final = WaitingPackage(what="upgrade", version="a@2", since=NOON, cause=WaitCause.FAILED)
 WAITING: Final = {
     "package-stopped": waiting(upgrade_wait=PackageWait("w", "systemd", is_stopped=True)),
     "package-waits": waiting(package_wait=PackageWait("w", "systemd")),
     "skipped": node(skipped_upgrade=SkippedUpgrade(at=NOON, why="w", taker=""), is_member=True),
+    "left-out": node(waiting_packages=WaitingPackages(packages=(LEFT_OUT,)), is_member=True),
     "storage": waiting(storage_waits="w"),
     "busy": node(package_run="apt"),
 }
@@ -300,6 +303,17 @@ def test_alert_for_a_held_update_names_the_applications(prometheus: Prometheus) 
 
     (alert,) = eventually(alerts)
     assert "Failing there: shop/db, shop/web. Repair" in alert["annotations"]["description"]
+
+
+def test_alert_for_a_stopped_package_says_since_when(prometheus: Prometheus) -> None:
+    def descriptions() -> dict[str, str]:
+        rule = next(x for x in prometheus.rules() if x["name"] == "TrialbootPackageStopped")
+        found = {x["labels"]["package"]: x["annotations"]["description"] for x in rule["alerts"]}
+        return found if len(found) > 1 else {}
+
+    said = eventually(descriptions)
+    assert f"It has waited since {NOON[:10]}" in said["a"]
+    assert "since" not in said["systemd"]
 
 
 def test_documented_scrape_config_is_valid(tmp_path: Path) -> None:

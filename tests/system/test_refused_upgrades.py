@@ -1,8 +1,9 @@
-"""An armed node with the real unattended-upgrades meets accidents while a version is stopped.
+"""An armed node with the real unattended-upgrades leaves out a stopped version, or skips.
 
 Only the API server is a stand-in, and the night's wait is cut to seconds.
 """
 
+import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,10 +18,14 @@ from tests.system.cluster_node import CONFIGURATION, Node, furnished, running
 from tests.system.conftest import Lend
 from tests.system.packages import Installed
 from tests.system.switch import SERVER, Switch
+from tests.unit.features.fleet.kubectl.laptop import Laptop
+from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.rollout.board_entries import PACKAGES, PackagesFailed
 from trialboot.features.fleet.rules.board_format import serialize_entry
 
 SERVICE: Final = "apt-daily-upgrade.service"
+UNRELATED: Final = "toy-load-0"
+METRICS: Final = ("cat", "/run/trialboot/metrics.prom")
 TYPO: Final = "/etc/trialboot/trialboot.d/typo.toml"
 _DROP_IN: Final = f"/etc/systemd/system/{SERVICE}.d/50-trialboot-take-turns.conf"
 _QUESTION: Final = "/usr/lib/python3/dist-packages/trialboot/cli/upgrade_question.py"
@@ -48,13 +53,14 @@ class Night:
     def run(self, line: str) -> str:
         return self.node.machine.run(("sh", "-ec", line), timeout=240)
 
-    def stop_version(self, version: str) -> None:
+    def stop_version(self, version: str, *, complete: bool = False) -> None:
         failure = PackagesFailed(
             node="b",
             at="2026-01-01T00:00:00Z",
             candidate=PACKAGES,
             why="no routes",
             suspects=(version,),
+            complete=complete,
         )
         self.api.change_board({"node.b": serialize_entry(failure)})
 
@@ -76,11 +82,26 @@ class Night:
             time.sleep(0.5)
         return self.root.read("/usr/share/toy-a/version").strip()
 
+    def list_upgraded(self) -> set[str]:
+        """Return the toys that have their second version."""
+        return set(re.findall(r"(?m)^(\S+)\t2\.0$", self.run("dpkg-query --show 'toy-*'")))
+
+    def ask_plugin(self, text: str) -> str:
+        """Return the plugin's status as soon as it has this text."""
+        laptop, end = Laptop("steady"), time.monotonic() + 90
+        while text not in laptop.text:
+            assert time.monotonic() < end, laptop.text
+            time.sleep(0.5)
+            laptop.nodes, laptop.board = list(self.api.nodes.values()), dict(self.api.board)
+            laptop.type("status")
+        print(laptop.text)
+        return laptop.text
+
     def assert_skipped(self, why: str) -> None:
-        assert self.end() == "1.0"
+        assert (self.end(), self.list_upgraded()) == ("1.0", set())
         self.wait_for_journal(why)
-        screen = self.node.machine.wait_for(("trialboot", "status", "--verbose"), why, timeout=90)
-        assert "the automatic upgrade, at" in screen
+        row = "trialboot status --verbose | grep 'the automatic upgrade, at'"
+        self.node.machine.wait_for(("sh", "-c", row), why, timeout=90)
         print(self.node.ask("status")[1])
 
 
@@ -94,7 +115,7 @@ def night(installed: Lend, tmp_path: Path) -> Iterator[Night]:
         switch.do(api.accept_connections)
         kubelet.install(place, api.pki, api.url)
         root = Installed(place)
-        root.apt("install", "toy-a=1.0")
+        root.apt("install", "toy-a=1.0", "toy-b=1.0", f"{UNRELATED}=1.0")
         root.write("/etc/trialboot/trialboot.toml", CONFIGURATION)
         root.write("/etc/trialboot/trialboot.d/empty.toml", "")
         root.write("/etc/apt/apt.conf.d/99test", _UNATTENDED)
@@ -138,15 +159,52 @@ def test_stopped_version_stays_out_after_accidents_and_then_arrives(night: Night
     night.begin()
     night.assert_skipped("trialbootd does not run")
     night.run("systemctl start trialbootd")
-    metrics = ("cat", "/run/trialboot/metrics.prom")
-    night.node.machine.wait_for(metrics, "trialboot_upgrade_skipped 1", timeout=90)
+    night.node.machine.wait_for(METRICS, "trialboot_upgrade_skipped 1", timeout=90)
+
+    check_that_only_suspects_stay_out_and_then_arrive(night)
+
+
+def check_that_only_suspects_stay_out_and_then_arrive(night: Night) -> None:
+    """Go on with a complete list of suspects, on the same node, to save a boot."""
+    night.stop_version("toy-a@2.0", complete=True)
+    night.node.machine.wait_for(("trialboot", "status"), "verdict     sound", timeout=240)
+    night.begin()
+    assert (night.end(), night.list_upgraded()) == ("1.0", {UNRELATED})
+    night.wait_for_journal("yes: it is this node's turn; left out: toy-a@2.0, toy-b@2.0")
+    assert night.node.machine.try_run(("test", "-e", APT_CONFIG))[0]
+    page = night.node.machine.wait_for(METRICS, "trialboot_upgrade_skipped 0", timeout=90)
+    assert 'package="toy-b",reason="kept_back",what="upgrade"' in page
+    for screen in (night.node.ask("status")[1], night.ask_plugin("lack them")):
+        assert re.search(r"left out +toy-a@2.0, since .*\n +kept back +toy-b@2.0, since", screen)
 
     night.api.change_board({"node.b": None})
     night.node.machine.wait_for(("trialboot", "status"), "verdict     sound", timeout=240)
     night.begin()
     assert night.end() == "2.0"
     night.wait_for_journal("yes: it is this node's turn")
-    night.node.machine.wait_for(metrics, "trialboot_upgrade_skipped 0", timeout=90)
+    assert not night.root.exists("/var/lib/trialboot/upgrade-left-out.json")
+
+
+@pytest.mark.long
+def test_whole_upgrade_waits_where_the_blacklist_would_not_hold(night: Night) -> None:
+    night.stop_version("toy-a@2.0", complete=True)
+    later = f"/etc/systemd/system/{SERVICE}.d/later.conf"
+    for file, text in (
+        ("/etc/apt/apt.conf.d/99zz", "#clear Unattended-Upgrade::Package-Blacklist;\n"),
+        (later, "[Service]\nEnvironmentFile=\n"),
+        (later, "[Service]\nRuntimeDirectory=\n"),
+        (later, "[Service]\nEnvironment=APT_CONFIG=/etc/apt/apt.conf.d/99test\n"),
+    ):
+        night.root.write(file, text)
+        night.run("systemctl daemon-reload")
+        night.begin()
+        night.assert_skipped("toy-a@2.0 has failed on b")
+        night.run(f"rm {file}")
+
+    (hold,) = re.findall("apt-mark hold .*", night.ask_plugin("apt-mark hold"))
+    night.run(hold)
+    night.begin()
+    assert (night.end(), night.list_upgraded()) == ("1.0", {UNRELATED})
 
 
 @pytest.mark.long

@@ -15,6 +15,7 @@ from tests.system.packages import Installed
 from tests.system.rpms import RpmHost
 from tests.vm import command
 from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import diff_packages, group_by_source
 from trialboot.host import apt_simulation, dnf_simulation
@@ -27,6 +28,7 @@ from trialboot.readers.upgrade_plan import (
     read_plan_inputs,
     read_upgrade_plan,
 )
+from trialboot.writers.upgrade_blacklist import write_upgrade_blacklist
 
 
 def host_of(root: Installed) -> Host:
@@ -43,8 +45,9 @@ def host_of(root: Installed) -> Host:
     return folder_host(root.place, run=run, run_check=run_check)
 
 
-def plan(root: Installed, *, automatic: bool) -> object:
-    return read_upgrade_plan(host_of(root), automatic=automatic)
+def plan(root: Installed, *, automatic: bool, apt_config: str = "") -> object:
+    found = read_upgrade_plan(host_of(root), automatic=automatic, apt_config=apt_config)
+    return found if isinstance(found, Unknown) else tuple(found)
 
 
 _QUIET: Final = '"$0" "$@" 2>/tmp/said || { cat /tmp/said; exit 1; }'
@@ -72,7 +75,7 @@ def sources_changed_by(
 
 _OLD: Final = ("both", "rebuilt", "grows", "held", "banned", "plain", "replaces", "replaced")
 _POCKETS: Final = {
-    "release": [(name, "1", "") for name in _OLD],
+    "release": [*((name, "1", "") for name in _OLD), ("c++", "1+b5", "Source: c++ (1)\n")],
     "security": [
         ("both", "2", ""),
         ("rebuilt", "1:2+b1", "Source: rebuilt-source (1:2)\n"),
@@ -80,6 +83,7 @@ _POCKETS: Final = {
         ("library", "7", "Source: library-source\n"),
         ("held", "2", ""),
         ("banned", "2", ""),
+        ("c++", "1+b6", "Source: c++ (1)\n"),
     ],
     "updates": [
         ("both", "3", ""),
@@ -118,7 +122,7 @@ def apt_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Install
         root = Installed(place)
         shutil.copy(apt_simulation.__file__, write(place, apt_simulation.__file__, ""))
         publish_pocket(root, "release")
-        root.apt("install", *_OLD)
+        root.apt("install", *_OLD, "c++=1+b5")
         root.run("apt-mark", "hold", "held")
         publish_pocket(root, "security")
         publish_pocket(root, "updates")
@@ -136,8 +140,22 @@ def test_plans_name_what_unattended_upgrades_and_then_apt_install(apt_root: Inst
         root.write("/etc/apt/apt.conf.d/99zz", f'APT::Periodic::{off} "0";\n')
         assert plan(root, automatic=True) == ()
     root.write("/etc/apt/apt.conf.d/99zz", "")
-    expected = (("both", "2"), ("grows", "2"), ("library-source", "7"), ("rebuilt-source", "1:2"))
-    assert plan(root, automatic=True) == expected
+
+    # The run's blacklist joins the operator's, and keeps back what needs a package on it.
+    (root.place / APT_CONFIG[1:]).parent.mkdir(parents=True)
+    write_upgrade_blacklist(host_of(root), ("library", "c++", "bo"))
+    config = "/srv/apt.conf"  # each command in the root gets an empty /run
+    root.write(config, root.read(APT_CONFIG))
+    first = (("both", "2"), ("rebuilt-source", "1:2"))
+    assert plan(root, automatic=True, apt_config=config) == (
+        *first,
+        ("rebuilt-source", "1:2+b1"),
+    )
+    with_list = ("env", f"APT_CONFIG={config}", "unattended-upgrade")
+    assert sources_changed_by(read, lambda: root.run(*with_list)) == first
+
+    expected = (("c++", "1+b6"), ("grows", "2"), ("library-source", "7"))
+    assert plan(root, automatic=True) == (("c++", "1"), *expected)
     assert sources_changed_by(read, lambda: root.run("unattended-upgrade")) == expected
     assert plan(root, automatic=True) == ()
 

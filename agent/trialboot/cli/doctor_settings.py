@@ -37,6 +37,7 @@ from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.readers.boot_time_settings import find_systemd_drop_in_that_sets, read_networkd_conf
 from trialboot.records.skipped_upgrade_records import forget_skipped_upgrade
+from trialboot.records.waiting_package_records import LEFT_OUT
 from trialboot.writers import doctor_setting_files
 from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting, list_drop_in_paths
 
@@ -116,6 +117,7 @@ def remove_setting(host: Host, setting: DoctorSetting) -> int:
         if setting is DoctorSetting.UPGRADES:
             _reload_units(host)
             forget_skipped_upgrade(host)
+            LEFT_OUT.remove(host)
     except TrialbootError:
         doctor_setting_files.write_drop_in(host, setting)
         raise

@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.cli.daemon_client import call_daemon, require_root
+from trialboot.cli.left_out_versions import LeftOutVersions
 from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.cli.upgrade_question import (
     SHORTEST_PAUSE,
@@ -20,6 +21,7 @@ from trialboot.cli.upgrade_question import (
     make_plan,
 )
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.errors import TrialbootError
 from trialboot.core.rollout.upgrade_stops import find_remembered_stop
 from trialboot.features.fleet.upgrade_turns import takes_upgrade_turns
@@ -33,6 +35,7 @@ from trialboot.records.skipped_upgrade_records import (
     save_skipped_upgrade,
 )
 from trialboot.writers.doctor_setting_files import DoctorSetting, drop_in_exists
+from trialboot.writers.upgrade_blacklist import write_upgrade_blacklist
 
 WAITS: Final = 3
 """The exit code for a no."""
@@ -72,6 +75,8 @@ class _Asker:
 
     def __init__(self, host: Host, taker: str, *, automatic: bool) -> None:
         self._host, self._taker, self._automatic = host, taker, automatic
+        self._uses_blacklist = automatic and read_service_run().apt_config == APT_CONFIG
+        self._left_out = LeftOutVersions(host, uses_blacklist=self._uses_blacklist)
         self._plan: Plan | None = None
         self._had_drop_in = False
         self._last_no = ""
@@ -110,20 +115,48 @@ class _Asker:
         host = self._host
         has_drop_in = self._automatic and drop_in_exists(host, DoctorSetting.UPGRADES)
         if self._had_drop_in and not has_drop_in:
-            return Answer("automatic upgrades no longer take turns", is_yes=True)
+            return self._allow_everything("automatic upgrades no longer take turns")
         self._had_drop_in = has_drop_in
         if not takes_upgrade_turns(host):
-            return Answer("this node only observes, or has no rollout board", is_yes=True)
+            return self._allow_everything("this node only observes, or has no rollout board")
+        return self._ask_until_plan_stands()
+
+    def _ask_until_plan_stands(self) -> Answer:
+        """Ask for the plan without its stopped versions, and again if the poll changes that."""
+        host = self._host
         began, plan = host.monotonic(), self._renew_plan_if_outdated()
-        while (answer := self._ask_about(plan)).is_yes:
-            # The lists may have changed during the poll, and those of dnf at any time.
-            _wait_for_lists(host)
-            is_blind = not plan.inputs.is_complete and plan.made_at < began
-            granted, plan = plan, self._renew_plan_if_outdated(is_blind=is_blind)
-            if plan.versions == granted.versions:
+        rest = self._left_out.plan_rest(plan)
+        while True:
+            if rest is not plan:  # no turn for an upgrade whose gaps would be forgotten
+                self._left_out.store(plan, rest, is_yes=False)
+            if (answer := self._ask_about(rest)).is_yes:
+                # The lists may have changed during the poll, and those of dnf at any time.
+                _wait_for_lists(host)
+                is_blind = not plan.inputs.is_complete and plan.made_at < began
+                plan = self._renew_plan_if_outdated(is_blind=is_blind)
+            self._left_out.follow_poll()
+            asked, rest = rest, self._left_out.plan_rest(plan)
+            if rest.versions == asked.versions:
                 break
-            give_turn_back(host, self._taker)
+            if answer.is_yes:
+                give_turn_back(host, self._taker)
+        return self._conclude(answer, plan, rest)
+
+    def _conclude(self, answer: Answer, plan: Plan, rest: Plan) -> Answer:
+        """Store and publish what waits, and return the answer with what it leaves out."""
+        with suppress(*_ERRORS):
+            has_news = self._left_out.store(plan, rest, is_yes=answer.is_yes)
+            if has_news or (answer.is_yes and rest is not plan):
+                _request_poll_if_member(self._host)
+        if answer.is_yes and (left_out := [x for x in plan.packages if x not in rest.packages]):
+            return answer._replace(why=f"{answer.why}; left out: {', '.join(left_out)}")
         return answer
+
+    def _allow_everything(self, why: str) -> Answer:
+        if self._uses_blacklist:
+            with suppress(OSError):  # the next upgrade gets the rest
+                write_upgrade_blacklist(self._host, ())
+        return Answer(why, is_yes=True)
 
     def _renew_plan_if_outdated(self, *, is_blind: bool = False) -> Plan:
         host, plan = self._host, self._plan

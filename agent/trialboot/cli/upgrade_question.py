@@ -1,5 +1,6 @@
 """Plans an upgrade, and asks the rollout board about it through the daemon's poll."""
 
+from collections.abc import Mapping
 from contextlib import suppress
 from math import inf
 from typing import Final, NamedTuple
@@ -45,6 +46,8 @@ class Plan(NamedTuple):
     inputs: PlanInputs
     made_at: float
     """By `Host.monotonic`."""
+    packages: Mapping[str, set[str]]
+    """With apt, the packages that each version would install."""
 
 
 class Answer(NamedTuple):
@@ -56,18 +59,20 @@ class Answer(NamedTuple):
     pause: float = PAUSE
 
 
-def make_plan(host: Host, *, automatic: bool) -> Plan:
+def make_plan(host: Host, *, automatic: bool, apt_config: str = "") -> Plan:
     """Ask the package manager, which can take a minute of CPU time."""
     inputs = read_plan_inputs(host)  # first, so that a change during the plan is noticed
-    found, before = read_upgrade_plan(host, automatic=automatic), REQUEST.load(host)
+    found = read_upgrade_plan(host, automatic=automatic, apt_config=apt_config)
     if isinstance(found, Unknown):
-        return Plan(found, inputs, host.monotonic())
+        return Plan(found, inputs, host.monotonic(), {})
+    before = REQUEST.load(host)
     earlier = before.plan if isinstance(before, UpgradeRequest) else ()
     places = {
         get_source(x): n for n, x in enumerate(() if isinstance(earlier, Unknown) else earlier)
     }
     ordered = sorted(found, key=lambda x: places.get(x[0], inf))
-    return Plan(tuple(name_version(*x) for x in ordered), inputs, host.monotonic())
+    packages = {name_version(*x): found[x] for x in ordered}
+    return Plan(tuple(packages), inputs, host.monotonic(), packages)
 
 
 def is_plan_outdated(host: Host, plan: Plan) -> bool:

@@ -51,6 +51,7 @@ from trialboot.records import (
 )
 from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failures
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
+from trialboot.records.waiting_package_records import load_waiting_packages
 from trialboot.report.accepted_losses_json import losses_to_json
 from trialboot.report.state_json import StateFileInputs
 
@@ -231,7 +232,9 @@ class Daemon:
         asked, before = self._fleet.last_answer, self._waits
         self._packages.follow_poll(asked)
         waits = (asked.storage_waits, asked.package_wait, asked.upgrade_wait) if asked else ()
-        self._waits = waits if any(waits) else None
+        waiting = load_waiting_packages(self._host)
+        all_waits = (*waits, waiting.packages, waiting.newer)
+        self._waits = all_waits if any(all_waits) else None
         if self._waits != before:
             self._runner.node.update_labels()
         failures = load_fleet_firmware_failures(self._host)
@@ -327,6 +330,7 @@ class Daemon:
             ),
             second_trial_at=runner.second_trial_at,
             skipped_upgrade=load_skipped_upgrade(self._host),
+            waiting_packages=load_waiting_packages(self._host),
             asked=self._fleet.last_answer,
             board_news=self._news.as_json,
             are_new_pods_untested=self._packages.are_new_pods_untested,

@@ -1,7 +1,7 @@
-"""A program that prints what apt would upgrade: a line «SOURCE VERSION» for each package.
+"""A program that prints what apt would upgrade: «SOURCE VERSION PACKAGE VERSION» for each package.
 
-A removal has no version. With the path of unattended-upgrade as its argument, it lets that program
-choose. The distribution's Python runs it, which has python3-apt but perhaps no trialboot.
+A removal has only its source. With the path of unattended-upgrade as its argument, it lets that
+program choose. The distribution's Python runs it, which has python3-apt but perhaps no trialboot.
 """
 
 import sys
@@ -33,4 +33,5 @@ if __name__ == "__main__":
         if each.marked_delete:
             print(each.installed.source_name)  # noqa: T201  only host/ reads this
         else:
-            print(each.candidate.source_name, each.candidate.source_version)  # noqa: T201
+            new = each.candidate
+            print(new.source_name, new.source_version, each.shortname, new.version)  # noqa: T201

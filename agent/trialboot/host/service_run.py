@@ -12,6 +12,8 @@ class ServiceRun(NamedTuple):
     has_ended: bool
     """This process is one of the commands that clean up after the service."""
     has_run_main_command: bool
+    apt_config: str
+    """The file of settings that apt reads in this run, besides its usual ones; or empty."""
 
 
 def read_service_run() -> ServiceRun:
@@ -20,4 +22,5 @@ def read_service_run() -> ServiceRun:
         id=os.environ.get("INVOCATION_ID", ""),
         has_ended="SERVICE_RESULT" in os.environ,
         has_run_main_command="EXIT_CODE" in os.environ,
+        apt_config=os.environ.get("APT_CONFIG", ""),
     )

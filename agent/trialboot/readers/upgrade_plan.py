@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from stat import S_ISDIR
-from typing import Final
+from typing import Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
@@ -25,6 +25,7 @@ from trialboot.core.packages.dnf_plan import (
     parse_dnf4_plan,
     parse_dnf5_table,
 )
+from trialboot.core.packages.package_changes import add_rebuild
 from trialboot.host import apt_simulation, dnf_simulation
 from trialboot.host.find_program import find_executable
 from trialboot.host.host import Host
@@ -51,6 +52,9 @@ _DNF_INPUTS: Final = (
     # Without the -shm and -wal files, which each query touches.
     *("/usr/lib/sysimage/rpm/rpmdb.sqlite", "/var/lib/rpm/rpmdb.sqlite"),
 )
+
+PlannedSources: TypeAlias = dict[tuple[str, str], set[str]]
+"""Name and version of each source. With apt, each has the packages that would be installed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,23 +93,32 @@ def _stat_files(host: Host, path: str, *, depth: int) -> Iterator[tuple[str, int
             yield from _stat_files(host, f"{path}/{child.name}", depth=depth - 1)
 
 
-def read_upgrade_plan(host: Host, *, automatic: bool) -> tuple[tuple[str, str], ...] | Unknown:
-    """Return name and version of each source that an upgrade would change, as in `SourceChange`.
+def read_upgrade_plan(
+    host: Host, *, automatic: bool, apt_config: str = ""
+) -> PlannedSources | Unknown:
+    """Return the sources that an upgrade would change, sorted, and named as in `SourceChange`.
 
-    The version is empty if packages of the source would only be removed. With `automatic`, the
-    upgrade is that of unattended-upgrades or dnf-automatic.
+    The version is empty if packages of the source would only be removed. A rebuilt source is there
+    with and without its ending, because its name on a node depends on what that node had before.
+    With `automatic`, the upgrade is that of unattended-upgrades or dnf-automatic. `apt_config` is
+    a file with further settings.
     """
     try:
         if automatic and not _may_install_automatically(host):
-            return ()
+            return {}
+        if host.exists(_DPKG):
+            return _sort_plan(_ask_apt(host, apt_config, automatic=automatic))
         ask_dnf = _ask_dnf5 if find_executable(host, "dnf5") else _ask_dnf4
-        rows = (_ask_apt if host.exists(_DPKG) else ask_dnf)(host, automatic=automatic)
+        rows = ask_dnf(host, automatic=automatic)
     except HostError as error:
         return Unknown(str(error))
-    if isinstance(rows, Unknown):
-        return rows
-    installed = {name for name, version in rows if version}
-    return tuple(sorted(x for x in rows if x[1] or x[0] not in installed))
+    return rows if isinstance(rows, Unknown) else _sort_plan({row: set() for row in rows})
+
+
+def _sort_plan(plan: PlannedSources) -> PlannedSources:
+    """Sort a plan, and drop the removals from sources of which something is installed."""
+    installed = {name for name, version in plan if version}
+    return {x: plan[x] for x in sorted(plan) if x[1] or x[0] not in installed}
 
 
 def has_automatic_upgrades(host: Host) -> bool | Unknown:
@@ -160,10 +173,15 @@ def _read_dnf_automatic(host: Host) -> DnfAutomaticSettings:
     return settings
 
 
-def _ask_apt(host: Host, *, automatic: bool) -> set[tuple[str, str]]:
-    argv = (*_PYTHON, apt_simulation.__file__, *[_UNATTENDED] * automatic)
-    rows = [line.partition(" ") for line in host.run(argv, timeout=_SECONDS).splitlines()]
-    return {(name, version) for name, _, version in rows}
+def _ask_apt(host: Host, config: str, *, automatic: bool) -> PlannedSources:
+    with_config = ("env", f"APT_CONFIG={config}") if config else ()
+    argv = (*with_config, *_PYTHON, apt_simulation.__file__, *[_UNATTENDED] * automatic)
+    plan: PlannedSources = {}
+    for line in host.run(argv, timeout=_SECONDS).splitlines():
+        source, version, package, package_version, *_ = f"{line}   ".split(" ")
+        for each in (version, add_rebuild(version, package_version)):
+            plan.setdefault((source, each), set()).update(package.split())
+    return plan
 
 
 def _ask_dnf4(host: Host, *, automatic: bool) -> set[tuple[str, str]]:

@@ -153,10 +153,19 @@ def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
         todo = "wait for a newer version, or see what «kubectl trialboot status» advises"
         yield StatusWithAdvice(ATTENTION, text, todo)
     by_phase = _BY_PHASE[Phase(state["phase"])](state)
-    if state["skipped_upgrade"] and by_phase.word == OK:
+    if by_phase.word == OK:
+        yield from _missed_upgrade_situations(state)
+    yield by_phase
+
+
+def _missed_upgrade_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
+    if state["skipped_upgrade"]:
         todo = "remove the cause, unless you intend it; the timer's next run asks again"
         yield StatusWithAdvice(ATTENTION, "the last automatic upgrade was skipped", todo)
-    yield by_phase
+    waiting = state["waiting_packages"]
+    if waiting and any(x["cause"] == "failed" for x in waiting["packages"]):
+        todo = "" if waiting["steps"] else "wait for a newer version"
+        yield StatusWithAdvice(ATTENTION, "upgrades leave out packages that have failed", todo)
 
 
 def _broken_node_situations(state: StateJson) -> Iterator[StatusWithAdvice]:

@@ -401,6 +401,16 @@ METRICS: Final = (
         ("what", "reason", "package"),
     ),
     Metric(
+        "trialboot_package_left_out_timestamp_seconds",
+        "Since when an `upgrade` or a `reboot` lacks a package: it has `failed`, is `kept_back` "
+        "with one that has, or was `freed` since",
+        lambda state: {
+            (x["what"], x["cause"], x["package"]): seconds_between(_EPOCH, x["since"])
+            for x in (state["waiting_packages"]["packages"] if state["waiting_packages"] else ())
+        },
+        ("what", "reason", "package"),
+    ),
+    Metric(
         "trialboot_upgrade_skipped",
         "1 if the last automatic upgrade was skipped",
         lambda state: state["skipped_upgrade"] is not None,

@@ -50,6 +50,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "second_trial": None,
         "skipped_upgrade": None,
         "verifying": False,
+        "waiting_packages": None,
         "wants_reboot": "",
     },
     "brought": {"advice": "", "earlier_runs": 0},

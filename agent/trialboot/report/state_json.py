@@ -64,6 +64,7 @@ from trialboot.core.trial.state_machine.second_trial import first_inconclusive_f
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.verdict import CheckAnswer, Verdict, does_work_fail, had_nothing_to_check
+from trialboot.core.waiting_packages import NOTHING_WAITS, WaitingPackages
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.blocked_drain_json import blocked_drain_to_json
 from trialboot.report.board_answer_json import fleet_answer_to_json
@@ -95,6 +96,7 @@ from trialboot.report.state_json_types import (
     VerdictJson,
 )
 from trialboot.report.update_origin_json import differences_to_json, find_blamed_differences
+from trialboot.report.waiting_packages_json import waiting_packages_to_json
 
 MAX_TRANSACTIONS: Final = 10
 
@@ -163,12 +165,14 @@ class StateFileInputs(RebootFacts):
     second_trial_at: Timestamp = NEVER
     """When the last failed boot set is armed again; empty if its failure is final."""
     skipped_upgrade: SkippedUpgrade | None = None
+    waiting_packages: WaitingPackages = NOTHING_WAITS
 
 
 def build_state_json(view: StateFileInputs) -> StateJson:
     """Return the whole state as plain JSON values."""
     trial = view.trial
-    skipped = view.skipped_upgrade if view.is_member and view.mode == "armed" else None
+    takes_turns = view.is_member and view.mode == "armed"
+    waiting = view.waiting_packages if takes_turns else NOTHING_WAITS
     drain = view.delivered.drain_in_boot(trial.boot) if view.delivered else None
     is_due = trial.judged is None or view.failing_so_far is not None
     return {
@@ -250,7 +254,8 @@ def build_state_json(view: StateFileInputs) -> StateJson:
             is_member=view.is_member,
             is_exempt=is_exempt_from_permission(trial) or bool(trial.wants_reboot),
         ),
-        "skipped_upgrade": skipped_upgrade_to_json(skipped),
+        "skipped_upgrade": skipped_upgrade_to_json(view.skipped_upgrade if takes_turns else None),
+        "waiting_packages": waiting_packages_to_json(waiting),
         "counters": dict(view.counters),
     }
 

@@ -466,6 +466,30 @@ class SkippedUpgradeJson(TypedDict):
     why: str
 
 
+class WaitingPackageJson(TypedDict):
+    """A version that an upgrade or a reboot does not get."""
+
+    what: str
+    package: str
+    version: str
+    since: Timestamp
+    cause: str
+
+
+class StepJson(TypedDict):
+    """What the operator can do."""
+
+    text: str
+    command: str
+
+
+class WaitingPackagesJson(TypedDict):
+    """What waits because a version is stopped."""
+
+    packages: list[WaitingPackageJson]
+    steps: list[StepJson]
+
+
 class StateJson(BlameJson):
     """The whole state."""
 
@@ -523,4 +547,5 @@ class StateJson(BlameJson):
     board_news: BoardNewsJson | None
     fleet: FleetJson | None
     skipped_upgrade: SkippedUpgradeJson | None
+    waiting_packages: WaitingPackagesJson | None
     counters: dict[str, int]

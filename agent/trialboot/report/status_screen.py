@@ -33,6 +33,7 @@ from trialboot.report.screen_frame import Screen
 from trialboot.report.screen_layout import (
     Block,
     Cell,
+    SuggestedCommand,
     Table,
     cell_with_max_lines,
     dimmed_text,
@@ -42,6 +43,7 @@ from trialboot.report.screen_layout import (
 )
 from trialboot.report.state_json_types import BootSetJson, StateJson, VerdictJson
 from trialboot.report.verification_progress import VerifyProgress
+from trialboot.report.waiting_package_rows import describe_waiting_packages
 from trialboot.report.why_boot_failed import (
     failure_reasons,
     is_change_to_blame,
@@ -78,6 +80,7 @@ def build_status_screen(
     is_full = verbose or live is None
     holds = [why for name, why in state["may_reboot"]["holds"].items() if name in _OTHERS_FIRST]
     waits = state["fleet"]["package_waits"] if state["fleet"] else []
+    waiting = state["waiting_packages"] or {"packages": [], "steps": []}
     rows = [
         *_boot_set_rows(state, verbose=verbose),
         *(() if live else _verdict_rows(state, progress, verbose=verbose)),
@@ -93,6 +96,7 @@ def build_status_screen(
         *labeled_rows("no reboot", [why for why in holds if why != situation.text]),
         *labeled_rows("no upgrade", [x["why"] for x in waits if x["what"] == "upgrade"]),
         *_skipped_upgrade_rows(state),
+        *describe_waiting_packages(waiting["packages"] if is_full else (), verbose=verbose),
         *labeled_rows("drain", [*map(describe_blocker, read_blockers(state))]),
         *(_mode_and_protection_rows(state, verbose=verbose) if is_full else ()),
         *trouble_rows(state, verbose=verbose),
@@ -102,7 +106,8 @@ def build_status_screen(
         "",
         Table([*_check_result_rows(state, live, verbose=verbose)]),
     ]
-    return Screen(situation.headline, body, [*situation.advice_blocks("trialboot status")])
+    steps = (SuggestedCommand(x["command"], x["text"]) for x in waiting["steps"] if is_full)
+    return Screen(situation.headline, body, [*situation.advice_blocks("trialboot status"), *steps])
 
 
 def _skipped_upgrade_rows(state: StateJson) -> Iterator[Row]:

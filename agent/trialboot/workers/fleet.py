@@ -86,8 +86,10 @@ from trialboot.records import (
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
 from trialboot.records.package_result_records import TURN, save_upgrade_stops
 from trialboot.records.request_records import REBOOT_INTENT
+from trialboot.records.waiting_package_records import POLLED
 from trialboot.records.workload_records import load_known_workloads
 from trialboot.workers import service
+from trialboot.workers.package_waits import store_package_waits
 from trialboot.writers import reboot_required_file
 
 _NO_BOARD: Final = Permission(answer=BoardAnswer.OFF, why="this cluster has no board")
@@ -108,6 +110,7 @@ class _PollOutcome:
     has_policies: bool | None = None
     firmware: tuple[FirmwareFailure, ...] = ()
     stops: UpgradeStops | None = None
+    board: Board | None = None
 
 
 def work(host: Host) -> None:
@@ -116,6 +119,7 @@ def work(host: Host) -> None:
     if config.fleet.lock or not config.node.enabled:
         save_fleet_firmware_failures(host, ())
         save_upgrade_stops(host, None)
+        POLLED.remove(host)
     if config.fleet.lock:
         if not _reserve_slot_if_requested(host, config):
             _release_slot_if_allowed(host, config)
@@ -154,6 +158,7 @@ def _poll_board(host: Host, config: Config) -> None:
     finally:
         _store_fleet_answer(host, result.asked)
     LOOKED.save(host, result.looked)
+    store_package_waits(host, result.board, result.asked)
     save_fleet_firmware_failures(host, result.firmware)
     _update_fleet_membership_record(
         host, seen=seen, at=result.asked.at, policies=result.has_policies
@@ -312,6 +317,7 @@ def _update_entry_and_reservation(
         has_policies=_query_admission_policy_support(api) if should_ask else policies,
         firmware=list_firmware_failures(board, member.node, now),
         stops=find_upgrade_stops(settled),
+        board=settled,
     )
 
 

@@ -67,6 +67,7 @@ from trialboot.records.node_object_records import PODS, DeliveredNodeState, Last
 from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.records.verdict_records import DUE_VERDICT
+from trialboot.records.waiting_package_records import load_waiting_packages
 from trialboot.report.blocked_drain_text import describe_blocked_drain
 from trialboot.workers import service
 
@@ -263,6 +264,7 @@ def _read_node_summary(
         behind=duration_and_counter_records.load_pending_update(host),
         asked=read_last_fleet_answer(host),
         packages=load_package_facts(host, trial),
+        waiting=load_waiting_packages(host),
     )
     if isinstance(failing := DUE_VERDICT.load(host), tuple):
         cause = shorten_text(summarize_cause(failing), _LONGEST_CAUSE) if failing else ""

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.daemon_paths import UPGRADE_STOPS
+from trialboot.core.daemon_paths import APT_CONFIG, UPGRADE_STOPS
 from trialboot.core.errors import HostError
 from trialboot.core.python_compat import TextEnum
 from trialboot.host.files import remove_durably, write_durably
@@ -36,9 +36,21 @@ class DropIn:
     lines: str
     paths_with_dnf: tuple[str, ...] = ()
     """They take the place of `path` on a host that dnf runs."""
+    lines_without_dnf: str = ""
+    """They precede `lines` in `path`."""
 
 
 _TAKES_TURNS: Final = "/etc/systemd/system/{}.service.d/50-trialboot-take-turns.conf"
+_SHARE_BLACKLIST: Final = f"""\
+[Service]
+# may-upgrade lists the stopped packages in a file that only this run of apt reads. It does so only
+# if it gets that file's name in APT_CONFIG too. Otherwise a stopped version skips the whole run.
+RuntimeDirectory=trialboot-upgrade
+EnvironmentFile=-/run/trialboot-upgrade/environment
+ExecCondition=-/bin/sh -c '[ -n "$$APT_CONFIG" ] || {{ true >{APT_CONFIG} && \\
+    echo APT_CONFIG={APT_CONFIG} >/run/trialboot-upgrade/environment; }}'
+
+"""
 _ASK_BEFORE_UPGRADE: Final = f"""\
 [Service]
 # A yes (0) starts the upgrade, and so does a dead daemon while nothing stands against it (74).
@@ -88,6 +100,7 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
         tuple(
             map(_TAKES_TURNS.format, ("dnf-automatic", "dnf-automatic-install", "dnf5-automatic"))
         ),
+        _SHARE_BLACKLIST,
     ),
 }
 """The hooks that build initrds read the third. Fedora and RHEL do not read the first: there it
@@ -104,9 +117,10 @@ def list_drop_in_paths(host: Host, setting: DoctorSetting) -> tuple[str, ...]:
 def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
     """Write the files of a setting; return whether that changed one. Raises `HostError`."""
     header = f"{MARK} (doctor --set {setting}); «trialboot doctor --unset {setting}» removes it.\n"
-    content = f"{header}{DROP_INS[setting].lines}"
+    drop_in, paths = DROP_INS[setting], list_drop_in_paths(host, setting)
+    content = header + (drop_in.lines_without_dnf if drop_in.path in paths else "") + drop_in.lines
     found = _read_own_files(host, setting)
-    outdated = [x for x in list_drop_in_paths(host, setting) if found.get(x) != content]
+    outdated = [x for x in paths if found.get(x) != content]
     for path in outdated:
         with _as_host_error(path):
             host.path(path).parent.mkdir(parents=True, exist_ok=True)

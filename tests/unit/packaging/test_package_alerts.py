@@ -10,6 +10,11 @@ def wait(node, what, reason):
     return f'trialboot_package_wait{{job="trialboot",{labels}}}'
 
 
+def left_out(node, reason):
+    labels = f'instance="{node}",what="upgrade",reason="{reason}",package="systemd"'
+    return f'trialboot_package_left_out_timestamp_seconds{{job="trialboot",{labels}}}'
+
+
 @pytest.mark.parametrize(
     ("alert", "samples", "firing"),
     [
@@ -22,6 +27,16 @@ def wait(node, what, reason):
             {20: 0, 40: 1, 120: 0},
         ),
         ("TrialbootPackageStopped", {wait("n1", "upgrade", "turn"): "1x20"}, {60: 0}),
+        (
+            "TrialbootPackageStopped",
+            {
+                left_out("n1", "failed"): "60x20 stale",
+                left_out("n1", "freed"): "_x21 60x20",
+                wait("n2", "upgrade", "failed"): "1x20 stale",
+            },
+            {20: 0, 40: 1, 120: 0, 180: 0},
+        ),
+        ("TrialbootPackageStopped", {left_out("n1", "kept_back"): "60x20"}, {40: 1}),
         ("TrialbootPackageWaits", {wait("n1", "upgrade", "turn"): "1x300"}, {1400: 0, 1450: 1}),
     ],
 )

@@ -39,7 +39,18 @@ def enable(root: Path, timer: str) -> None:
 
 def test_source_counts_as_removed_only_if_nothing_of_it_is_installed(tmp_path: Path) -> None:
     host = apt_host(tmp_path, simulation="openssl\nopenssl 3.5\nopenssl 3.5\nntp\n")
-    assert read_upgrade_plan(host, automatic=False) == (("ntp", ""), ("openssl", "3.5"))
+    assert read_upgrade_plan(host, automatic=False) == {
+        ("ntp", ""): set(),
+        ("openssl", "3.5"): set(),
+    }
+
+
+def test_rebuilt_source_has_both_of_its_names_and_its_packages(tmp_path: Path) -> None:
+    host = apt_host(tmp_path, simulation="go 1-3 tool 2:1-3+b6\ngo 1-3 tool-data 1-3\n")
+    assert read_upgrade_plan(host, automatic=False) == {
+        ("go", "1-3"): {"tool", "tool-data"},
+        ("go", "1-3+b6"): {"tool"},
+    }
 
 
 def test_failure_of_the_package_manager_is_not_an_empty_plan(tmp_path: Path) -> None:
@@ -58,12 +69,12 @@ def test_apt_installs_by_itself_only_if_its_periodic_settings_say_so(
     tmp_path: Path, periodic: str, *, is_on: bool
 ) -> None:
     host = apt_host(tmp_path, periodic=periodic, simulation="a 1\n")
-    assert read_upgrade_plan(host, automatic=True) == (("a", "1"),) * is_on
+    assert read_upgrade_plan(host, automatic=True) == ({("a", "1"): set()} if is_on else {})
     assert has_automatic_upgrades(host) is False
     enable(tmp_path, "apt-daily-upgrade")
     assert has_automatic_upgrades(host) is is_on
     (tmp_path / "usr/bin/unattended-upgrade").unlink()
-    assert (read_upgrade_plan(host, automatic=True), has_automatic_upgrades(host)) == ((), False)
+    assert (read_upgrade_plan(host, automatic=True), has_automatic_upgrades(host)) == ({}, False)
 
 
 @pytest.mark.parametrize(
@@ -129,7 +140,7 @@ def test_dnf_5_that_takes_too_long_or_fails_gives_no_empty_plan(tmp_path: Path) 
         return read_upgrade_plan(host, automatic=False)
 
     write(tmp_path, "/usr/bin/dnf5")
-    assert plan(0, b"Nothing to do.\n") == ()
+    assert plan(0, b"Nothing to do.\n") == {}
     assert plan(None, b"") == Unknown("dnf5 took more than 600 s")
     assert plan(-9, b"") == Unknown("dnf5 has no plan, and says: nothing")
 

@@ -48,6 +48,7 @@ from trialboot.core.trial.state_types import (
     KnownGoodComparisonState,
     Probation,
 )
+from trialboot.core.waiting_packages import Step, WaitCause, WaitingPackage, WaitingPackages
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
@@ -100,6 +101,9 @@ def states() -> Iterator[dict[str, Any]]:
     failed = {"node": "n", "why": "w", "versions": ["a@1"], "in_doubt": False, "here": "planned"}
     news = {"at": AT, "failures": [failed], "broken": ["b"], "checking": ["c"]}
     yield state(trial(Phase.STEADY), failing_so_far=("f",), board_news=news)
+    left_out = WaitingPackage(what="upgrade", version="a@2", since=AT, cause=WaitCause.FAILED)
+    waiting = WaitingPackages(packages=(left_out,), steps=(Step("t", "c"),))
+    yield state(trial(Phase.STEADY), is_member=True, waiting_packages=waiting)
     unknown = Unknown("why")
     yield state(Trial(), next_boot=next_boot(changes=unknown, wanted=unknown))
 

@@ -23,6 +23,7 @@ from trialboot.host.host import Host
 from trialboot.host.records import Record
 from trialboot.records import fleet_records, next_and_past_boot_records
 from trialboot.records.package_result_records import load_package_facts
+from trialboot.records.waiting_package_records import load_waiting_packages
 from trialboot.records.workload_records import WORK
 
 LOOKED: Final = Record(f"{daemon_paths.STATE}/looked.json", PollState)
@@ -47,6 +48,7 @@ def read_local_fleet_state(
         reservation=read_reservation(host, trial),
         packages=load_package_facts(host, trial),
         has_failing_application=isinstance(work, KnownWorkloads) and work.has_failing_application,
+        has_waiting_packages=bool(load_waiting_packages(host).packages),
     )
 
 

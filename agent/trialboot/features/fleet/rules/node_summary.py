@@ -30,6 +30,12 @@ from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.waiting_packages import (
+    NOTHING_WAITS,
+    WaitingPackage,
+    WaitingPackages,
+    parse_waiting_packages,
+)
 from trialboot.features.fleet.rules.package_reports import digest_version
 
 PHASE: Final = "trialboot.io/phase"
@@ -42,6 +48,7 @@ RETRY: Final = "trialboot.io/retry"
 _NOT_IN_LABEL: Final = re.compile(r"[^-A-Za-z0-9_.]")
 MAX_VERSIONS: Final = 300
 """The package versions that a summary names. The node's own decisions use all of them."""
+MAX_WAITING: Final = 40
 _LONGEST_LABEL: Final = 63
 _LONGEST_REASON: Final = 300
 
@@ -86,6 +93,9 @@ class NodeSummary:
     """A boot or a package run lacks its verdict; what fails so far."""
     untested: bool = False
     """As `PackageResults.are_new_pods_untested`."""
+    waiting: tuple[WaitingPackage, ...] = ()
+    newer: str = ""
+    """`waiting` and `newer` are the first of those in `WaitingPackages`."""
     blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
 
@@ -105,6 +115,7 @@ def build_node_summary(
     behind: PendingUpdate | None = None,
     asked: LastBoardAnswer | None = None,
     packages: PackageFacts | None = None,
+    waiting: WaitingPackages = NOTHING_WAITS,
 ) -> NodeSummary:
     """Return a node's summary. `in_vain` is why no reboot is requested for its candidate."""
     good = trial.known_good if trial.pinned else None
@@ -126,6 +137,8 @@ def build_node_summary(
         planned=""
         if isinstance(plan, Unknown)
         else " ".join(map(digest_version, plan[:MAX_VERSIONS])),
+        waiting=waiting.packages[:MAX_WAITING],
+        newer=" ".join(waiting.newer[:MAX_WAITING]),
     )
     change = _find_pending_or_failed_boot_set(trial, next_boot)
     if change is None:
@@ -206,6 +219,7 @@ def parse_summary(text: str) -> NodeSummary | None:
     values = _filter_valid_summary_fields(found)
     times = {key: parse_rfc3339_time(values.get(key, "")) for key in ("since", "behind_since")}
     blockers = parse_blockers(found.get("blockers"))
+    values["waiting"] = parse_waiting_packages(found.get("waiting"))
     return NodeSummary(**{**values, "phase": phase, **times, "blockers": blockers})
 
 

@@ -87,6 +87,7 @@ class LocalFleetState:
     packages: PackageFacts = field(default_factory=PackageFacts)
     has_failing_application: bool = False
     """An application failed here at the last poll, and other nodes may yet say why."""
+    has_waiting_packages: bool = False
 
 
 def jitter_fraction(identity: str) -> float:
@@ -143,7 +144,7 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot or known.packages.turn:
         yield SOON
-    if claim or (known.asked and known.asked.upgrade_wait):
+    if claim or known.has_waiting_packages or (known.asked and known.asked.upgrade_wait):
         yield max(spacing, RARELY)
     yield from _poll_intervals_for_packages(known, now)
     if known.asked and any(list_cluster_holds(trial, known.asked)):

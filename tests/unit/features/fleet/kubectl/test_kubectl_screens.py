@@ -30,6 +30,7 @@ MORE = {
     "gone": ["why w1", "retry w1 --yes"],
     "failed": ["why w1 --context staging", "retry w1", "retry w1 --yes", "status"],
     "package_stopped": ["retry w1 --yes"],
+    "package_with_newer_version": ["retry w1 --yes"],
     "stranded": ["why w1"],
     "steady": [f"recall {NEW} --yes", f"recall --cancel {NEW}", "recall 6.99 --yes"],
     "first_trial": ["pause", "resume"],

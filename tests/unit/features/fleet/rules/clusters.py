@@ -15,6 +15,7 @@ from trialboot.core.rollout.board_entries import (
     Upgrading,
 )
 from trialboot.core.status_enums import BoardReportKind, Phase
+from trialboot.core.waiting_packages import WaitCause, WaitingPackage
 from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
 from trialboot.features.fleet.rules.board_settings import SHIPPED
 from trialboot.features.fleet.rules.node_summary import (
@@ -113,6 +114,20 @@ BY_0_3_0 = (
 SYSTEMD = "systemd@257.8-1"
 PACKAGE_FAILURE = PackagesFailed(
     node="w1", at=at(40), candidate=PACKAGES, why="forwarding is off", suspects=(SYSTEMD,)
+)
+
+
+TZDATA = "tzdata@2027a-1"
+TWO_SUSPECTS = replace(PACKAGE_FAILURE, suspects=(SYSTEMD, TZDATA))
+
+
+def waiting(version: str, cause: str = "failed", what: str = "upgrade") -> WaitingPackage:
+    return WaitingPackage(what=what, version=version, since=at(50), cause=WaitCause(cause))
+
+
+LEAVES_OUT = replace(STEADY, waiting=(waiting(SYSTEMD), waiting("dbus@1.16-2", "kept_back")))
+NOT_BOOTED = replace(
+    STEADY, unbooted=digest_version(SYSTEMD), waiting=(waiting(SYSTEMD, what="reboot"),)
 )
 
 
@@ -261,14 +276,29 @@ SAMPLES = {
     "package_stopped": Sample(
         [
             node("w1", STEADY),
-            node("w2", replace(STEADY, unbooted=digest_version(SYSTEMD))),
-            node("w3", replace(STEADY, planned=digest_version(SYSTEMD))),
+            node("w2", NOT_BOOTED),
+            node("w3", LEAVES_OUT),
         ],
         data(PACKAGE_FAILURE, **SHIPPED),
     ),
     "package_among_several": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, planned=digest_version(SYSTEMD)))],
-        data(replace(PACKAGE_FAILURE, suspects=(SYSTEMD, "tzdata@2027a-1")), **SHIPPED),
+        data(replace(TWO_SUSPECTS, unwell=True), **SHIPPED),
+    ),
+    "package_loss_of_working_node": Sample(
+        [node("w1", STEADY), node("w2", LEAVES_OUT)],
+        data(replace(PACKAGE_FAILURE, unwell=True, serves=True), **SHIPPED),
+    ),
+    "package_with_newer_version": Sample(
+        [
+            node("w1", STEADY),
+            node("w2", replace(STEADY, waiting=(waiting(TZDATA),), newer="systemd@257.9-1")),
+        ],
+        data(TWO_SUSPECTS, **SHIPPED),
+    ),
+    "package_freed": Sample(
+        [node("w1", STEADY), node("w2", replace(STEADY, waiting=(waiting(SYSTEMD, "freed"),)))],
+        data(**SHIPPED),
     ),
     "package_failed_twice": Sample(
         [
