@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
+from trialboot.core.packages.version_order import is_older_version
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.record_codec import parse_record
 from trialboot.core.rollout.board_entries import PackagesFailed
@@ -92,7 +93,16 @@ def list_newer_versions(
     """Return what this plan or an earlier one has in place of a version that is still stopped."""
     replaced = {*map(get_source, stopped)} - {get_source(x) for x in plan if x in stopped}
     offered = {get_source(x): x for x in (*before.newer, *sorted(plan))}
-    return tuple(sorted(x for name, x in offered.items() if name in replaced and x not in stopped))
+    return tuple(
+        version
+        for source, version in sorted(offered.items())
+        if source in replaced
+        and all(
+            is_older_version(x.partition("@")[2], version.partition("@")[2])
+            for x in stopped
+            if get_source(x) == source
+        )
+    )
 
 
 def mark_freed_packages(

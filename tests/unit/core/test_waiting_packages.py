@@ -62,6 +62,7 @@ def test_package_is_freed_when_its_stop_ends(stopped, causes):
         ("a@3", "a@4", "a@2", "a@4"),
         ("a@3", "b@2", "b@2", ""),
         ("a@3", "", "a@2 a@3", ""),
+        ("", "a@2", "a@3", ""),  # this node's mirror is behind
         ("", "a@1 a@1+b6", "a@1+b5", "a@1+b6"),
         ("", "a@1 a@1+b5", "a@1+b5", ""),
         ("", "a@1 a@1+b5", "a@1", ""),
