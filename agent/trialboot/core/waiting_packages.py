@@ -130,6 +130,9 @@ def choose_step(
     if failure.unwell and not is_gone:
         if not failure.serves:
             return Step(f"Repair {node}. Begin there with:", "trialboot why")
+        if failure.applications:
+            text = "Repair the application. If the packages are not to blame:"
+            return Step(text, f"kubectl trialboot retry {node}")
         # Only that node knows the words for what it has lost.
         text = f"{node} works. If its loss is harmless, get the 'trialboot accept' command there:"
         return Step(text, "trialboot why")

@@ -28,6 +28,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "broken": "",
         "broken_by_upgrade": False,
         "was_sound": False,
+        "new_pods_untested": False,
         "brought": None,
         "crashes": {"by_release": {}, "last": None},
         "differences": None,

@@ -88,6 +88,7 @@ RETRY = "kubectl trialboot retry w1"
         ({}, "b@2", "unrelated@3", None),
         ({}, "a@2 b@2", "a@3", None),  # a retry would let some node take the culprit
         ({}, "", "a@3", None),
+        ({"unwell": True, "serves": True, "applications": True}, "", "", "Repair the application"),
     ],
 )
 def test_one_step_fits_a_failure(facts, waiting, newer, expected):
