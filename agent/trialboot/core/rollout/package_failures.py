@@ -254,19 +254,21 @@ def _with_new_losses(
     if not new:
         return results
     verdict, losses = event.verdict, tuple(sorted(new))
-    digests = tuple(map(digest_text, losses[:MAX_FAILING]))
     since = min((run.time for run in runs), default=NEVER)  # the clock may have been set back
     changed = list_changed_packages(runs, since, event.at, verdict)
     if not changed.rows:
         old = (*results.old_losses, *losses)
-        return _with_onsets(replace(results, old_losses=old), digests, event.at)
+        return _with_onsets(replace(results, old_losses=old), map(digest_text, losses), event.at)
+    # Which symptoms a node has, such as the DNS beside a lost network, depends on its place.
+    symptoms = {x for each in verdict.checks if each.stops_work for x in each.broken}
+    symptoms -= {x for each in verdict.checks for x in each.stops_work}
     failure = PackageFailure(
         at=event.at,
         why=summarize_verdict_reasons(verdict),
         suspects=list_versions(changed.rows),
         is_complete=not changed.why_incomplete,
         losses=losses,
-        digests=digests,
+        digests=tuple(digest_text(x) for x in losses if x not in symptoms)[:MAX_FAILING],
         is_certain=does_work_fail(verdict) or (has_own_loss(verdict) and not results.old_losses),
         stops_work=does_work_fail(verdict) or NO_VERDICT in new,
         followed_boot=any(run.boot != event.boot for run in runs),

@@ -706,3 +706,12 @@ def test_new_pods_are_untested_until_a_container_has_started(last_start, is_unte
     node = upgraded()
     node.judge(SOUND, last_start=last_start)
     assert node.results.are_new_pods_untested is is_untested
+
+
+def test_other_nodes_are_asked_about_the_loss_that_stops_work_and_not_its_symptoms():
+    node = upgraded()
+    pings = Check(
+        name="proof", answer=CheckAnswer.FAIL, broken=("nodes", "DNS"), stops_work=("nodes",)
+    )
+    node.judge(replace(WORSE, checks=(pings, *NO_ROUTES.checks)))
+    assert node.results.failures[0].digests == (digest_text("nodes"), digest_text("routes"))
