@@ -329,12 +329,15 @@ class MixedWorld(BadPackageSite, World):
         return False
 
     def play(self) -> Result:
-        rescues = {
-            "a person ran «accept» and «retry»": self._accept_and_retry,
-            "updates went on only with the next kernel": self._publish_kernel,
-        }
+        accept = ("a person ran «accept» and «retry»", self._accept_and_retry)
+        # A loss that comes with a boot shows on further nodes only after the first rescue.
+        rescues = (
+            accept,
+            accept,
+            ("updates went on only with the next kernel", self._publish_kernel),
+        )
         is_done = self._run_while_updates_move()
-        for words, rescue in rescues.items():
+        for words, rescue in rescues:
             if not is_done:
                 self.note("cluster", words)
                 self.tally.count_rescue(words)

@@ -14,7 +14,6 @@ from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.board_answer_age import FRESH
 from trialboot.core.rollout.package_results import PackageResults
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.timestamp import NEVER, seconds_between
 from trialboot.daemon.board_polling import FleetPollScheduler
 from trialboot.daemon.event_loop import DueTime
@@ -124,8 +123,9 @@ class BoardNewsTracker:
         if inputs.is_complete and inputs != self._inputs:
             self._inputs = inputs
             self._planner.due.mark()
+        installed = PACKAGES.load(self._host)
         return OwnVersions(
-            installed=empty_if_unknown(PACKAGES.load(self._host) or ()),
+            installed=installed if isinstance(installed, tuple) else (),
             arriving=tuple(self._arriving.items()),
             unbooted=results.unbooted if isinstance(results, PackageResults) else (),
             plan=self._plan or (),

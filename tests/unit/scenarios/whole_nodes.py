@@ -1,5 +1,6 @@
 """Whole nodes that several tests share: two other boot loaders, and armed nodes with GRUB."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -9,6 +10,7 @@ from tests.fakes import module_files
 from tests.unit import boot_hosts
 from tests.unit.boot_hosts import FEDORA_NEW, FEDORA_OLD, MACHINE
 from tests.unit.core.trial.flat import flat_replace
+from tests.unit.core.trial.samples import SOUND
 from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish, node
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT
@@ -88,7 +90,7 @@ def put_ours_into_the_menu(host: Node, trial: Trial, once: str = "") -> None:
 
 def armed_for_a_trial(root: Path) -> Node:
     host, trial = armed_node(root, once=TOP)
-    host.decide(trial)
+    host.decide(replace(trial, judged=SOUND))
     return host
 
 

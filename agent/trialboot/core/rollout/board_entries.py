@@ -265,6 +265,8 @@ class ControlPlaneTurn(Entry):
 
     boot: str = ""
     """A digest of the boot in which it took the turn."""
+    serves: bool = False
+    """It is back, and works, but has a loss that nobody has accepted. That holds no upgrade."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

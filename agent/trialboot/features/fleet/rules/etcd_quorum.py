@@ -4,15 +4,22 @@ The control plane has one turn, whatever a reboot is for. A node holds it by a r
 of its own, and gives it back itself. To the others, only the deletion of its Node ends it.
 """
 
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import QUORUM, ControlPlaneTurn, Entry, Upgrading
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import AT_REST
+from trialboot.core.verdict import (
+    does_work_fail,
+    is_verdict_without_api_server,
+    names_of_broken_items,
+)
 from trialboot.features.fleet.rules.soak import boot_id_on_board
 from trialboot.features.fleet.rules.turn_reservation import RESERVATION_LASTS
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
@@ -26,7 +33,7 @@ def is_control_plane_turn(report: Entry) -> bool:
     return isinstance(report, ControlPlaneTurn)
 
 
-def why_control_plane_node_must_wait(board: Board, node: str) -> str:
+def why_control_plane_node_must_wait(board: Board, node: str, *, upgrades: bool = False) -> str:
     """Return why a control plane node must not go down now; empty if it may.
 
     Releases up to 0.4.0 report their trials without their role. If the Nodes cannot be read, each
@@ -35,7 +42,8 @@ def why_control_plane_node_must_wait(board: Board, node: str) -> str:
     servers = board.nodes.servers
     for report in board.reports_by_others(node):
         is_at_risk = report.is_under_way or isinstance(report, Upgrading)
-        if not is_at_risk or report.node in board.nodes.gone:
+        is_back = upgrades and isinstance(report, ControlPlaneTurn) and report.serves
+        if not is_at_risk or is_back or report.node in board.nodes.gone:
             continue
         is_server = not isinstance(servers, Unknown) and report.node in servers
         if is_server or is_control_plane_turn(report):
@@ -63,11 +71,26 @@ def keep_control_plane_turn(
     held = next(turns, None)
     is_same_boot = held is not None and held.boot == boot_id_on_board(trial)
     if is_due or trial.phase not in AT_REST:
-        is_kept = held and (is_same_boot or not is_due)
-        return held if is_kept else new_control_plane_turn(node, trial, now)
+        is_kept = is_same_boot or not is_due
+        return (
+            replace(held, serves=False)
+            if held and is_kept
+            else new_control_plane_turn(node, trial, now)
+        )
     if held is None or (trial.running is None and trial.judged is None):
-        return held
+        return held and replace(held, serves=False)
     if is_same_boot:
         lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
         return held if seconds_between(held.at, now) < lasts else None
-    return None if trial.outcome is Outcome.SOUND or held.at <= trial.forgiven_at else held
+    if trial.outcome is Outcome.SOUND or held.at <= trial.forgiven_at:
+        return None
+    return replace(held, serves=_does_server_work(trial))
+
+
+def _does_server_work(trial: Trial) -> bool:
+    """Return whether a server with a worse verdict still has its pods, such as etcd's."""
+    verdict = trial.judged
+    if verdict is None or trial.broken or is_verdict_without_api_server(verdict):
+        return False
+    lacks_pods = names_of_broken_items(x for x in verdict.checks if x.name == CheckName.WORKLOADS)
+    return verdict.outcome is Outcome.WORSE and not (lacks_pods or does_work_fail(verdict))

@@ -204,6 +204,7 @@ def _why_upgrade_has_no_place(
         now,
         update=ANY,
         is_server=bool(this.is_control_plane and not this.trial.broken),
+        upgrades=True,
         replicas=None if _may_need_fix(this, plan) else this.replicas._replace(is_repair=False),
         also_at_risk=_find_failed_nodes(board, find_failures_by_version(board, plan)),
     )

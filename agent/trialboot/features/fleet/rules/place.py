@@ -35,6 +35,7 @@ def ask_for_place(
     *,
     update: BoardUpdate | None = None,
     is_server: bool = False,
+    upgrades: bool = False,
     replicas: Replicas | None = None,
     also_at_risk: Mapping[str, AtRiskReason] = MappingProxyType({}),
 ) -> PlaceWait:
@@ -43,7 +44,7 @@ def ask_for_place(
     Any other reboot needs room in the budget only once a node is broken. An open gate waives all
     but the servers' turn.
     """
-    servers = why_control_plane_node_must_wait(board, node) if is_server else ""
+    servers = why_control_plane_node_must_wait(board, node, upgrades=upgrades) if is_server else ""
     if board.rules.gate is Gate.OPEN:
         return PlaceWait(servers, "", "")
     return PlaceWait(

@@ -21,6 +21,7 @@ from trialboot.core.rollout.board import (
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.core.trial.state import Trial
+from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.fleet.rules.board_entry import (
     OwnNodeFacts,
     build_entry_for_permitted_trial,
@@ -172,3 +173,38 @@ def test_turn_of_a_server_that_nobody_reboots_expires_even_with_an_open_gate(goi
         ).entry
         is None
     )
+
+
+def lost(name, **more):
+    checks = (Check(name=name, answer=CheckAnswer.FAIL),)
+    return replace(REBOOTED, judged=replace(trials.WORSE, checks=checks, **more))
+
+
+LOST_ROUTE = lost("routes", is_bearable=True)
+
+
+@pytest.mark.parametrize(
+    ("trial", "holds_upgrades"),
+    [
+        (LOST_ROUTE, False),
+        (lost("routes"), True),
+        (lost("workloads", elsewhere=True), True),
+        (lost("cluster", elsewhere=True), True),
+        (replace(LOST_ROUTE, broken="it has no network"), True),
+        (replace(REBOOTED, judged=trials.UNSURE), True),
+        (replace(REBOOTED, judged=None), True),
+    ],
+)
+def test_server_that_works_with_a_loss_holds_reboots_but_no_upgrades(trial, holds_upgrades):
+    kept = keep_control_plane_turn(board(HELD), "me", trial, at(900), is_due=False)
+    on = parse_board({"node.me": serialize_entry(kept)}, "")
+    assert why_control_plane_node_must_wait(on, "s2") == BUSY
+    assert bool(why_control_plane_node_must_wait(on, "s2", upgrades=True)) is holds_upgrades
+
+
+@pytest.mark.parametrize(
+    "trial", [replace(REBOOTED, running=None, judged=None), trials.TRYING], ids=["boots", "tries"]
+)
+def test_server_with_a_loss_holds_upgrades_again_in_its_next_boot(trial):
+    before = board(replace(HELD, serves=True))
+    assert not keep_control_plane_turn(before, "me", trial, at(900), is_due=False).serves

@@ -52,6 +52,7 @@ from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_poll import must_list_nodes
 from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
+from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
 from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.place import ask_for_place
@@ -377,3 +378,9 @@ def test_node_polls_while_others_wait_for_it_and_at_once_with_news():
     assert seconds_to_poll(fleet(), ASKS, later=PackageFacts()) == 0
     news = PackageFacts(results=PackageResults(failures=(FAILURE,)))
     assert seconds_to_poll(fleet(), PackageFacts(), later=news) == 0
+
+
+def test_loss_that_a_working_server_has_not_accepted_holds_no_upgrade():
+    turn = new_control_plane_turn("a", STEADY, NOW)
+    assert wait(fleet(turn), ASKS, is_control_plane=True)
+    assert wait(fleet(replace(turn, serves=True)), ASKS, is_control_plane=True) is None
