@@ -42,9 +42,10 @@ def _list_current_failures(
 def find_package_headlines(
     found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
 ) -> Iterator[Headline]:
-    """Yield a headline for each failure that keeps a node from an upgrade or a reboot."""
+    """Yield a headline for each failure that lasts, or holds an upgrade or a reboot."""
     for each in _list_current_failures(found, board, now):
-        if (stopped := _list_stopped(board, each)) and any(_find_nodes(found, each.suspects)):
+        is_felt = each.unwell or any(_find_nodes(found, each.suspects))
+        if is_felt and (stopped := _list_stopped(board, each)):
             text = f"{join_names(stopped, 2)} failed on {each.node}"
             yield Headline(TextColor.BAD, "STOPPED", text)
 

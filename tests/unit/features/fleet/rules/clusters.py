@@ -289,6 +289,19 @@ SAMPLES = {
         [node("w1", STEADY), node("w2", LEAVES_OUT)],
         data(replace(PACKAGE_FAILURE, unwell=True, serves=True), **SHIPPED),
     ),
+    "package_breaks_application": Sample(
+        [node("w1", STEADY), node("w2", STEADY)],
+        data(
+            replace(
+                PACKAGE_FAILURE,
+                why="applications are not ready: shop/web",
+                unwell=True,
+                serves=True,
+                applications=True,
+            ),
+            **SHIPPED,
+        ),
+    ),
     "package_with_newer_version": Sample(
         [
             node("w1", STEADY),
