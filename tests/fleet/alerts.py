@@ -18,9 +18,9 @@ from trialboot.report.state_json import build_state_json
 
 SCRAPE: Final = 5 * MINUTE
 OF_KERNELS: Final = frozenset(
-    f"Trialboot{name}"
-    for name in ("Recovered", "ReleaseFails", "Stranded", "RollbackOverdue", "FleetStopped")
+    f"Trialboot{name}" for name in ("Recovered", "ReleaseFails", "RollbackOverdue", "FleetStopped")
 )
+"""`TrialbootStranded` is not among them: it also pages for a fault that packages have brought."""
 OF_PACKAGES: Final = frozenset({"TrialbootPackageStopped"})
 OF_VERDICTS: Final = frozenset({"TrialbootNetworkWorse", "TrialbootUnsure"})
 _OF_APPLICATIONS: Final = re.compile(r"trialboot_(soak_failing|\w*application)")

@@ -282,7 +282,8 @@ class MixedWorld(BadPackageSite, World):
         """
         for host in (one for one in self.hosts if one.is_at_rest):
             differs = host.node.trial.judged.outcome is Outcome.WORSE or self.layout.changes
-            if differs and self.tally.is_healthy(host):
+            is_unseen = host.runs.fault in OF_APPLICATIONS and self.bad.fault not in host.faults
+            if differs and (self.tally.is_healthy(host) or is_unseen):
                 host.learned, self.setups[host] = (), replace(self.setup, has_unused_tunnel=False)
                 self._verify_after(host, 1)
             self.in_this_boot(host, 30 * MINUTE, partial(self._retry, host))
