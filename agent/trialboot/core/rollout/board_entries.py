@@ -304,6 +304,8 @@ class ApplicationComparisonReport(Entry):
     proven: tuple[str, ...] = ()
     """The digests of the package versions that have passed their soak here, `since` that time."""
     since: Timestamp = NEVER
+    idle: bool = False
+    """That soak had no load, as in `Proven`."""
     wanted: tuple[str, ...] = ()
     """The digests of the new versions for which this worker waits."""
 

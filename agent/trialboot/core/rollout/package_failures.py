@@ -149,7 +149,16 @@ def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure:
         for each in failure.suspects
         if each in failure.put_back or _is_put_back(each, now.get(get_source(each), each))
     )
-    return replace(failure, put_back=tuple(put_back)) if failure.losses else failure
+    if failure.losses:
+        return replace(failure, put_back=tuple(put_back))
+    # A downgrade after the recovery still says what the operator blames. A removal may be routine.
+    present = {source for source, x in now.items() if x != name_version(source, "")}
+    blamed = tuple(x for x in put_back if failure.in_doubt and get_source(x) in present)
+    return _narrow_to(failure, blamed) if blamed else failure
+
+
+def _narrow_to(failure: PackageFailure, put_back: tuple[str, ...]) -> PackageFailure:
+    return replace(failure, suspects=put_back, put_back=put_back, is_complete=True, in_doubt=False)
 
 
 def _is_put_back(suspect: str, now: str) -> bool:
@@ -313,7 +322,7 @@ def _end_failure(failure: PackageFailure, now: Timestamp) -> PackageFailure | No
     """Return a failure after the node's recovery; None if it is withdrawn."""
     ended = replace(failure, losses=(), is_certain=True, stops_work=False)
     if failure.put_back:
-        return replace(ended, suspects=failure.put_back, is_complete=True)
+        return _narrow_to(ended, failure.put_back)
     was_brief = abs(seconds_between(failure.at, now)) < _BRIEF
     if not failure.is_of_applications:
         is_withdrawn = failure.is_accepted or (was_brief and not failure.is_certain)

@@ -134,6 +134,8 @@ class PackageFacts:
     request: UpgradeRequest | None = None
     proven: tuple[str, ...] = ()
     """The versions whose soak has ended well in this poll."""
+    was_idle: bool = False
+    """That soak has not seen the node's usual applications, or any."""
 
 
 def name_version(source: str, version: str) -> str:

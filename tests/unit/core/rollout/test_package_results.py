@@ -715,3 +715,15 @@ def test_other_nodes_are_asked_about_the_loss_that_stops_work_and_not_its_sympto
     )
     node.judge(replace(WORSE, checks=(pings, *NO_ROUTES.checks)))
     assert node.results.failures[0].digests == (digest_text("nodes"), digest_text("routes"))
+
+
+@pytest.mark.parametrize(
+    ("version", "left"),
+    [(1, (("systemd@2",), "final")), (3, (BOTH, "doubt")), ("", (BOTH, "doubt"))],
+)
+def test_downgrade_after_the_recovery_stops_that_version(version, left):
+    node = upgraded()
+    node.judge(NO_ROUTES)
+    node.judge(SOUND)
+    node.install(systemd=(2, version))
+    assert node.failures == [left]

@@ -85,7 +85,8 @@ def find_nodes_at_risk(
         if is_node and (exposure := _find_exposure(board, report, candidate, now)):
             found.setdefault(report.node, exposure)
     for report in reports if broken or with_reboots else ():
-        if isinstance(report, Rebooting | ControlPlaneTurn):
+        is_away = isinstance(report, ControlPlaneTurn) and not report.serves
+        if is_away or isinstance(report, Rebooting):
             found.setdefault(report.node, AtRiskReason.REBOOTING)
     return found
 

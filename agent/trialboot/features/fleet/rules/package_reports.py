@@ -10,6 +10,7 @@ from trialboot.core.rollout.board_entries import (
     UPGRADE,
     PackageReport,
     PackagesFailed,
+    Passed,
     Upgrading,
 )
 from trialboot.core.rollout.package_results import PackageFacts, PackageFailure, with_retry
@@ -79,8 +80,15 @@ def list_package_failures(board: Board) -> list[PackagesFailed]:
         else each.as_kind(PackagesFailed, doubts=1, why="its Node was deleted in its turn")
         for each in board.reports
         if isinstance(each, PackagesFailed)
-        or (isinstance(each, Upgrading) and each.node in board.nodes.gone)
+        or (isinstance(each, Upgrading) and _was_deleted_in_turn(board, each))
     ]
+
+
+def _was_deleted_in_turn(board: Board, turn: Upgrading) -> bool:
+    """Return whether a deletion counts against a turn. After a trial it counts against that."""
+    return turn.node in board.nodes.gone and not any(
+        isinstance(each, Passed) and each.at > turn.at for each in board.reports_by(turn.node)
+    )
 
 
 def find_failures_by_version(

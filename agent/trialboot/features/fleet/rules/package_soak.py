@@ -55,13 +55,17 @@ _AGENTS: Final = "agents"
 
 
 def list_new_versions(board: Board, plan: Iterable[str]) -> tuple[str, ...]:
-    """Return the versions that no node has soaked since their last failure. One node is alone."""
+    """Return the versions that no node has soaked since their last failure. One node is alone.
+
+    It takes two soaks without load: the last drain has usually left one node empty.
+    """
     failures = list_package_failures(board)
     notes = [each for each in board.reports if isinstance(each, ApplicationComparisonReport)]
 
     def is_proven(version: str) -> bool:
         failed = max((each.at for each in failures if version in each.suspects), default=NEVER)
-        return any(digest_version(version) in each.proven for each in notes if each.since > failed)
+        soaks = [x for x in notes if x.since > failed and digest_version(version) in x.proven]
+        return len(soaks) > 1 or any(not each.idle for each in soaks)
 
     sample = sorted(plan, key=digest_version)[:_MAX_NEW] if board.nodes.count != 1 else ()
     return tuple(version for version in sample if not is_proven(version))
@@ -151,7 +155,7 @@ def _end_soak(facts: PackageFacts) -> PackageFacts:
         turn = replace(turn, new=(), soak=None)
     elif isinstance(turn.soak, Proven):
         # That includes what apt has kept back, or each node would soak for it each night.
-        facts = replace(facts, proven=turn.new)
+        facts = replace(facts, proven=turn.new, was_idle=turn.soak.idle)
         turn = replace(turn, new=(), soak=None)
     return replace(facts, turn=turn if turn.new or turn.at != results.passed_turn else None)
 
@@ -180,7 +184,8 @@ def with_notes_on_packages(
     """Add the versions that this node has soaked or waits for, and the applications that fail."""
     facts, request = this.packages, this.packages.request
     if facts.proven:
-        report = replace(report, proven=_digest_versions(facts.proven), since=now)
+        proven = _digest_versions(facts.proven)
+        report = replace(report, proven=proven, since=now, idle=facts.was_idle)
     wanted: tuple[str, ...] = ()
     is_waiting = request and abs(seconds_between(request.at, now)) < 5 * ASKER_WAITS
     if request and is_waiting and not (facts.turn or this.is_control_plane):

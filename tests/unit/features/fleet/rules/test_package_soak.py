@@ -38,6 +38,7 @@ from trialboot.core.rollout.package_results import (
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
+from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.package_soak import (
     follow_packages,
     list_new_versions,
@@ -390,3 +391,16 @@ def test_node_polls_while_its_soak_or_a_failure_may_change(facts, is_failing, ho
     )
     seconds = seconds_until_next_poll(known, now=now)
     assert seconds == pause if pause else seconds > RARELY
+
+
+@pytest.mark.parametrize(
+    "seen", [{"is_vacant": True}, {"missing_work": "no application runs here"}]
+)
+def test_soak_without_load_needs_a_second_one(seen):
+    node = Node()
+    node.poll(52, seen=SoakObservation(**seen))
+    node.poll(82, seen=SoakObservation(**seen))
+    assert (node.facts.turn, node.has_proof) == (None, False)
+    first = parse_board({"node.a": serialize_entry(node.board.entry_for_node("x"))}, "")
+    assert list_new_versions(first, PLAN)
+    assert not list_new_versions(node.board.with_entry("a", *first.entries), PLAN)

@@ -384,3 +384,16 @@ def test_loss_that_a_working_server_has_not_accepted_holds_no_upgrade():
     turn = new_control_plane_turn("a", STEADY, NOW)
     assert wait(fleet(turn), ASKS, is_control_plane=True)
     assert wait(fleet(replace(turn, serves=True)), ASKS, is_control_plane=True) is None
+
+
+@pytest.mark.parametrize(("minute", "is_stopped"), [(5, True), (20, False)])
+def test_node_that_is_deleted_after_a_later_trial_counts_against_no_package(minute, is_stopped):
+    soak = Proven(node="a", at=at(minute), candidate=NEW)
+    on = fleet(replace(upgrading("a"), earlier=(soak,)), failed("b", 1), gone=frozenset("ab"))
+    assert bool(find_upgrade_stops(on)) is is_stopped
+
+
+def test_server_that_works_with_a_loss_uses_none_of_the_budget():
+    turn = new_control_plane_turn("a", STEADY, NOW)
+    assert wait(fleet(turn, upgrading("b")), ASKS)
+    assert wait(fleet(replace(turn, serves=True), upgrading("b")), ASKS) is None
