@@ -41,6 +41,7 @@ def fleet_answer_to_json(
         "at": asked.at if is_answered else None,
         "answer": str(asked.permission.answer) if is_answered else None,
         "why": asked.permission.why,
+        "waits_until": asked.permission.until or None,
         "fingerprint": asked.fingerprint,
         "changes": list(candidate.parts) if candidate else [],
         "like": candidate.like if candidate else "",

@@ -435,6 +435,7 @@ class FleetJson(TypedDict):
     at: Timestamp | None
     answer: str | None
     why: str
+    waits_until: Timestamp | None
     fingerprint: str | None
     changes: list[str]
     like: str

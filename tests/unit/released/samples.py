@@ -164,7 +164,9 @@ def troubled() -> dict[str, Any]:
         transactions=(run,),
         last_sound_start=AT,
         ends=BootEnds(boot=boot, ends=(end,), crashes=(KernelCrashCount(release="r", count=1),)),
-        asked=replace(LAST_ANSWER, reserved_at=AT),
+        asked=replace(
+            LAST_ANSWER, reserved_at=AT, permission=replace(LAST_ANSWER.permission, until=AT)
+        ),
     )
 
 

@@ -26,6 +26,7 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
         "return_waits": "",
         "must_reserve": False,
         "reserved_at": None,
+        "waits_until": None,
         "was_missed": False,
         "control_plane": False,
         "quorum_waits": "",

@@ -134,7 +134,7 @@ class Permission:
     """The answer, with its reason in one sentence."""
 
     STORED_AS: ClassVar[str] = "Leave"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued", "is_for_broken_nodes"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued", "is_for_broken_nodes", "until"})
 
     answer: BoardAnswer
     why: str
@@ -142,6 +142,8 @@ class Permission:
     """This node must write its own `trying` entry before it may proceed."""
     is_queued: bool = field(default=False, compare=False)
     """The node only waits for a free turn."""
+    until: Timestamp = field(default=NEVER, compare=False)
+    """When a server's wait for `servers_wait` is expected to end."""
     is_for_broken_nodes: bool = False
     """Only 0.8.0 has written this, and nothing reads it."""
 

@@ -12,12 +12,13 @@ reset meanwhile, it may have hung, so its time starts again.
 """
 
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardUpdate, Permission
 from trialboot.core.rollout.board_entries import Passed, Proven, Soaking, Trying
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     count_distinct_nodes,
@@ -74,15 +75,12 @@ def wait_for_majority_of_servers(
     ]
     awaited = [each for each in running if is_entry_about_any_part(each, young)] or exposed
     if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
-        yield BoardWaitReason.MAJORITY.answer(min(awaited, key=running_since).node)
-    may_yield = (
-        find_kernel_part(candidate)
-        and not is_chosen
-        and own
-        and has_run_update_for(wait, own, now)
-    )
-    if may_yield and (behind := _find_server_behind(own, running, servers, now)):
-        yield BoardWaitReason.SERVER_BEHIND.answer(behind)
+        first = min(awaited, key=running_since)
+        end = add_seconds(running_since(first), wait)
+        yield replace(BoardWaitReason.MAJORITY.answer(first.node), until=end)
+    may_yield = find_kernel_part(candidate) and own and has_run_update_for(wait, own, now)
+    if may_yield and not is_chosen and (behind := _find_server_behind(own, running, servers, now)):
+        yield replace(BoardWaitReason.SERVER_BEHIND.answer(behind), until=add_seconds(now, wait))
 
 
 def _is_in_first_soak(board: Board, report: Trying | Passed, now: Timestamp) -> bool:

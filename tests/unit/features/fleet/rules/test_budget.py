@@ -19,6 +19,7 @@ from trialboot.core.rollout.board_entries import (
     Trying,
 )
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
+from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.board_entry import CROWDED, build_own_entry
 from trialboot.features.fleet.rules.board_format import (
     entry_key,
@@ -265,6 +266,20 @@ MAJORITIES = {
 def test_majority_of_servers_waits(entries, how, expected):
     found = cluster(*entries, **{"servers": "abx", **how})
     assert ask(found, control_plane=True).answer is expected
+
+
+@pytest.mark.parametrize(
+    ("entries", "until"),
+    [
+        ([proven("a", at=at(100)), proven("w", at=at(10))], add_seconds(at(10), DAY)),
+        ([HAD], add_seconds(NOW, DAY)),
+        ([report(Trying)], ""),
+    ],
+    ids=["a day after the first node", "a day after the server that is behind", "another wait"],
+)
+def test_server_is_told_when_its_wait_should_end(entries, until):
+    answer = ask(cluster(*entries, servers="abx"), control_plane=True)
+    assert (answer.answer, answer.until) == (WAIT, until)
 
 
 def test_nodes_are_listed_only_if_the_answer_depends_on_them():
