@@ -177,6 +177,7 @@ GROUPS: Final = {
             JSON,
             _WAIT,
             make_flag("--no-reserve", "only ask, and take no turn: for monitoring"),
+            make_flag("--detailed", "for scripts: tell more kinds of no apart by the exit status"),
         ),
         Subcommand(
             "cli.may_upgrade.may_upgrade_command",

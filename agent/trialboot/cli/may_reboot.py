@@ -23,7 +23,7 @@ from trialboot.core.rollout.may_reboot_polls import (
     is_may_reboot_polled,
     is_worker_polled,
 )
-from trialboot.core.status_enums import Phase, RebootRefusal
+from trialboot.core.status_enums import BoardAnswer, Phase, RebootRefusal
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.host import Host
 from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
@@ -37,13 +37,17 @@ PAUSE: Final = 10.0
 """Seconds between two queries while waiting. Only a control plane node polls so often."""
 NO, IDLE = 1, 3
 """Exit codes: a reboot is not safe; it is safe, but it is not this node's turn."""
+ON_TRIAL, STOPPED, HELD_BACK, SERVER_WAITS = range(4, 8)
+"""The exit codes that --detailed adds."""
 RESERVE_PATIENCE: Final = 30.0
 """Seconds to wait for the reservation of this node's turn."""
 _NOT_RESERVED: Final = "this node's turn could not be reserved on the rollout board"
 
 
-def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bool = False) -> int:
-    """Print whether a reboot is safe, and return 0 for yes, `NO` or `IDLE`. Raises `HostError`.
+def may_reboot_command(
+    host: Host, *, as_json: bool, wait: float, no_reserve: bool = False, detailed: bool = False
+) -> int:
+    """Print whether a reboot is safe, and return 0 for yes. Raises `HostError`.
 
     With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
@@ -57,7 +61,21 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float, no_reserve: bo
         )
     if state["may_reboot"]["answer"]:
         return 0
-    return NO if state["may_reboot"]["refusal"] == RebootRefusal.OTHER else IDLE
+    if state["may_reboot"]["refusal"] == RebootRefusal.OTHER:
+        return ON_TRIAL if detailed and "trial" in state["may_reboot"]["holds"] else NO
+    return _classify_wait(state, host.timestamp()) if detailed else IDLE
+
+
+def _classify_wait(state: StateJson, now: Timestamp) -> int:
+    """Return the exit code that tells a script whether it should wait for a yes."""
+    holds, fleet = state["may_reboot"]["holds"], state["fleet"]
+    if fleet and any(x["what"] == "reboot" and x["stopped"] for x in fleet["package_waits"]):
+        return STOPPED
+    if fleet and "rollout" in holds and fleet["answer"] == BoardAnswer.FAILED:
+        return STOPPED
+    if fleet and "rollout" in holds and (fleet["waits_until"] or now) > now:
+        return SERVER_WAITS
+    return HELD_BACK if "held_back" in holds else IDLE
 
 
 def _why_storage_is_unseen(host: Host, state: StateJson) -> str:

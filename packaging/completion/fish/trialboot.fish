@@ -76,6 +76,7 @@ complete -c trialboot -n '__fish_seen_subcommand_from may-reboot' -l help -d 'sh
 complete -c trialboot -n '__fish_seen_subcommand_from may-reboot' -l json -d 'JSON, with a format number'
 complete -c trialboot -n '__fish_seen_subcommand_from may-reboot' -l wait -x -d 'wait for a yes, as in 1h30m'
 complete -c trialboot -n '__fish_seen_subcommand_from may-reboot' -l no-reserve -d 'only ask, and take no turn: for monitoring'
+complete -c trialboot -n '__fish_seen_subcommand_from may-reboot' -l detailed -d 'for scripts: tell more kinds of no apart by the exit status'
 complete -c trialboot -n '__fish_seen_subcommand_from may-upgrade' -l help -d 'show this help message and exit'
 complete -c trialboot -n '__fish_seen_subcommand_from may-upgrade' -l json -d 'JSON, with a format number'
 complete -c trialboot -n '__fish_seen_subcommand_from may-upgrade' -l wait -x -d 'wait for a yes, as in 1h30m'

@@ -8,11 +8,12 @@ from typing import Any
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.report.states import NEW, state, trial, unchanged
+from tests.unit.report.states import AT, NEW, REFUSED, state, trial, unchanged
 from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
-from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
 from trialboot.core.status_enums import BoardAnswer, Phase
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.queries.wait_reasons import WaitKind, WaitReason
 from trialboot.host import records
 from trialboot.records.request_records import REBOOT_INTENT
@@ -66,6 +67,41 @@ def test_without_wait_option_daemon_is_queried_once() -> None:
     daemon = Daemon(yes_after=5)
     assert daemon.run("may-reboot") == 3
     assert (daemon.clock.seconds, daemon.questions) == (0, 1)
+
+
+def _waits(answer: BoardAnswer = BoardAnswer.WAIT, until: str = "", **more: Any) -> dict[str, Any]:
+    """Return the state of a node with an update, and with this answer from the board."""
+    permission = Permission(answer=answer, why=FIRST, until=Timestamp(until))
+    asked = LastBoardAnswer(at=AT, fingerprint=NEW.boot_set.fingerprint, permission=permission)
+    return state(trial(Phase.ARMED, candidate=NEW), asked=replace(asked, **more), is_member=True)
+
+
+FAILED_PACKAGE = PackageWait("runc@2 has failed on w1", "runc", is_stopped=True)
+KINDS_OF_NO = {
+    "on trial": (state(trial(Phase.TRIAL, candidate=NEW)), 1, 4),
+    "rolling back": (state(trial(Phase.CONDEMNED, candidate=NEW)), 1, 4),
+    "stranded": (state(trial(Phase.STRANDED)), 1, 1),
+    "another node goes first": (_waits(), 3, 3),
+    "the update has failed": (_waits(BoardAnswer.FAILED), 3, 5),
+    "a new package has failed": (_waits(package_wait=FAILED_PACKAGE), 3, 5),
+    "it may have failed": (_waits(package_wait=replace(FAILED_PACKAGE, is_stopped=False)), 3, 3),
+    "one that is not installed has failed": (_waits(upgrade_wait=FAILED_PACKAGE), 3, 3),
+    "the update is refused here": (state(trial(Phase.STEADY, refused=REFUSED)), 3, 6),
+    "a server waits for a day": (_waits(until="2999-01-01T00:00:00Z"), 3, 7),
+    "that day is over": (_waits(until="2001-01-01T00:00:00Z"), 3, 3),
+}
+
+
+@pytest.mark.parametrize(("found", "plain", "detailed"), KINDS_OF_NO.values(), ids=KINDS_OF_NO)
+def test_detailed_exit_code_says_whether_to_wait(
+    tmp_path: Path, found: dict[str, Any], plain: int, detailed: int
+) -> None:
+    class Unchanging(Shell):
+        def _call(self, *_words: Any, **_options: Any) -> str:
+            return json.dumps(found)
+
+    assert Unchanging(tmp_path).run("may-reboot", "--no-reserve") == plain
+    assert Unchanging(tmp_path).run("may-reboot", "--no-reserve", "--detailed") == detailed
 
 
 def test_unsafe_reboot_exits_1_even_while_waiting_for_fleet() -> None:
