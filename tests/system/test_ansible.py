@@ -1,17 +1,26 @@
 """The examples for Ansible, run by ansible-core itself."""
 
+import json
+import shlex
 import shutil
+import threading
+import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
 
 from tests.fakes.folder import write
 from tests.system.ansible import CONNECTION, EXAMPLES, FENCE, connect, play, run
-from tests.system.cluster_node import Node, furnished, running
+from tests.system.cluster_node import CONFIGURATION, Node, furnished, running
 from tests.system.conftest import PACKAGE, Lend
+from tests.system.kubeserver import KubeServer, kube_server
+from tests.system.packages import Installed
 from tests.system.switch import Switch
+from tests.system.toys import KERNELS
 
 pytestmark = pytest.mark.long
 
@@ -38,166 +47,414 @@ IN_FOLDER = """
         node = self._play_context.remote_addr
         return super().exec_command(f"export NODE={node}; {cmd}", in_data, sudoable)
 """
-# After a reboot each look at the status brings the trial one step further.
+# A node's files list what it answers, a line for each question; the last line stays.
+#   life: a hold on reboots (1 or 4, otherwise 0), the phase, and the verdict unless it is due.
+#   now: the exit status of may-reboot without such a hold.  upgrade: that of may-upgrade.
+# The files «upgraded» and «trial» become its life after the upgrade and after a reboot.
 TRIALBOOT = """\
 #!/bin/sh
 cd FOLDER/$NODE
-case "$1" in
-next) exit "$(cat next)" ;;
-may-upgrade)
-  echo "$NODE $2" >>../asked
-  read -r code stopped <upgrade
-  [ "$2" = --done ] || [ "$(wc -l <upgrade)" = 1 ] || sed -i 1d upgrade
-  printf '{\\n "stopped": %s\\n}\\n' "$stopped"
+take() { head -n 1 "$1"; [ "$(wc -l <"$1")" -le 1 ] || sed -i 1d "$1"; }
+log() { echo "$NODE $1" >>../log; }
+case "$*" in
+--version) cat release 2>/dev/null || echo trialboot 0.10.0 ;;
+why) echo "the story of $NODE" ;;
+next*)
+  read -r hold phase rest <life
+  printf '{"phase": "%s"}' "$phase"
+  exit "$(cat next)" ;;
+"may-upgrade --done")
+  log done
+  [ ! -e upgraded ] || mv upgraded life ;;
+may-upgrade*)
+  log asks
+  set -- $(take upgrade)
+  printf '{"stopped": %s, "reason": "somebody upgrades"}' "${2:-false}"
+  exit "$1" ;;
+may-reboot*)
+  code=$(cat hold)
+  [ "$code" != 0 ] || code=$(take now)
+  case "$code $*" in *--no-reserve*) ;; 0*) log reserves ;; esac
+  echo "answer $code"
   exit "$code" ;;
-may-reboot)
-  [ "$2" = --no-reserve ] || echo "$NODE" >>../turns
-  read -r code rest <now
-  exit "$code" ;;
-status)
-  read -r code phase outcome answer <life
-  [ "$(wc -l <life)" = 1 ] || sed -i 1d life
-  echo "$code $phase" >now
-  verdict="{\\n  \\"outcome\\": \\"$outcome\\"\\n }"
-  [ "$outcome" ] || verdict=null
-  printf "{\\n \\"phase\\": \\"$phase\\",\\n \\"meaning\\": \\"it is $phase\\",\\n"
-  printf ' "fleet": {"answer": "%s"},\\n' "$answer"
-  printf " \\"verdict\\": $verdict\\n}\\n" ;;
+status*)
+  words=$*
+  set -- $(take life)
+  echo "$1" >hold
+  case "$3 $words" in " "*--watch*) exit 124 ;; esac
+  printf '{"boot": "boot-%s", "phase": "%s", "meaning": "it is %s",' "$NODE" "$2" "$2"
+  printf ' "fleet": {"waits_until": "TOMORROW"}, "verdict": {"outcome": "%s"}}' "$3"
+  case "$2 $3 $words" in
+  *worse*--exit-code) exit 2 ;;
+  recovered*--exit-code | *unsure*--exit-code) exit 1 ;;
+  esac ;;
 esac
 """
 REBOOT = """\
 #!/bin/sh
-cd FOLDER
-echo "$NODE" >>rebooted
-cat /proc/sys/kernel/random/uuid >$NODE/boot_id
-mount --bind $NODE/boot_id /proc/sys/kernel/random/boot_id
-cp $NODE/trial $NODE/life
-echo 1 >$NODE/now
-echo 0 >$NODE/next
+cd FOLDER/$NODE
+echo "$NODE reboots" >>../log
+cat /proc/sys/kernel/random/uuid >boot_id
+mount --bind boot_id /proc/sys/kernel/random/boot_id
+cp trial life
+echo 0 | tee now >next
+rm -f reboot-note reboot-required
+[ ! -e url-dies ] || mv url-dies url-is-dead
 """
 LS = """\
 #!/bin/sh
 cat FOLDER/$NODE/etcd || exit 2
 """
-# What a node is after the reboot, step by step: 0 if it may reboot again, its phase, its verdict.
-GOOD = "1 trial\n0 steady sound\n"
-BAD = "1 trial\n1 condemned\n0 recovered sound\n"
-BAD_TWICE = "1 trial\n1 condemned\n1 stranded worse\n"
+# The real kubectl. The file «interrupt» names a command after which the play is killed.
+KUBECTL = """\
+#!/bin/sh
+cd FOLDER
+case "$1" in drain | uncordon) echo "$2 $1" >>log ;; esac
+REAL "$@" || exit
+! grep -qsx "$1" interrupt || { rm interrupt; kill -INT "$(cat play-pid)"; sleep 60; }
+"""
+GOOD = "4 trial\n0 steady sound\n"
+BAD = "4 trial\n4 condemned worse\n0 recovered\n0 recovered sound\n"
+BAD_TWICE = "4 trial\n4 condemned worse\n1 stranded worse\n"
 NOT_TRIED = "0 armed\n0 armed sound\n"
-BAD_IN_OBSERVE_MODE = "0 steady\n0 steady worse\n"
+BAD_WITHOUT_TRIAL = "0 steady\n0 steady worse\n"
+DEFAULTS = {"next": "1", "now": "0", "upgrade": "0", "life": "0 steady sound", "trial": GOOD}
+
+
+class Folders:
+    """Plays the upgrade on nodes whose `trialboot`, `ls` and reboot are programs of the test."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.names: list[str] = []
+        self.variables: dict[str, object] = {}
+        self.write_program("connections/test.py", CONNECTION + IN_FOLDER)
+        for name, text in (("trialboot", TRIALBOOT), ("reboot-node", REBOOT), ("ls", LS)):
+            self.write_program(f"bin/{name}", text)
+
+    def write_program(self, name: str, text: str) -> None:
+        write(self.folder, name, text.replace("FOLDER", str(self.folder))).chmod(0o755)
+
+    def add(self, **nodes: dict[str, str]) -> None:
+        for name, files in nodes.items():
+            self.names.append(name)
+            for file, text in (DEFAULTS | files).items():
+                write(self.folder, f"{name}/{file}", f"{text.strip()}\n")
+
+    def play(self, code: int, *options: str, **variables: object) -> str:
+        """Run the play with an empty log, check its exit status, and return its output."""
+        write(self.folder, "log", "")
+        own = f"{self.folder}/{{{{ inventory_hostname }}}}"
+        shared = {
+            "patience": 2,
+            "turn_minutes": 3,
+            "short_pause": 0,
+            "long_pause": 0,
+            "ansible_pipelining": True,
+            "reboot_command": str(self.folder / "bin/reboot-node"),
+            "reboot_request": f"{own}/reboot-required",
+            "reboot_note": f"{own}/reboot-note",
+            "url_note": f"{own}/url-note",
+            "has_packages": "{{ (url_note | dirname ~ '/packages') is file }}",
+        }
+        words = play(self.names, "upgrade.yml", **shared | self.variables | variables)
+        # The first process of a namespace would ignore a signal.
+        start = (
+            "sh",
+            "-c",
+            'sh -c \'echo $$ >play-pid; exec env --default-signal=INT "$@"\' - "$@"; exit',
+            "-",
+        )
+        done = run(self.folder, *FENCE, *start, *words, "--skip-tags=package_manager", *options)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stdout
+
+    def log(self) -> list[str]:
+        return (self.folder / "log").read_text().splitlines()
+
+    def who(self, deed: str) -> list[str]:
+        return [line.split()[0] for line in self.log() if line.endswith(f" {deed}")]
 
 
 @pytest.fixture
-def upgrade(tmp_path):
-    """Play it on nodes whose candidates fare as told; give the run and who was rebooted.
-
-    A node's `trialboot`, its `ls` and its reboot are programs of the test.
-    """
-    for name, text in (
-        ("connections/test.py", CONNECTION + IN_FOLDER),
-        ("bin/trialboot", TRIALBOOT),
-        ("bin/reboot-node", REBOOT),
-        ("bin/ls", LS),
-        ("rebooted", ""),
-        ("turns", ""),
-    ):
-        write(tmp_path, name, text.replace("FOLDER", str(tmp_path))).chmod(0o755)
-
-    def upgrade(tags=("--skip-tags", "packages"), **nodes):
-        for name, files in nodes.items():
-            for file, text in {"next": "1", "now": "0", **files}.items():
-                write(tmp_path, f"{name}/{file}", text)
-        reboots = {
-            "patience": 1,
-            "turn_minutes": 1,
-            "reboot_command": str(tmp_path / "bin/reboot-node"),
-        }
-        words = play(nodes, "upgrade.yml", **reboots)
-        done = run(tmp_path, *FENCE, *words, *tags)
-        return done, (tmp_path / "rebooted").read_text().split()
-
-    return upgrade
+def folders(tmp_path: Path) -> Folders:
+    return Folders(tmp_path)
 
 
 @pytest.mark.parametrize(
     ("trial", "why"),
     [
-        (BAD, "it is recovered: see 'trialboot why' there"),
-        (BAD_TWICE, "it is stranded: see 'trialboot why' there"),
-        (NOT_TRIED, "verdict sound, it is armed: see 'trialboot status' there"),
-        (BAD_IN_OBSERVE_MODE, "verdict worse, it is steady: see 'trialboot status' there"),
+        (BAD, "after its reboot: it is recovered"),
+        (BAD_TWICE, "after its reboot: it is stranded"),
+        (NOT_TRIED, "after its reboot: it is armed"),
+        (BAD_WITHOUT_TRIAL, "has the verdict worse: it is steady"),
     ],
 )
-def test_upgrade_playbook_stops_after_failed_canary(upgrade, trial, why):
-    done, rebooted = upgrade(canary={"trial": trial}, other={"trial": GOOD})
-    assert done.returncode == 2, done.stdout + done.stderr
-    assert why in done.stdout
-    assert rebooted == ["canary"]
+def test_upgrade_playbook_stops_after_failed_canary(folders, trial, why):
+    folders.add(canary={"trial": trial}, other={})
+    said = folders.play(2)
+    assert why in said
+    assert "the story of canary" in said
+    assert folders.who("reboots") == ["canary"]
 
 
-WENT_BACK = {"next": "0", "life": "0 recovered sound\n"}
-UNCHANGED = {"next": "0", "life": "0 steady\n"}
-HELD = {"now": "3", "next": "0", "life": "3 steady\n"}
-WAITS = {"now": "3", "next": "0", "life": "3 armed\n"}
-FINE, FAILS = {"trial": GOOD}, {"trial": BAD}
-SOAK_ENDS = {"now": "3", "life": "3 armed sound wait\n0 armed sound wait\n"}
-SOAK_FAILS = {"now": "3", "life": "3 armed sound wait\n3 armed sound failed\n"}
-RECALLED = {"now": "3", "life": "3 recovered sound\n"}
-SERVER = {"etcd": "/var/lib/etcd", "life": "0 armed sound\n"}
+@pytest.mark.parametrize("verdict", ["worse", "unsure"])
+@pytest.mark.parametrize("changes_boot", ["0", "1"])
+def test_upgrade_playbook_awaits_the_verdict_on_the_packages(folders, verdict, changes_boot):
+    folders.add(a={"next": changes_boot, "upgraded": f"0 steady\n0 steady {verdict}"}, b={})
+    assert "the story of a" in folders.play(2)
+    assert folders.log() == ["a asks", "a done"]
+
+
+def test_upgrade_playbook_changes_nothing_if_a_release_is_too_old(folders):
+    folders.add(a={}, b={"release": "trialboot 0.9.0"})
+    assert "b has trialboot 0.9.0, and this play needs 0.10.0" in folders.play(2)
+    assert folders.log() == []
+
+
+FINE: dict[str, str] = {}
+FAILS, UNCHANGED, SERVER = {"trial": BAD}, {"next": "0"}, {"etcd": "/var/lib/etcd"}
+WENT_BACK = UNCHANGED | {"life": "0 recovered sound"}
+ARMED = UNCHANGED | {"life": "0 armed sound"}
 PLAYS = {
-    "a node that goes back waits for its turn": ([RECALLED], 2, []),
-    "servers follow the workers": ([SERVER | FINE, FINE], 0, [1, 0]),
-    "no server follows a worker that failed": ([SERVER | FINE, FAILS], 2, [1]),
-    "servers go one by one": (
-        [SERVER | trial for trial in (FINE, FINE, FINE, FAILS, FINE)],
-        2,
-        [0, 1, 2, 3],
-    ),
+    "a node that goes back waits for its turn": ([{"now": "3", "life": WENT_BACK["life"]}], 2, []),
+    "servers follow the workers": ([SERVER, FINE], 0, [1, 0]),
+    "no server follows a worker that failed": ([SERVER, FAILS], 2, [1]),
+    "servers go one by one": ([SERVER, SERVER, SERVER | FAILS, SERVER], 2, [0, 1, 2]),
     "no server goes while another is broken": (
-        [SERVER | FINE, SERVER | {"life": "0 steady worse\n"}],
+        [SERVER, SERVER | {"life": "0 steady worse"}],
         2,
         [],
     ),
-    "the others follow a canary that proved itself": ([FINE, FINE], 0, [0, 1]),
     "the second node is alone as well": ([FINE, FAILS, *[FINE] * 8], 2, [0, 1]),
     "the next play stops at a node that went back before": ([WENT_BACK, FINE], 2, []),
+    "a broken node gets the reboot that fixes it": ([{"life": "0 armed worse"}], 0, [0]),
     "a node without a change is not rebooted": ([UNCHANGED, FINE], 0, [1]),
-    "a node whose change is held lets the others follow": ([HELD, FINE], 0, [1]),
-    "a node that waits for its fleet is waited for": ([WAITS, FINE], 2, []),
-    "a soak may outlast the patience": ([SOAK_ENDS | FINE], 0, [0]),
-    "a failure elsewhere ends that wait": ([SOAK_FAILS | FINE], 2, []),
-    "a node that must not reboot stops the play": ([{"now": "1"}, FINE], 2, []),
+    "nor does it wait for other nodes": ([UNCHANGED | {"now": "3"}], 0, []),
+    "a node whose change is held lets the others follow": ([ARMED | {"now": "6"}, FINE], 0, [1]),
+    "a node that waits for its fleet is waited for": ([ARMED | {"now": "3"}, FINE], 2, []),
+    "a soak may outlast the patience": ([ARMED | {"now": "3\n3\n3\n3\n0"}], 0, [0]),
+    "a failure elsewhere ends that wait": ([ARMED | {"now": "3\n5\n0"}, FINE], 2, []),
+    "a node that must not reboot stops the play": ([UNCHANGED | {"now": "1"}, FINE], 2, []),
+    "a server that waits for a day lets the next go first": (
+        [SERVER | ARMED | {"now": "7\n7\n7\n0"}, SERVER],
+        0,
+        [1, 0],
+    ),
 }
 """The nodes in their order, how the play ends, and which of them were rebooted."""
 
 
 @pytest.mark.parametrize(("nodes", "code", "who"), PLAYS.values(), ids=PLAYS)
-def test_upgrade_playbook_continues_only_while_nodes_succeed(upgrade, tmp_path, nodes, code, who):
-    done, rebooted = upgrade(**{f"node{number}": node for number, node in enumerate(nodes)})
-    assert done.returncode == code, done.stdout + done.stderr
-    assert rebooted == [f"node{number}" for number in who]
-    if code == 0:
-        assert (tmp_path / "turns").read_text().split() == rebooted
+def test_upgrade_playbook_continues_only_while_nodes_succeed(folders, nodes, code, who):
+    folders.add(**{f"node{number}": node for number, node in enumerate(nodes)})
+    folders.play(code)
+    assert folders.who("reboots") == folders.who("reserves") == [f"node{each}" for each in who]
+
+
+def test_upgrade_playbook_can_end_instead_of_waiting_for_the_servers(folders):
+    folders.add(a=SERVER, b=SERVER | ARMED | {"now": "7"})
+    said = folders.play(0, wait_for_servers=False)
+    assert "b has its packages, and should get its turn to reboot from TOMORROW. Run the" in said
+    assert (folders.who("asks"), folders.who("reboots")) == (["a", "b"], ["a"])
+
+
+def test_upgrade_playbook_takes_workers_in_batches(folders):
+    folders.add(a={}, b={}, c=FAILS, d={})
+    folders.play(2, "--forks=1", batches=[1, 2])
+    assert folders.who("asks") == ["a", "b", "c"]
 
 
 @pytest.mark.parametrize(
     ("answers", "code", "questions"),
-    [("0 false", 0, 1), ("2", 0, 1), ("3 true", 2, 1), ("69", 2, 1), ("3 false\n0 false", 0, 2)],
-    ids=["its turn", "an older trialboot", "a failed version", "an error", "a wait"],
+    [("0", 0, 1), ("3 true", 2, 1), ("74", 2, 1), ("3\n3\n0", 0, 3), ("3\n3 true\n0", 2, 2)],
+    ids=["its turn", "a failed version", "an error", "a wait", "a failure during the wait"],
 )
-def test_upgrade_playbook_asks_before_it_upgrades(upgrade, tmp_path, answers, code, questions):
-    done, _ = upgrade(("--tags", "turn"), a={"upgrade": f"{answers}\n"}, b={"upgrade": "0\n"})
-    assert done.returncode == code, done.stdout + done.stderr
-    asked = ["a --json"] * questions + ["a --done"] + ["b --json", "b --done"] * (code == 0)
-    assert (tmp_path / "asked").read_text().splitlines() == asked
+def test_upgrade_playbook_asks_before_it_upgrades(folders, answers, code, questions):
+    folders.add(a={"upgrade": answers}, b={})
+    said = folders.play(code, "--tags=packages")
+    assert folders.log() == ["a asks"] * questions + ["a done"] + ["b asks", "b done"] * (not code)
+    assert ("a waits: somebody upgrades" in said) == (questions > 1)
 
 
-def test_upgrade_playbook_keeps_the_order_of_an_inventory_without_groups(upgrade, tmp_path):
+def test_upgrade_playbook_keeps_the_order_of_an_inventory_without_groups(folders):
     slow = "{{ lookup('pipe', 'sleep 3; echo no') if inventory_hostname == 'b' else false }}"
-    options = ("--tags", "turn", "--extra-vars", f'{{"control_plane": "{slow}"}}')
-    done, _ = upgrade(options, b={"upgrade": "0\n"}, a={"upgrade": "0\n"})
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert (tmp_path / "asked").read_text().split()[::2] == ["b", "b", "a", "a"]
+    folders.add(b={}, a={})
+    folders.play(0, "--tags=turn", control_plane=slow)
+    assert folders.who("asks") == ["b", "a"]
+
+
+# --- the URL of a node --------------------------------------------------------------------------
+
+
+@pytest.fixture
+def url(tmp_path: Path) -> Iterator[str]:
+    """A URL for each node. It answers like an ingress controller, unless it is dead."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            if not (tmp_path / self.path[1:] / "url-is-dead").exists():
+                self.send_error(404)
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}/{{{{ inventory_hostname }}}}"
+        server.shutdown()
+
+
+def test_url_must_answer_again_only_if_it_did_before(folders, url):
+    folders.add(a={}, b={"url-is-dead": ""}, c={"url-dies": ""}, d={})
+    said = folders.play(2, url=url)
+    assert "/b did not answer before the upgrade" in said
+    assert "/c answered before, and no longer does" in said
+    assert folders.who("reboots") == ["a", "b", "c"]
+
+
+# --- the drain, with a real API server and the real kubectl -------------------------------------
+
+NODES_PATH = "/api/v1/nodes"
+HAS_PACKAGES = UNCHANGED | {"packages": ""}
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeServer]:
+    with kube_server(tmp_path_factory.mktemp("server"), with_board=False) as made:
+        yield made
+
+
+@pytest.fixture
+def drained(folders: Folders, server: KubeServer) -> Iterator[Folders]:
+    """Nodes that are played with `drain`. Those named a and b are Nodes of the cluster."""
+    folders.write_program(
+        "bin/kubectl", KUBECTL.replace("REAL", shlex.join(server.kubectl_words()))
+    )
+    folders.variables["drain"] = True
+    for name in "ab":
+        metadata = {"name": name, "labels": {"kubernetes.io/hostname": name}}
+        node = {"metadata": metadata, "status": {"nodeInfo": {"bootID": f"boot-{name}"}}}
+        assert server.ask("POST", NODES_PATH, node)[0] == 201
+    yield folders
+    server.kubectl("delete", "nodes,pods,poddisruptionbudgets", "--all", "--force")
+
+
+def cordoned(server: KubeServer) -> list[str]:
+    nodes = server.ask("GET", NODES_PATH)[1]["items"]
+    return [node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")]
+
+
+def deeds(folders: Folders, name: str) -> str:
+    return " ".join(line.split()[1] for line in folders.log() if line.startswith(f"{name} "))
+
+
+@pytest.mark.parametrize(
+    ("node", "expected"),
+    [
+        (HAS_PACKAGES, "asks drain asks done drain reserves reboots uncordon"),
+        (UNCHANGED, ""),
+        (FINE, "drain reserves reboots uncordon"),
+        (UNCHANGED | {"reboot-required": ""}, "drain reserves reboots uncordon"),
+        (HAS_PACKAGES | {"now": "6"}, "asks drain asks done uncordon"),
+        (HAS_PACKAGES | {"now": "3\n0"}, "asks drain asks done drain reserves reboots uncordon"),
+        (
+            HAS_PACKAGES | {"now": "3\n3\n0"},
+            "asks drain asks done uncordon drain reserves reboots uncordon",
+        ),
+    ],
+    ids=[
+        *("packages", "nothing to do", "a kernel from before", "a libc from before"),
+        *("a hold", "a short wait", "a long wait"),
+    ],
+)
+def test_node_is_drained_only_for_its_work(drained, server, node, expected):
+    drained.add(a=node)
+    drained.play(0)
+    assert (deeds(drained, "a"), cordoned(server)) == (expected, [])
+
+
+@pytest.mark.parametrize(
+    ("node", "stays_out"),
+    [
+        ({"upgraded": "0 steady worse"}, True),
+        ({"trial": BAD_WITHOUT_TRIAL}, True),
+        ({"trial": BAD_TWICE}, True),
+        ({"trial": BAD}, False),
+        ({"upgrade": "0\n3 true"}, False),
+    ],
+    ids=["harmed", "broken by its boot", "stranded", "rolled back", "stopped during its drain"],
+)
+def test_only_a_sound_node_returns_to_service_after_a_stop(drained, server, node, stays_out):
+    drained.add(a=HAS_PACKAGES | node, b=HAS_PACKAGES)
+    said = drained.play(2)
+    assert ("The node stays cordoned" in said, cordoned(server)) == (stays_out, ["a"] * stays_out)
+    assert deeds(drained, "b") == ""
+
+
+@pytest.mark.parametrize("life", ["0 steady sound", "0 steady worse"])
+def test_blocked_drain_installs_nothing_and_returns_the_node(drained, server, life):
+    server.kubectl("create", "poddisruptionbudget", "db", "--selector=run=db", "--min-available=1")
+    server.kubectl("run", "db", "--image=db", '--overrides={"spec": {"nodeName": "a"}}')
+    running = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+    patch = json.dumps({"status": running})
+    server.kubectl("patch", "pod", "db", "--subresource=status", f"--patch={patch}")
+    drained.add(a=HAS_PACKAGES | {"life": life}, b=HAS_PACKAGES)
+    said = drained.play(2, drain_timeout="2s", drain_options="--force")
+    assert "disruption budget" in said
+    assert "TASK [Remember that the node is being changed]" not in said
+    assert (drained.log(), cordoned(server)) == (["a asks", "a drain", "a done", "a uncordon"], [])
+
+
+def test_cordon_of_somebody_else_stays(drained, server):
+    server.kubectl("cordon", "a")
+    drained.add(a=HAS_PACKAGES, b=HAS_PACKAGES)
+    assert "a stays cordoned, because that cordon is not" in drained.play(0)
+    assert (drained.who("reboots"), cordoned(server)) == (["a", "b"], ["a"])
+
+
+def test_play_stops_if_the_cluster_does_not_record_whose_cordon_it_is(drained, server):
+    server.kubectl("patch", "node", "a", "--type=merge", '-p={"metadata":{"managedFields":[{}]}}')
+    drained.add(a=FINE, b=FINE)
+    assert "a stays cordoned, because that cordon is not" in drained.play(2)
+    assert cordoned(server) == ["a"]
+
+
+def test_node_of_another_cluster_is_not_drained(drained, server):
+    other = {"status": {"nodeInfo": {"bootID": "elsewhere"}}}
+    server.kubectl("patch", "node", "a", "--subresource=status", f"--patch={json.dumps(other)}")
+    drained.add(a=HAS_PACKAGES)
+    assert "Find this node in the cluster" in drained.play(2).rpartition("has stopped at a")[2]
+    assert (drained.log(), cordoned(server)) == ([], [])
+
+
+@pytest.mark.parametrize("is_taken_over", [False, True])
+def test_second_run_goes_on_after_an_interruption(drained, server, tmp_path, is_taken_over):
+    drained.add(a=HAS_PACKAGES)
+    write(tmp_path, "interrupt", "drain\n")
+    drained.play(99)
+    assert cordoned(server) == ["a"]
+    if is_taken_over:
+        server.kubectl("uncordon", "a")
+        server.kubectl("cordon", "a")
+    drained.play(0)
+    assert (drained.who("reboots"), cordoned(server)) == (["a"], ["a"] * is_taken_over)
+
+
+def test_second_run_reboots_a_node_that_has_only_installed(drained, server, tmp_path):
+    drained.add(a=HAS_PACKAGES | {"now": "1"})
+    drained.play(2)
+    (tmp_path / "a/packages").unlink()
+    write(tmp_path, "a/now", "0\n")
+    drained.play(0)
+    assert (drained.who("reboots"), cordoned(server)) == (["a"], [])
+
+
+def test_dead_url_stops_each_run_until_it_answers(drained, server, tmp_path, url):
+    drained.add(a={"url-dies": ""}, b={})
+    for _ in range(2):
+        drained.play(2, url=url)
+        assert (deeds(drained, "b"), cordoned(server)) == ("", ["a"])
+    (tmp_path / "a/url-is-dead").unlink()
+    drained.play(0, url=url)
+    assert (drained.who("reboots"), cordoned(server)) == (["b"], [])
 
 
 # --- an installation, on nodes with a systemd ---------------------------------------------------
@@ -249,3 +506,47 @@ def test_install_playbook_arms_nodes_and_is_idempotent(nodes: list[Node], tmp_pa
     assert again.stdout.count("changed=0") == len(NODES), again.stdout + again.stderr
     run(tmp_path, *words, "--extra-vars", "upgrades_take_turns=false")
     assert "may-upgrade" not in nodes[0].machine.run(("systemctl", "cat", "apt-daily-upgrade"))
+
+
+# --- an upgrade, on one node with the real daemon and without a cluster --------------------------
+
+
+def test_upgrade_playbook_awaits_the_rollback_of_a_bad_kernel(
+    installed: Lend, tmp_path: Path
+) -> None:
+    old, new = KERNELS
+    with ExitStack() as stack:
+        switch = stack.enter_context(Switch())
+        place = stack.enter_context(furnished(installed("bookworm"), tmp_path / "n1"))
+        settings = CONFIGURATION.replace("= 90", "= 20").replace("= 100", "= 10")
+        write(place, "etc/trialboot/trialboot.toml", f"{settings}[node]\nenabled = false\n")
+        Installed(place).hasten("baseline", 5.0)
+        Installed(place).add_check("required.d/kernel", f"grep -qx {old} /run/played/osrelease")
+        node = stack.enter_context(running(place, tmp_path / "n1", "n1", switch, 11))
+        node.machine.wait_for(("trialboot", "contract"), "agent: cilium-agent", timeout=120)
+        node.machine.wait_for(("trialboot", "status", "--json"), '"pinned": true', timeout=120)
+        node.install(f"linux-image-{new}")
+        connect(tmp_path, [node])
+        # A command that the reboot interrupts would never end.
+        enter = tmp_path / "enter/n1"
+        enter.write_text(f"timeout --signal=KILL 40 {enter.read_text()}")
+        words = play(
+            ["n1"],
+            "upgrade.yml",
+            ansible_python_interpreter="/usr/bin/python3",
+            ansible_pipelining=True,
+            reboot_command="/usr/bin/systemctl --no-block reboot",
+        )
+        playing = stack.enter_context(ThreadPoolExecutor()).submit(
+            run, tmp_path, *words, "--skip-tags=packages"
+        )
+        booted = []
+        while not playing.done():
+            if node.machine.asks_for_reboot():
+                node.boot()
+                booted.append(node.booted.release)
+            time.sleep(0.2)
+        done = playing.result()
+        found = (done.returncode, booted, node.state()["phase"])
+        assert found == (2, [new, old], "recovered"), done.stdout + done.stderr
+        assert "RECOVERED" in done.stdout.partition("'trialboot why'")[2]

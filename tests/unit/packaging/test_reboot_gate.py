@@ -7,10 +7,12 @@ import pytest
 import yaml
 
 from tests.fakes import kured
-from tests.unit.packaging.alert_rules import GATE, promtool, rules
+from tests.unit.packaging.alert_rules import GATE, ROOT, promtool, rules
 
 NODE, AGENT = "RebootGateNodeNotReady", "RebootGateDaemonSetIncomplete"
 LONGHORN, CEPH = "RebootGateLonghornDegraded", "RebootGateCephNotClean"
+TRAFFIC = "RebootGateNodeUnreachable"
+EXAMPLE = ROOT / "packaging/examples/reboot-gate-traffic.yml"
 PAUSED, BLIND = "TrialbootRebootsPaused", "TrialbootStorageGateBlind"
 
 READY = 'kube_node_status_condition{node="n1",condition="Ready",status="true"}'
@@ -36,6 +38,7 @@ RECALLED = {name.replace("unwell", "recalled"): values for name, values in UNWEL
 OTHER_PENDING = {PENDING.replace("n1", "n2"): "1x70"}
 OTHER_DOWN = {READY.replace("n1", "n2"): "0x70", CILIUM: "1x70"}
 NO_BOARD = 'trialboot_fleet{instance="n1",answer="off"}'
+PROBE, EXPORTER = (f'{name}{{job="node-traffic",node="n1"}}' for name in ("probe_success", "up"))
 CLOSED = [LONGHORN, CEPH]
 MANAGER = '{namespace="longhorn-system",daemonset="longhorn-manager"}'
 HAS_LONGHORN = {f"kube_daemonset_status_desired_number_scheduled{MANAGER}": "3x70"}
@@ -133,6 +136,15 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
     ),
     "a frozen node holds no repair": (UNWELL | OTHER_DOWN | {NO_BOARD: "0x70"}, {61: []}),
     "it does without a board": (UNWELL | OTHER_DOWN | {NO_BOARD: "1x70"}, {61: [NODE, AGENT]}),
+    "a dead NodePort": ({PROBE: "1 0 1", EXPORTER: "1x2"}, {0: [], 1: [TRAFFIC], 2: []}),
+    "a dead exporter": ({PROBE: "1 stale", EXPORTER: "1 0"}, {0: [], 1: [TRAFFIC]}),
+    "another job's probe": ({PROBE.replace("node-traffic", "shop"): "0"}, {0: []}),
+    "the unreached node is recalled": (RECALLED | {PROBE: "0x70"}, {59: [TRAFFIC], 61: []}),
+    "another node is unreached": (RECALLED | {PROBE.replace("n1", "n2"): "0x70"}, {61: [TRAFFIC]}),
+    "that holds no repair": (
+        UNWELL | {PROBE.replace("n1", "n2"): "0x70", NO_BOARD: "0x70"},
+        {59: [TRAFFIC], 61: []},
+    ),
     "long pause": ({READY: "0x365 1x5"}, {359: [NODE], 362: [NODE, PAUSED], 368: []}),
 }
 """The samples of each minute, and all alerts that fire in some of the minutes."""
@@ -154,9 +166,18 @@ def test_gate_fires_exactly_while_a_reboot_would_harm(
             for minute, names in firing.items()
         ],
     }
-    test = {"rule_files": [str(GATE)], "evaluation_interval": "1m", "tests": [case]}
+    test = {"rule_files": [str(GATE), str(EXAMPLE)], "evaluation_interval": "1m", "tests": [case]}
     (tmp_path / "test.yml").write_text(yaml.safe_dump(test))
     promtool("test", "rules", str(tmp_path / "test.yml"))
+
+
+def test_prometheus_accepts_the_manuals_job_for_the_blackbox_exporter(tmp_path: Path) -> None:
+    page = (ROOT / "docs/operations/kured.md").read_text()
+    (jobs,) = re.findall(r"(?s)```yaml\n(- job_name: node-traffic\n.*?)```", page)
+    # Debian builds Prometheus without that discovery.
+    jobs = jobs.replace("kubernetes_sd_configs: [{role: node}]", "static_configs: [targets: [n1]]")
+    (tmp_path / "prometheus.yml").write_text(f"scrape_configs:\n{jobs}")
+    promtool("check", "config", str(tmp_path / "prometheus.yml"))
 
 
 def test_values_hold_over_an_unprivileged_kured_that_reboots_by_signal() -> None:
@@ -170,6 +191,6 @@ def test_values_hold_over_an_unprivileged_kured_that_reboots_by_signal() -> None
 def test_only_gate_alerts_pause_kured() -> None:
     settings = kured.values()["configuration"]
     assert settings["alertFilterMatchOnly"] is True
-    gates = {NODE, AGENT, LONGHORN, CEPH}
+    gates = {NODE, AGENT, LONGHORN, CEPH, TRAFFIC}
     alerts = {*gates, *rules(), "Watchdog", "TargetDown", "KubeProxyDown", "CPUThrottlingHigh"}
     assert {name for name in alerts if re.search(settings["alertFilterRegexp"], name)} == gates
