@@ -27,7 +27,7 @@ ALWAYS: Final = (
     *("whole-node", "last-release", "grub-bios", "systemd-boot", "cut-failed", "histories"),
     # Each of these has found a fault in the product.
     *("grubenv", "immutable-grubenv", "missing-firmware", "full-disk"),
-    *("large-node", "cluster-soaks", "cluster-upgrades", "released-states"),
+    *("large-node", "cluster-soaks", "cluster-upgrades", "cluster-play", "released-states"),
 )
 _LAYOUTS: Final = " ".join(row.name for row in HOSTS)
 SUBJECTS: Final = (

@@ -50,9 +50,11 @@ _SOAKS: Final = _cluster_files("soak", "fleet")
 _ROLLOUTS: Final = _cluster_files("fleet", "rollout", "second_trial", "cni_upgrade")
 _CHURN: Final = _cluster_files("churn")
 _UPGRADES: Final = _cluster_files("real_upgrades", "left_out_packages")
+_PLAY: Final = _cluster_files("upgrade_play")
 _PLAIN_BOOTS: Final = _cluster_files("healthy_changes", "broken_boots")
 _IN_OTHER_JOBS: Final = tuple(
-    f"--ignore={file}" for file in (*_SOAKS, *_ROLLOUTS, *_CHURN, *_UPGRADES, *_PLAIN_BOOTS)
+    f"--ignore={file}"
+    for file in (*_SOAKS, *_ROLLOUTS, *_CHURN, *_UPGRADES, *_PLAY, *_PLAIN_BOOTS)
 )
 _LARGE_NODE: Final = "tests/system/test_large_node.py"
 _NOT_IN_CONTAINERS: Final = ("--ignore=tests/system/cluster", f"--ignore={_LARGE_NODE}")
@@ -62,6 +64,7 @@ JOBS: Final = (
     Job("cluster-rollouts", (*_LONG_SYSTEM, "-k", "not test_recall", *_ROLLOUTS)),
     Job("cluster-soaks", (*_LONG_SYSTEM, "-k", "test_soak.py or test_recall", *_SOAKS)),
     Job("cluster-upgrades", (*_LONG_SYSTEM, *_UPGRADES)),
+    Job("cluster-play", (*_LONG_SYSTEM, *_PLAY)),
     Job("cluster-plain-boots", (*_LONG_SYSTEM, *_PLAIN_BOOTS)),
     # Each kind of churn, at the first of its two moments.
     Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", *_CHURN)),

@@ -18,6 +18,7 @@ from tests.system.cluster import nodes
 from tests.system.cluster_node import Node
 from tests.system.made_once import made_once
 from tests.system.packages import apt
+from tests.system.toys import Toy
 from tests.vm import command
 from tests.vm.errors import InfrastructureError
 
@@ -116,6 +117,19 @@ def publish(node: Node, *packages: str) -> None:
         shutil.copy(_file_of_update(name), node.place / _UPDATES[1:])
     _write_index_of_updates(node.place)
     node.machine.run(("systemctl", "start", "apt-daily.service"), timeout=300)
+
+
+def offer_toy(node: Node, toy: Toy, version: str) -> None:
+    """Offer a node a toy as an update."""
+    toys.pack(toy, version, node.place / _UPDATES[1:])
+    _write_index_of_updates(node.place)
+
+
+def withdraw_updates(node: Node) -> None:
+    """Offer a node no more updates."""
+    for file in (node.place / _UPDATES[1:]).glob("*.deb"):
+        file.unlink()
+    _write_index_of_updates(node.place)
 
 
 def _file_of_update(package: str) -> Path:

@@ -93,6 +93,7 @@ NOT_READY: Final = Fault(
     _override("containerd", "TemporaryFileSystem=/etc/cni/net.d"),
     _NO_POD,
 )
+NODE_PORTS_DEAD: Final = Fault(_dropped("-p tcp --dport 30000:32767"))
 CARDS_GONE: Final = Fault("rm /run/toy-cards/*")
 CUT_OFF: Final = Fault(_dropped(f"-s {SERVER}"), _NO_POD)
 KUBELET_EXITS: Final = Fault(

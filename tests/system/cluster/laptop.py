@@ -8,7 +8,7 @@ import re
 import shutil
 import subprocess
 import threading
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -21,6 +21,7 @@ from tests.system import ansible, helm
 from tests.system.cluster_node import Node
 from tests.system.kubeserver import KubeServer
 from tests.system.switch import Switch
+from tests.vm import command
 from trialboot import __version__
 
 _ROOT: Final = Path(__file__).parents[3]
@@ -77,6 +78,12 @@ class Laptop:
         )
         assert done.returncode == 0, f"$ {line}\n{done.stdout}{done.stderr}"
         return done.stdout
+
+    def start(self, words: Sequence[str], log: Path) -> subprocess.Popen[bytes]:
+        """Start a command that runs while the cluster's time passes."""
+        variables = (f"{name}={value}" for name, value in self._environment.items())
+        inside = ("env", "--ignore-environment", f"--chdir={self.release}", *variables)
+        return command.start((*self._enter, *inside, *words), log)
 
 
 @contextmanager

@@ -58,7 +58,7 @@ class Cluster:
         self._started = time.monotonic()
         self._known: dict[str, str] = {}
         self._kernels = 0
-        self._laptop = administrator
+        self.laptop = administrator
         self.each_second: list[Callable[[], object]] = []
         """What else happens while time passes."""
         self.armed_during_setup: list[list[str]] = []
@@ -136,7 +136,7 @@ class Cluster:
 
     def type(self, line: str) -> str:
         """Run a line of shell on the administrator's machine, and return its output."""
-        said = self._laptop.type(line)
+        said = self.laptop.type(line)
         self.note(f"$ {line}")
         return said
 
