@@ -20,7 +20,7 @@ SCRAPE: Final = 5 * MINUTE
 OF_KERNELS: Final = frozenset(
     f"Trialboot{name}" for name in ("Recovered", "ReleaseFails", "RollbackOverdue", "FleetStopped")
 )
-"""`TrialbootStranded` is not among them: it also pages for a fault that packages have brought."""
+_OF_BOTH: Final = "TrialbootStranded"
 OF_PACKAGES: Final = frozenset({"TrialbootPackageStopped"})
 OF_VERDICTS: Final = frozenset({"TrialbootNetworkWorse", "TrialbootUnsure"})
 _OF_APPLICATIONS: Final = re.compile(r"trialboot_(soak_failing|\w*application)")
@@ -43,7 +43,7 @@ def load_rules() -> tuple[tuple[Rule, ...], frozenset[str]]:
     rules, read = [], set()
     for rule in reversed(shipped):
         name, expr = rule.get("alert") or rule["record"], rule["expr"]
-        is_named = name in {*OF_KERNELS, *OF_PACKAGES, *OF_VERDICTS, *read}
+        is_named = name in {*OF_KERNELS, *OF_PACKAGES, *OF_VERDICTS, _OF_BOTH, *read}
         if is_named or _OF_APPLICATIONS.search(expr):
             waits = parse_duration(rule.get("for", "0s")) or 0.0 if "alert" in rule else None
             rules.insert(0, Rule(name, compile_query(expr), waits))

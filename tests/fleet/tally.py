@@ -107,7 +107,8 @@ class Tally:
 
     def _find_cause(self, host: Host, report: Entry) -> str:
         world, now = self._world, self._world.agenda.seconds
-        is_recent = host in world.broken_in_all and now < host.faulty_since + DAY
+        repaired_within = DAY + world.bad.person_comes  # a node that is cut off reports only then
+        is_recent = host in world.broken_in_all and now < host.faulty_since + repaired_within
         if world.bad.fault in host.faults or is_recent:
             return BAD_PACKAGE
         if host.runs.fault or host.runs.ends_after:

@@ -1,9 +1,9 @@
 """Decides when a node next polls the fleet's board.
 
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
-have been created or deleted in the meantime. After a trial it polls each hour: the update may be
-recalled, or break an application that arrives later. In a large cluster `poll_spacing.py`
-stretches these pauses.
+have been created or deleted in the meantime. After a trial or a package run it polls each hour:
+the update may be recalled, or break an application that arrives later. In a large cluster
+`poll_spacing.py` stretches these pauses.
 """
 
 from collections.abc import Iterator
@@ -159,8 +159,10 @@ def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iter
     turn, results = known.packages.turn, known.packages.results
     if turn and turn.new and turn.at <= results.last_run:  # other nodes wait for its soak
         yield max(SHORTEST, min(_IN_PACKAGE_SOAK, turn.sound_for))
-    if results.watch and known.has_failing_application:
-        yield SOON if seconds_between(results.watch.since, now) < DAY else RARELY
+    if results.watch and results.watch.versions:  # others may ask if an application has worked
+        yield max(_spacing(known), RARELY)
+        if known.has_failing_application and seconds_between(results.watch.since, now) < DAY:
+            yield SOON
     for each in results.failures:  # other nodes may yet say that they have had the loss too
         if each.losses or (each.in_doubt and seconds_between(each.at, now) < DAY):
             yield SOON if seconds_between(each.at, now) < DAY / 4 else RARELY

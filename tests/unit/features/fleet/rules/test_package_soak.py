@@ -371,6 +371,7 @@ def test_pods_are_read_in_a_turn_and_while_an_application_fails(results, more, r
         (PackageFacts(results=RESULTS, turn=TURN), False, 0, 150),
         (PackageFacts(results=RESULTS), True, 0, SOON),
         (PackageFacts(results=RESULTS), True, 25, RARELY),
+        (PackageFacts(results=RESULTS), False, 25, RARELY),
         (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 0, SOON),
         (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 7, RARELY),
         (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 25, None),
