@@ -52,13 +52,8 @@ _ANY_APPLICATION: Final = digest_text("any application")
 """The loss by which nodes compare an outage that has hit different applications on each."""
 _RECENT_RUNS: Final = 32
 _NEEDED_BY_PODS: Final = frozenset(
-    {
-        CheckName.RESOURCES,
-        CheckName.MOUNTS,
-        CheckName.WORKLOADS,
-        CheckName.CLUSTER,
-        CheckName.PROOF,
-    }
+    {CheckName.RESOURCES, CheckName.DEVICES, CheckName.MOUNTS, CheckName.WORKLOADS}
+    | {CheckName.CLUSTER, CheckName.PROOF, CheckName.UNITS, CheckName.OPERATOR}
 )
 
 

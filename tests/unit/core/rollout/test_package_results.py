@@ -535,7 +535,11 @@ def test_package_counts_as_put_back_although_its_fix_follows_before_the_verdict(
 
 @pytest.mark.parametrize(
     ("verdict", "counts"),
-    [(ONE_ROUTE, False), (NO_RAID, False), (NO_ROUTES, True), (NO_GPU, True), (UNSURE, True)],
+    [
+        *((each, False) for each in (ONE_ROUTE, NO_RAID)),
+        *((each, True) for each in (NO_ROUTES, NO_GPU, UNSURE)),
+        *((lost(name, is_bearable=True), True) for name in ("devices", "units", "operator")),
+    ],
 )
 @pytest.mark.parametrize("at_boot", [False, True])
 def test_later_or_at_the_first_boot_only_what_pods_need_counts(verdict, counts, at_boot):
