@@ -280,6 +280,8 @@ class MixedWorld(BadPackageSite, World):
 
         A node without its baseline stands for one that has accepted its losses.
         """
+        for name in {x.node for x in self.api.board.entries} - {x.name for x in self.hosts}:
+            self.api.write(name, None)  # that is what the plugin's retry does for a deleted Node
         for host in (one for one in self.hosts if one.is_at_rest):
             differs = host.node.trial.judged.outcome is Outcome.WORSE or self.layout.changes
             is_unseen = host.runs.fault in OF_APPLICATIONS and self.bad.fault not in host.faults

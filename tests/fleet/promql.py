@@ -66,6 +66,9 @@ def _parse(tokens: list[str], level: int = 0) -> Query:
 
 
 def _parse_operand(tokens: list[str]) -> Query:
+    if tokens[-1].isdigit():
+        factor, _, vector = int(tokens.pop()), _expect(tokens, "*"), _parse_operand(tokens)
+        return lambda scrapes: {labels: factor * n for labels, n in vector(scrapes).items()}
     if tokens[-1] in _AGGREGATES:
         reduce, by = _AGGREGATES[tokens.pop()], _take_clause(tokens, "by")
         return partial(_aggregate, reduce, by or [], _parse_operand(tokens))

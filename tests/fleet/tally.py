@@ -244,15 +244,18 @@ class Tally:
         world.excuses.add(words)
         self.look_at_stops()
         waiting = {k: v for x in world.hosts for k, v in world.list_upgradable(x).items()}
-        verdicts = [(x, x.node.trial.judged) for x in world.servers if self.is_healthy(x)]
+        verdicts = [(x, x.node.trial.judged) for x in world.hosts if self.is_healthy(x)]
         has_loss = any(
             v and v.outcome is Outcome.WORSE and (CHANGE, x) in self._until for x, v in verdicts
         )
         awaits_reboot = any(map(world.awaits_reboot, world.hosts))
+        waits = (x.node.asked and x.node.asked.package_wait for x in world.hosts)
+        holds_reboots = any(wait and wait.is_stopped for wait in waits)
         stops = self._list_causes(waiting) or self._list_causes(world.archive)
         for rollout in (one for one in self._rollouts if not one.rescue):
             if rollout.arrived == inf or (awaits_reboot and LIBC in rollout.versions):
                 own = self._kernel_failed_by if rollout is self._kernel else None
+                own = None if holds_reboots else own
                 causes = own or self._list_causes(rollout.versions) or stops
                 causes = causes or {CHANGE if has_loss else UNEXPLAINED}
                 rollout.rescue = BAD_PACKAGE if BAD_PACKAGE in causes else min(causes)

@@ -6,11 +6,7 @@ from tests.fleet.drawing import draw_mixed_layout
 from tests.fleet.figures import LAWS, ROWS, Result, summarize_results
 from tests.fleet.mixed_world import play_world
 
-KNOWN_FAILURES = {
-    1: "a package that crashes all applications reaches each node",
-    5: "no alert tells of the applications that a package has crashed",
-    6: "a single node installs the version again that took its uplink",
-}
+KNOWN_FAILURES = {}
 
 
 def expect_failure(seed):
@@ -18,7 +14,7 @@ def expect_failure(seed):
     return pytest.param(seed, marks=mark)
 
 
-@pytest.mark.parametrize("seed", [2, 3, *map(expect_failure, KNOWN_FAILURES)])
+@pytest.mark.parametrize("seed", [1, 2, 5, 6, *map(expect_failure, KNOWN_FAILURES)])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 

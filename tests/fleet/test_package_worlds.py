@@ -1,4 +1,4 @@
-"""What a bad package costs, with and without a repair, and that its fix is enough."""
+"""What a bad package costs, with and without a repair, and when its fix is enough."""
 
 from dataclasses import replace
 
@@ -27,6 +27,10 @@ def after_days(days, folder, **changes):
 def list_hosts_that_fix_leaves_behind(world):
     world.publish_fix()
     world.agenda.run_for(5 * DAY)
+    return list_lagging_hosts(world)
+
+
+def list_lagging_hosts(world):
     return [
         host.name
         for host in world.hosts
@@ -37,10 +41,24 @@ def list_hosts_that_fix_leaves_behind(world):
     ]
 
 
+def assert_fix_arrives_and_other_suspects_await_a_retry(world):
+    """A newer version frees only its own package."""
+    assert list_hosts_that_fix_leaves_behind(world)
+    assert all(world.installed[host][world.culprit] > NEW for host in world.hosts)
+    for host in world.broken_in_all:
+        host.node.retries()
+        world.changed(host)
+    world.agenda.run_for(3 * DAY)
+    assert list_lagging_hosts(world) == []
+
+
 @pytest.mark.parametrize("fault", AT_BOOT)
 def test_kured_stops_within_the_budget_and_goes_on_after_the_fix(tmp_path, fault):
     world = after_days(3, tmp_path, fault=fault)
-    assert list_hosts_that_fix_leaves_behind(world) == []
+    if fault is Fault.NO_UPLINK:  # it cannot report, so a second node tries, and fails too
+        assert_fix_arrives_and_other_suspects_await_a_retry(world)
+    else:
+        assert list_hosts_that_fix_leaves_behind(world) == []
     assert 1 <= len(world.broken_in_all) <= LAYOUT.budget
 
 
@@ -54,7 +72,11 @@ def test_node_whose_work_fails_after_its_boot_is_out_of_service(tmp_path, fault)
 @pytest.mark.parametrize("repair", [Repair.DOWNGRADE, Repair.HOLD, Repair.UNDO])
 def test_repair_of_one_node_does_not_free_the_next(tmp_path, rebooter, repair):
     world = after_days(3, tmp_path, rebooter=rebooter, repair=repair, person_comes=HOUR)
-    assert (list_hosts_that_fix_leaves_behind(world), len(world.broken_in_all)) == ([], 1)
+    if repair is Repair.UNDO:
+        assert_fix_arrives_and_other_suspects_await_a_retry(world)
+    else:
+        assert list_hosts_that_fix_leaves_behind(world) == []
+    assert len(world.broken_in_all) == 1
 
 
 @pytest.mark.parametrize("fault", AT_ONCE)
@@ -70,7 +92,8 @@ def test_turns_stop_a_fault_that_acts_at_once(tmp_path, fault):
 @pytest.mark.parametrize("repair", [Repair.RESTART, Repair.SETTING])
 def test_fix_arrives_after_two_nodes_have_recovered_with_the_bad_version(tmp_path, repair):
     world = after_days(3, tmp_path, fault=Fault.NO_ROUTES, repair=repair, **WITHOUT_REBOOTS)
-    assert (list_hosts_that_fix_leaves_behind(world), len(world.broken_in_all)) == ([], 2)
+    assert_fix_arrives_and_other_suspects_await_a_retry(world)
+    assert len(world.broken_in_all) == 2
 
 
 @pytest.mark.parametrize("leaves_out", [True, False])
@@ -89,7 +112,7 @@ def test_later_update_passes_a_stopped_version_only_if_that_is_left_out(tmp_path
 def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path):
     world = after_days(1, tmp_path, nodes=20, fault=None, has_libc=False)
     assert not any(map(world.list_upgradable, world.hosts))
-    assert world._last_upgrade_at < APT_TIMER + 6 * HOUR
+    assert world._last_upgrade_at < APT_TIMER + 3 * HOUR
 
 
 def test_half_of_the_nodes_stay_in_service_if_all_reboot_without_asking(tmp_path):

@@ -15,6 +15,7 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, NodeConfig, ProveConfig
 from trialboot.core import basic_host_facts, daemon_paths
+from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.trial.desired_node_state import DesiredNodeState
@@ -33,7 +34,6 @@ from trialboot.verification import (
     api_server_poll,
     api_server_request,
     baseline_store,
-    remember_pods,
 )
 
 NODE = replace(FLANNEL, gateways=())
@@ -193,9 +193,7 @@ def test_refusal_holds_no_trial_that_needs_no_pods(host: Host, server: ApiServer
 @pytest.mark.parametrize("on_trial", [True, False])
 def test_only_a_trial_leaves_workloads_to_the_soak(host: Host, on_trial: bool) -> None:
     names = ("daemonset ns/logs",)
-    records.save(
-        host, f"{daemon_paths.STATE}/work.json", remember_pods.KnownWorkloads(left_to_soak=names)
-    )
+    records.save(host, f"{daemon_paths.STATE}/work.json", KnownWorkloads(left_to_soak=names))
     poller = api_server_poll.ClusterPoller(host, is_enabled=True, on_trial=on_trial)
     view = poller.poll_if_due(is_cluster_node=True, last=())
     assert view.left_to_soak == (names if on_trial else ())

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.trial.samples import SOUND
 from tests.unit.report import shown
 from tests.unit.report.states import NEW, next_boot, state, trial
 from trialboot.cli.rehearse import rehearsal_exit_code, render_rehearsal_screen
@@ -67,7 +68,7 @@ def test_refused_probe_is_a_caution_on_each_screen_and_stops_nothing():
     rows = list_rehearsal_failures_as_changes(FOUND)
     assert not list_failed_pre_checks(rows)
     seen = next_boot(*rows, cni="Cilium v1.20.1")
-    armed = state(trial(Phase.ARMED, candidate=NEW), next_boot=seen)
+    armed = state(trial(Phase.ARMED, candidate=NEW, judged=SOUND), next_boot=seen)
     for lines in (shown.following(armed), shown.why(armed), shown.status(armed)):
         assert any("caution" in line.lower() and NAME in line for line in lines)
         assert any(line.startswith("To do: check that Cilium v1.20.1 can do") for line in lines)
