@@ -26,6 +26,7 @@ from trialboot.core.rollout.package_results import (
     name_version,
     with_accepted_losses,
     with_retry,
+    without_failures,
 )
 from trialboot.core.secret_masking import mask_secrets
 from trialboot.core.timestamp import add_seconds
@@ -731,3 +732,11 @@ def test_downgrade_after_the_recovery_stops_that_version(version, left):
     node.judge(SOUND)
     node.install(systemd=(2, version))
     assert node.failures == [left]
+
+
+def test_withdrawn_application_is_no_loss_of_the_node_even_without_a_watch():
+    node = upgraded()
+    node.sees("db")
+    results = replace(node.results, watch=None)
+    assert results.failures
+    assert without_failures(results, results.failures) == replace(results, failures=())

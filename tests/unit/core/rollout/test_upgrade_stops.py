@@ -9,7 +9,11 @@ from trialboot.core.rollout.package_results import (
     UpgradeTurn,
     find_turn_to_give_back,
 )
-from trialboot.core.rollout.upgrade_stops import UpgradeStops, find_remembered_stop
+from trialboot.core.rollout.upgrade_stops import (
+    UpgradeStops,
+    find_remembered_stop,
+    select_versions_to_leave_out,
+)
 from trialboot.core.skipped_upgrade import SkippedUpgrade, is_skip_recent
 from trialboot.core.timestamp import NEVER, add_seconds
 
@@ -61,3 +65,12 @@ def test_only_the_taker_gives_a_turn_back(takers, asker, expected):
         request=None if asker is None else UpgradeRequest(at=LATER, plan=(), taker=asker),
     )
     assert find_turn_to_give_back(facts, "timer") == expected
+
+
+@pytest.mark.parametrize(
+    ("incomplete", "left_out"),
+    [((), ("runc@2",)), (("systemd@2",), ("runc@2",)), (("runc@2",), ())],
+)
+def test_stopped_versions_are_left_out_only_if_all_their_suspects_are_known(incomplete, left_out):
+    stops = UpgradeStops(versions=STOPPED.versions, incomplete=incomplete)
+    assert select_versions_to_leave_out(stops, ("curl@2", "runc@2", "systemd@3")) == left_out
