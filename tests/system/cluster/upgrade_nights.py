@@ -8,25 +8,28 @@ from pathlib import Path
 
 from tests.system.cluster import debian_updates as updates
 from tests.system.cluster import running
-from tests.system.cluster.running import STEADY, TRYING, Cluster
-from trialboot.core.rollout.board_entries import UPGRADE
+from tests.system.cluster.running import QUICK, STEADY, TRYING, Cluster
+from trialboot.core.rollout.board_entries import PACKAGES, UPGRADE
 
 ALL = (*TRYING, STEADY)
+FIRST, OTHERS = ALL[0], ALL[1:]
 BUDGET = 2
 SOAK = 15
-"""Seconds for which a turn outlasts its run, and between two questions of a waiting node."""
+"""Seconds of a soak, of a sound node's turn, and between two questions of a waiting node."""
 PATIENCE = 900
 
 
 @contextmanager
 def upgrading_cluster(
-    package: Path, folder: Path, make_fragile: Callable[[Path], None]
+    package: Path, folder: Path, make_fragile: Callable[[Path], None] = lambda _: None
 ) -> Iterator[Cluster]:
     def prepare(place: Path) -> None:
         updates.prepare(place)
         make_fragile(place)
 
     with running.cluster(package, folder, tunnel=False, prepare=prepare) as cluster:
+        for name in ALL:
+            cluster.configure(name, QUICK)
         cluster.wait_until_settled()
         cluster.set_board(soak=f"{SOAK}s")
         wait_until_in_service(cluster, ALL)
@@ -46,9 +49,39 @@ def ask_plugin(cluster: Cluster, words: str = "status") -> str:
     return said
 
 
+def wait_until_plugin_says(cluster: Cluster, pattern: str) -> str:
+    """Wait until the plugin's status matches a pattern, and return that screen."""
+
+    def matches() -> bool:
+        if not (found := re.search(pattern, cluster.laptop.type("kubectl trialboot status"))):
+            cluster.sleep(5)
+        return bool(found)
+
+    cluster.wait(f"the plugin says «{pattern}»", matches, timeout=PATIENCE)
+    return ask_plugin(cluster)
+
+
+def verify_now(cluster: Cluster, name: str) -> None:
+    """Start the verification that a node would begin by itself within ten minutes."""
+    cluster.nodes[name].machine.run(("systemctl", "start", "--no-block", "trialboot-verify"))
+
+
+def retry_failed_nodes(cluster: Cluster) -> None:
+    """Withdraw all failures of packages, and wait until the board has none."""
+    for name in set(re.findall(r"(?:failed|inconclusive) +on (\w+):", ask_plugin(cluster))):
+        ask_plugin(cluster, f"retry {name} --yes")
+        verify_now(cluster, name)
+    cluster.wait(
+        "no package has failed",
+        lambda: not any(PACKAGES.parts[0] in str(cluster.said(name)) for name in ALL),
+        timeout=PATIENCE,
+    )
+
+
 def find_command(screen: str, beginning: str) -> str:
-    """Return the command on a screen that begins so: in quotes, or up to the end of its line."""
-    found = re.search(rf"'({beginning}.*?)'", screen) or re.search(rf"({beginning}.*)", screen)
+    """Return the command that begins so and ends a line of a screen, without its quotes."""
+    quoted = re.search(rf"(?m)'({beginning}.*)'$", screen)
+    found = quoted or re.search(rf"({beginning}.*)", screen)
     assert found, f"no command «{beginning}» in:\n{screen}"
     return found[1]
 
@@ -61,23 +94,30 @@ def in_turn(cluster: Cluster) -> set[str]:
     return {name for name in ALL if UPGRADE.parts[0] in str(cluster.said(name))}
 
 
-def begin_night(cluster: Cluster, *packages: str) -> None:
-    """Publish updates, and fire the timers of n1 and n2. The others follow a little later."""
+def begin_night(cluster: Cluster, *packages: str, first: str = FIRST) -> None:
+    """Publish updates, and fire one node's timer. The others follow once that node has asked."""
     for name in ALL:  # a day has passed, so no node waits any more
         cluster.nodes[name].machine.run(("systemctl", "stop", updates.UPGRADE))
     with ThreadPoolExecutor() as threads:
         list(threads.map(lambda node: updates.publish(node, *packages), cluster.nodes.values()))
     cluster.note(f"published: {' '.join(packages)}")
-    first, others = ALL[:BUDGET], ALL[BUDGET:]
-    for name in first:
-        updates.fire_timer(cluster.nodes[name])
+    node = cluster.nodes[first]
+    updates.fire_timer(node)
+    cluster.wait(
+        f"{first} has asked",
+        lambda: first in in_turn(cluster) or not updates.is_upgrade_running(node),
+    )
+    for name in ALL:
+        if name != first:
+            updates.fire_timer(cluster.nodes[name])
 
-    def has_answer(name: str) -> bool:
-        return name in in_turn(cluster) or not updates.is_upgrade_running(cluster.nodes[name])
 
-    cluster.wait("the first nodes have asked", lambda: all(map(has_answer, first)))
-    for name in others:
-        updates.fire_timer(cluster.nodes[name])
+def wait_until_night_ends(cluster: Cluster) -> None:
+    cluster.wait(
+        "no upgrade waits or runs",
+        lambda: not any(map(updates.is_upgrade_running, cluster.nodes.values())),
+        timeout=PATIENCE,
+    )
 
 
 def wait_for_update(cluster: Cluster, package: str, names: Iterable[str]) -> None:
