@@ -229,8 +229,8 @@ def _probation_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
         todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
         yield StatusWithAdvice(ATTENTION, state["wants_reboot"], todo, REBOOT_IN_TURN)
     if (fleet := state["fleet"]) and (why := fleet["soak_trouble"]):
-        todo = "look at this node's pods, and at what the rollout does about it"
-        yield StatusWithAdvice(ATTENTION, f"{back} is failing its soak: {why}", todo, FLEET)
+        todo = "look at this node's pods, and at what «kubectl trialboot status» advises"
+        yield StatusWithAdvice(ATTENTION, f"unhealthy since an update: {why}", todo, FLEET)
     crashed, probation = has_excess_crashes_on_probation(state), state["probation"]
     is_looping = probation and probation["abrupt_ends"] >= _RESET_LOOP
     if (crashed or is_looping) and state["phase"] == Phase.STEADY:

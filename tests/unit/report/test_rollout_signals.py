@@ -14,10 +14,11 @@ def metric(state, name):
 
 
 def test_failing_soak_leads_status_and_why_despite_a_sound_verdict():
+    """They do not name the kernel, because the update may be one of packages."""
     state = node(asked=replace(GO, soak_trouble="shop/db is not ready"))
     for screen in (build_status_screen(state), build_why_screen(state)):
         assert screen.headline.state == ATTENTION
-        assert screen.headline.text.endswith("is failing its soak: shop/db is not ready")
+        assert screen.headline.text == "unhealthy since an update: shop/db is not ready"
     assert [metric(each, "soak_failing") for each in (state, node(asked=GO), HEALTHY)] == [
         1,
         0,
