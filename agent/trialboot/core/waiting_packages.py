@@ -131,7 +131,7 @@ def choose_step(
         if not failure.serves:
             return Step(f"Repair {node}. Begin there with:", "trialboot why")
         if failure.applications:
-            text = "Repair the application. If the packages are not to blame:"
+            text = f"Repair the application, or downgrade on {node}. If no suspect is to blame:"
             return Step(text, f"kubectl trialboot retry {node}")
         # Only that node knows the words for what it has lost.
         text = f"{node} works. If its loss is harmless, get the 'trialboot accept' command there:"
