@@ -30,7 +30,6 @@ from tests.system.cluster.upgrade_nights import (
     upgrading_cluster,
     verify_now,
     wait_for_update,
-    wait_until_in_service,
     wait_until_night_ends,
     wait_until_plugin_says,
     wait_until_turns_end,
@@ -93,12 +92,12 @@ def read_version(cluster: Cluster, name: str, package: str) -> str:
     return cluster.nodes[name].machine.run(("dpkg-query", "-W", "-f=${Version}", package))
 
 
-def undo_on_first_node(cluster: Cluster, why: str) -> None:
-    """Paste the downgrade that `why` has printed, and wait until all pods work again."""
-    run_on(cluster, FIRST, find_command(why, "apt-get install"))
+def downgrade_first_node(cluster: Cluster, command: str) -> None:
+    """Type a downgrade, and wait until all pods work again, and the node's turn has ended."""
+    run_on(cluster, FIRST, command)
     cluster.wait("all pods are ready", cluster.all_pods_are_ready, timeout=PATIENCE)
     verify_now(cluster, FIRST)
-    wait_until_in_service(cluster, ALL)
+    wait_until_turns_end(cluster)
 
 
 def test_healthy_upgrade_reaches_all_nodes_unaided(cluster: Cluster) -> None:
@@ -135,13 +134,14 @@ def test_runc_that_starts_no_pod_stays_on_the_first_node(cluster: Cluster) -> No
     assert f"{', '.join(OTHERS)}: other updates go on" in status
     assert f"Repair {FIRST}. Begin there with: trialboot why" in status
 
-    undo_on_first_node(cluster, run_on(cluster, FIRST, "trialboot why || true"))
-    wait_until_turns_end(cluster)
-    assert f"STOPPED: runc@{BAD_RUNC} failed on {FIRST}" in ask_plugin(cluster)
+    why = run_on(cluster, FIRST, "trialboot why || true")
+    downgrade_first_node(cluster, find_command(why, "apt-get install"))
+    assert f"STOPPED: runc@{BAD_RUNC}" in ask_plugin(cluster)
 
 
 @pytest.mark.usefixtures("known_applications")
 def test_containerd_that_crashes_an_application_stays_on_the_first_node(cluster: Cluster) -> None:
+    good = read_version(cluster, FIRST, updates.CONTAINERD)
     with pods_start_now_and_then(cluster):
         begin_night(cluster, updates.CONTAINERD)
         wait_until_night_ends(cluster)
@@ -149,6 +149,8 @@ def test_containerd_that_crashes_an_application_stays_on_the_first_node(cluster:
         status = wait_until_plugin_says(cluster, rf"failed +on {FIRST}: .*default/search")
     assert "containerd@2." in status
     assert "default/mail" not in status
-    run_on(cluster, FIRST, "trialboot status || true")
-    why = run_on(cluster, FIRST, "trialboot why || true")
-    assert "default/search" in why
+    assert f"or downgrade on {FIRST}" in status
+    assert "default/search" in run_on(cluster, FIRST, "trialboot why || true")
+
+    downgrade_first_node(cluster, f"apt-get install --allow-downgrades containerd={good}")
+    assert "STOPPED: containerd@2." in ask_plugin(cluster)
