@@ -49,7 +49,7 @@ def _cluster_files(*names: str) -> tuple[str, ...]:
 _SOAKS: Final = _cluster_files("soak", "fleet")
 _ROLLOUTS: Final = _cluster_files("fleet", "rollout", "second_trial", "cni_upgrade")
 _CHURN: Final = _cluster_files("churn")
-_UPGRADES: Final = _cluster_files("real_upgrades", "left_out_packages")
+_UPGRADES: Final = _cluster_files("runtime_upgrades", "left_out_packages", "real_upgrades")
 _PLAY: Final = _cluster_files("upgrade_play")
 _PLAIN_BOOTS: Final = _cluster_files("healthy_changes", "broken_boots")
 _IN_OTHER_JOBS: Final = tuple(

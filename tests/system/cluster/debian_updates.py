@@ -30,8 +30,15 @@ DBUS: Final = (
 """Their upgrade asks for a reboot."""
 HARMLESS: Final = ("sed", "runc")
 LATER: Final = ("hostname", "grep")
+CONTAINERD: Final = "containerd"
+"""Its update is that of Debian 14, the first with containerd 2."""
 UPGRADE: Final = "apt-daily-upgrade.service"
 _UPDATED: Final = (*SYSTEMD, *DBUS, *HARMLESS, *LATER)
+_FROM_SUITE: Final = {
+    "bookworm": (*_UPDATED, CONTAINERD, "unattended-upgrades"),
+    "trixie": _UPDATED,
+    "forky": (CONTAINERD,),
+}
 _OLD, _UPDATES = "/srv/debian-12", "/srv/updates"
 _SETTINGS: Final = """\
 APT::Periodic::Update-Package-Lists "always";
@@ -58,15 +65,15 @@ Debug::NoLocking "true";
 
 
 def downloaded() -> Path:
-    """Return a folder with Debian 12's packages in `bookworm`, and Debian 13's in `trixie`."""
+    """Return a folder that has a folder of packages for each suite."""
     root = nodes.debian()
-    key = hashlib.sha256(f"{root.name} {_UPDATED}".encode()).hexdigest()[:16]
+    key = hashlib.sha256(f"{root.name} {_FROM_SUITE}".encode()).hexdigest()[:16]
     return made_once(f"debian-updates-{key}", partial(_download, root))
 
 
 def _download(root: Path, folder: Path) -> None:
     """Let this machine's apt fetch what a root needs, from this machine's mirror."""
-    for suite, wanted in (("bookworm", ("unattended-upgrades",)), ("trixie", ())):
+    for suite, wanted in _FROM_SUITE.items():
         lines = roots.mirror_lines(suite)
         if not lines:
             raise InfrastructureError("this machine's apt has no list of Debian: apt-get update")
@@ -77,7 +84,7 @@ def _download(root: Path, folder: Path) -> None:
             write(work, "sources.list", f"{lines[0]}\n")
             settings = write(work, "apt.conf", _FETCHING.format(work=work, root=root))
             command.output(*apt("-c", str(settings), "update"), timeout=900)
-            names = (*wanted, *(f"{each}/{suite}" for each in _UPDATED))
+            names = (f"{each}/{suite}" for each in wanted)
             only_fetch = ("--download-only", "--reinstall", "--allow-downgrades")
             command.output(*apt("-c", str(settings), *only_fetch, "install", *names), timeout=900)
             shutil.copytree(work / "archives", folder / suite)
@@ -133,7 +140,8 @@ def withdraw_updates(node: Node) -> None:
 
 
 def _file_of_update(package: str) -> Path:
-    (file,) = (downloaded() / "trixie").glob(f"{package}_*.deb")
+    suite = "forky" if package == CONTAINERD else "trixie"
+    (file,) = (downloaded() / suite).glob(f"{package}_*.deb")
     return file
 
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from tests.system import toys
+from tests.system.cluster.nodes import FILES
 from tests.system.cluster_node import TOOLS
 from tests.system.switch import SERVER
 from tests.system.toys import Toy
@@ -125,3 +126,14 @@ def kernel_with(fault: Fault, release: str) -> Toy:
 def userspace_with(fault: Fault) -> Toy:
     """Make a package with which a node has a fault from its next boot on, under any kernel."""
     return Toy("toy-firewall", files={f"{_FOLDER}/userspace": fault.script})
+
+
+def runc_that_starts_no_pod() -> Toy:
+    """Make an update of runc that creates no container. The one before it does the other work."""
+    program, kept = "/usr/sbin/runc", f"{TOOLS}/runc"
+    wrapper = (FILES / TOOLS[1:] / "refusing-runc").read_text().replace(program, kept)
+    scripts = {
+        "preinst": f"cp {program} {kept}\necho . >/run/played/faults/runc",
+        "postinst": f"chmod +x {program}",
+    }
+    return Toy("runc", files={program[1:]: wrapper}, scripts=scripts)
