@@ -1,4 +1,4 @@
-"""Debian's systemd arrives through the real unattended-upgrades, and breaks only the next boot."""
+"""Packages break only the next boot: Debian's systemd at night, and a toy that is typed."""
 
 import re
 from collections.abc import Iterator
@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.system import roots, toys
 from tests.system.cluster import debian_updates as updates
-from tests.system.cluster import fragile_networks
+from tests.system.cluster import faults, fragile_networks
 from tests.system.cluster.prometheus import Prometheus
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, STEADY, TRYING, Cluster
@@ -26,20 +27,36 @@ from tests.system.cluster.upgrade_nights import (
     wait_until_in_service,
     wait_until_turns_end,
 )
+from tests.system.packages import apt
+from tests.system.toys import Toy
 
 pytestmark = pytest.mark.long
 
+FIREWALL = faults.userspace_with(faults.OTHER_NODES_DEAD)
+LOGIN = "sh /etc/update-motd.d/85-trialboot"
+UPGRADE = "apt-get update && apt-get dist-upgrade"
 
-@pytest.fixture
-def cluster(package: Path, tmp_path: Path) -> Iterator[Cluster]:
-    fragile = fragile_networks.forward_only_by_sysctl_conf
-    with upgrading_cluster(package, tmp_path, fragile) as made:
+
+@pytest.fixture(scope="module")
+def cluster(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    def prepare(place: Path) -> None:
+        fragile_networks.forward_only_by_sysctl_conf(place)
+        harmless = toys.pack(Toy(FIREWALL.name), "1.0", place / "srv")
+        roots.chroot_run(place, apt("install", f"/srv/{harmless.name}"))
+
+    with upgrading_cluster(package, tmp_path_factory.mktemp("boots"), prepare) as made:
+        for name in ALL:
+            made.configure(name, f"{QUICK}deadline_seconds = 130\n")
         yield made
 
 
 @pytest.fixture
 def prometheus(cluster: Cluster) -> Prometheus:
     return Prometheus(cluster.server)
+
+
+def unwrap(screen: str) -> str:
+    return " ".join(screen.split())
 
 
 def put_setting_back(cluster: Cluster, name: str, why: str) -> None:
@@ -78,8 +95,6 @@ def check_that_the_rest_waits_and_then_follows(cluster: Cluster, kured: Kured, w
 
 
 def test_ignored_sysctl_conf_breaks_one_more_node(cluster: Cluster, kured: Kured) -> None:
-    for name in ALL:
-        cluster.configure(name, f"{QUICK}deadline_seconds = 130\n")
     begin_night(cluster, *updates.SYSTEMD, *updates.DBUS)
     wait_for_update(cluster, "systemd", ALL)
     wait_until_turns_end(cluster)
@@ -104,3 +119,26 @@ def test_ignored_sysctl_conf_breaks_one_more_node(cluster: Cluster, kured: Kured
     cluster.sleep(6 * SOAK)
     assert set(kured.rebooted) == {"n1", second}
     check_that_the_rest_waits_and_then_follows(cluster, kured, why)
+
+
+def test_friday_by_hand_warns_before_the_second_reboot(cluster: Cluster) -> None:
+    """It comes last, because nobody repairs n1."""
+    for node in cluster.nodes.values():
+        updates.offer_toy(node, FIREWALL, "2.0")
+    for name in ("n1", "n2"):
+        assert "has failed" not in run_on(cluster, name, UPGRADE)
+    cluster.reboot("n1")
+    cluster.wait("n1 is being checked", lambda: cluster.nodes["n1"].state().get("due_verdict"))
+    assert not run_on(cluster, "n1", "trialboot status || true").startswith("OK")
+    wait_until_broken(cluster, "n1")
+    assert f"{FIREWALL.name}@2.0" in ask_plugin(cluster)
+
+    # Nobody has typed anything on n2 since its upgrade.
+    failed = f"{FIREWALL.name}@2.0, which has failed on n1"
+    login = cluster.nodes["n2"].machine
+    cluster.wait("n2 warns at a login", lambda: failed in unwrap(login.run(LOGIN.split())))
+    for line in (LOGIN, "trialboot status", "trialboot next"):
+        assert f"this node has {failed}" in unwrap(run_on(cluster, "n2", f"{line} || true"))
+    assert cluster.nodes["n2"].ask("may-reboot")[0] == 3
+
+    assert f"this node has {failed}" in unwrap(run_on(cluster, "n3", f"({UPGRADE}) 2>&1"))
