@@ -46,6 +46,7 @@ class Toy:
     triggers: str = ""
     files: Mapping[str, str] = field(default_factory=dict)
     scripts: Mapping[str, str] = field(default_factory=dict)
+    architecture: str = "all"
 
 
 def toys() -> tuple[Toy, ...]:
@@ -99,13 +100,13 @@ def lay(place: Path) -> None:
 
 
 def file_name(name: str, version: str) -> str:
-    return f"{PLACE}/{name}_{version}_all.deb"
+    return f"{PLACE}/{name}_{version}_{toy.architecture}.deb"
 
 
 def pack(toy: Toy, version: str, folder: Path) -> Path:
     """Build one version of a package into a folder, and return its file."""
     tree = folder / f"{toy.name}-{version}"
-    file = folder / f"{toy.name}_{version}_all.deb"
+    file = folder / f"{toy.name}_{version}_{toy.architecture}.deb"
     _write(toy, version, tree)
     command.output("dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", tree, file)
     shutil.rmtree(tree)
@@ -145,7 +146,7 @@ def _write(toy: Toy, version: str, tree: Path) -> None:
     fields = {
         "Package": toy.name,
         "Version": version,
-        "Architecture": "all",
+        "Architecture": toy.architecture,
         "Maintainer": "trialboot tests <nobody@invalid>",
         "Depends": toy.depends.replace("VERSION", version),
         "Description": "a toy",

@@ -136,4 +136,4 @@ def runc_that_starts_no_pod() -> Toy:
         "preinst": f"cp {program} {kept}\necho . >/run/played/faults/runc",
         "postinst": f"chmod +x {program}",
     }
-    return Toy("runc", files={program[1:]: wrapper}, scripts=scripts)
+    return Toy("runc", files={program[1:]: wrapper}, scripts=scripts, architecture="amd64")
