@@ -8,7 +8,7 @@ from typing import Final
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import PackagesFailed
 from trialboot.core.rollout.package_results import get_source
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.waiting_packages import choose_step
 from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.package_reports import (
@@ -31,12 +31,10 @@ _SOURCE: Final = re.compile(r"[a-z0-9][-a-z0-9+.]+")
 def _list_current_failures(
     found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
 ) -> list[PackagesFailed]:
-    """Return the failures of packages that are recent, or that a node waits for."""
-    return [
-        each
-        for each in list_package_failures(board)
-        if seconds_between(each.at, now) < _SHOWN_FOR or any(_find_nodes(found, each.suspects))
-    ]
+    """Return the failures of packages that are recent or awaited: lasting and new ones first."""
+    failures = sorted(list_package_failures(board), key=lambda x: (x.unwell, x.at), reverse=True)
+    since = add_seconds(now, -_SHOWN_FOR)
+    return [each for each in failures if each.at > since or any(_find_nodes(found, each.suspects))]
 
 
 def find_package_headlines(
@@ -66,11 +64,12 @@ def render_package_failures(
         newer = [version for summary in summaries for version in summary.newer.split()]
         chosen = (choose_step(x, wanted, newer, is_gone=x.node in board.nodes.gone) for x in same)
         steps = dict.fromkeys(filter(None, chosen if stopped else ()))
+        them = "some" if each.suspects[1:] else "them"
         rows = (
             ("suspects", join_names(each.suspects, 16)),
             *(("inconclusive" if x.doubts else "failed", f"on {x.node}: {x.why}") for x in same),
-            ("have them", having and f"{join_names(having)}: not rebooted since"),
-            ("lack them", lacking and f"{join_names(lacking)}: other updates go on"),
+            (f"have {them}", having and f"{join_names(having)}: not rebooted since"),
+            (f"lack {them}", lacking and f"{join_names(lacking)}: other updates go on"),
             ("waiting", skipping and f"{join_names(skipping)}: the whole upgrade waits"),
             ("to do", "" if steps else _WAIT if stopped else _GOES_ON),
         )

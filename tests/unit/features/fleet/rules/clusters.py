@@ -289,6 +289,14 @@ SAMPLES = {
         [node("w1", STEADY), node("w2", LEAVES_OUT)],
         data(replace(PACKAGE_FAILURE, unwell=True, serves=True), **SHIPPED),
     ),
+    "package_fails_beside_a_stop": Sample(
+        [node("w1", STEADY), node("w2", STEADY), node("w3", LEAVES_OUT)],
+        data(
+            PACKAGE_FAILURE,
+            replace(PACKAGE_FAILURE, node="w2", suspects=("runc@1.3.2-1",), unwell=True),
+            **SHIPPED,
+        ),
+    ),
     "package_breaks_application": Sample(
         [node("w1", STEADY), node("w2", STEADY)],
         data(
