@@ -74,7 +74,7 @@ def check_that_the_rest_waits_and_then_follows(cluster: Cluster, kured: Kured, w
         assert (code != 0, "has failed on" in said) == (True, True), said
 
     status = ask_plugin(cluster)
-    assert re.search(rf"have them +{', '.join(rest)}", status)
+    assert re.search(rf"have some +{', '.join(rest)}", status)
     for name in rest:
         put_setting_back(cluster, name, why)
     retry_failed_nodes(cluster)

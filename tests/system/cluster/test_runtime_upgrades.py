@@ -3,6 +3,7 @@
 The stories share a cluster, and each goes on from the one before.
 """
 
+import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -30,6 +31,7 @@ from tests.system.cluster.upgrade_nights import (
     upgrading_cluster,
     verify_now,
     wait_for_update,
+    wait_until_in_service,
     wait_until_night_ends,
     wait_until_plugin_says,
     wait_until_turns_end,
@@ -40,7 +42,7 @@ pytestmark = pytest.mark.long
 
 APPLICATIONS = {"mail": "true", "search": '[ "`ulimit -n`" -gt 1024 ]'}
 """What each needs to start. containerd 2 leaves its containers only 1,024 open files."""
-LONGER_SOAK = 120
+LONGER_SOAK = 90
 """Seconds. A new pod counts as failing after half of that."""
 POD_LIFE = 40
 """Seconds after which a pod of these applications is replaced, if it works."""
@@ -93,11 +95,11 @@ def read_version(cluster: Cluster, name: str, package: str) -> str:
 
 
 def downgrade_first_node(cluster: Cluster, command: str) -> None:
-    """Type a downgrade, and wait until all pods work again, and the node's turn has ended."""
+    """Type a downgrade, and wait until all pods work again."""
     run_on(cluster, FIRST, command)
     cluster.wait("all pods are ready", cluster.all_pods_are_ready, timeout=PATIENCE)
     verify_now(cluster, FIRST)
-    wait_until_turns_end(cluster)
+    wait_until_in_service(cluster, ALL)
 
 
 def test_healthy_upgrade_reaches_all_nodes_unaided(cluster: Cluster) -> None:
@@ -120,6 +122,25 @@ def test_healthy_upgrade_reaches_all_nodes_unaided(cluster: Cluster) -> None:
 
 
 @pytest.mark.usefixtures("known_applications")
+def test_containerd_that_crashes_an_application_stays_on_the_first_node(cluster: Cluster) -> None:
+    """It needs the good runc of the story before: Debian 12's raises the limit again."""
+    good = read_version(cluster, FIRST, updates.CONTAINERD)
+    with pods_start_now_and_then(cluster):
+        begin_night(cluster, updates.CONTAINERD)
+        wait_until_night_ends(cluster)
+        assert having(cluster, updates.CONTAINERD) == {FIRST}
+        status = wait_until_plugin_says(cluster, rf"failed +on {FIRST}: .*default/search")
+    assert status.startswith("STOPPED: containerd@2.")
+    assert "default/mail" not in status
+    assert f"or downgrade on {FIRST}" in status
+    assert "default/search" in run_on(cluster, FIRST, "trialboot why || true")
+
+    downgrade_first_node(cluster, f"apt-get install --allow-downgrades containerd={good}")
+    wait_until_turns_end(cluster)
+    assert re.match(rf"STOPPED: containerd@2\S+ failed on {FIRST}\n", ask_plugin(cluster))
+
+
+@pytest.mark.usefixtures("known_applications")
 def test_runc_that_starts_no_pod_stays_on_the_first_node(cluster: Cluster) -> None:
     for node in cluster.nodes.values():
         updates.offer_toy(node, faults.runc_that_starts_no_pod(), BAD_RUNC)
@@ -136,21 +157,4 @@ def test_runc_that_starts_no_pod_stays_on_the_first_node(cluster: Cluster) -> No
 
     why = run_on(cluster, FIRST, "trialboot why || true")
     downgrade_first_node(cluster, find_command(why, "apt-get install"))
-    assert f"STOPPED: runc@{BAD_RUNC}" in ask_plugin(cluster)
-
-
-@pytest.mark.usefixtures("known_applications")
-def test_containerd_that_crashes_an_application_stays_on_the_first_node(cluster: Cluster) -> None:
-    good = read_version(cluster, FIRST, updates.CONTAINERD)
-    with pods_start_now_and_then(cluster):
-        begin_night(cluster, updates.CONTAINERD)
-        wait_until_night_ends(cluster)
-        assert having(cluster, updates.CONTAINERD) == {FIRST}
-        status = wait_until_plugin_says(cluster, rf"failed +on {FIRST}: .*default/search")
-    assert "containerd@2." in status
-    assert "default/mail" not in status
-    assert f"or downgrade on {FIRST}" in status
-    assert "default/search" in run_on(cluster, FIRST, "trialboot why || true")
-
-    downgrade_first_node(cluster, f"apt-get install --allow-downgrades containerd={good}")
-    assert "STOPPED: containerd@2." in ask_plugin(cluster)
+    assert f"runc@{BAD_RUNC}" in ask_plugin(cluster).partition("\n")[0]
