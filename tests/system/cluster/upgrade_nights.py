@@ -80,10 +80,9 @@ def retry_failed_nodes(cluster: Cluster) -> None:
 
 def find_command(screen: str, beginning: str) -> str:
     """Return the command that begins so and ends a line of a screen, without its quotes."""
-    quoted = re.search(rf"(?m)'({beginning}.*)'$", screen)
-    found = quoted or re.search(rf"({beginning}.*)", screen)
+    found = re.search(rf"""(?m)(['"]?)({beginning}.*?)\1$""", screen)
     assert found, f"no command «{beginning}» in:\n{screen}"
-    return found[1]
+    return found[2]
 
 
 def having(cluster: Cluster, package: str) -> set[str]:
