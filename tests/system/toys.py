@@ -100,7 +100,7 @@ def lay(place: Path) -> None:
 
 
 def file_name(name: str, version: str) -> str:
-    return f"{PLACE}/{name}_{version}_{toy.architecture}.deb"
+    return f"{PLACE}/{name}_{version}_all.deb"
 
 
 def pack(toy: Toy, version: str, folder: Path) -> Path:
