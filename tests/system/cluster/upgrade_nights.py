@@ -63,7 +63,8 @@ def wait_until_plugin_says(cluster: Cluster, pattern: str) -> str:
 
 def verify_now(cluster: Cluster, name: str) -> None:
     """Start the verification that a node would begin by itself within ten minutes."""
-    cluster.nodes[name].machine.run(("systemctl", "start", "--no-block", "trialboot-verify"))
+    manager = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
+    cluster.nodes[name].machine.run(("busctl", "call", *manager, "Verify"))
 
 
 def retry_failed_nodes(cluster: Cluster) -> None:
