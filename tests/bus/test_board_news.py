@@ -110,7 +110,7 @@ def test_node_that_was_upgraded_by_hand_hears_of_the_first_reboot(node: Member) 
     assert "this node has" not in read(node, "motd")
 
 
-def test_polls_for_a_person_keep_their_distance_and_end(node: Member) -> None:
+def test_polls_for_a_person_keep_their_distance_and_become_rare(node: Member) -> None:
     node.wait(600)
     fetch_lists(node)
     first = last_poll(node)
@@ -121,9 +121,11 @@ def test_polls_for_a_person_keep_their_distance_and_end(node: Member) -> None:
     assert last_poll(node) > first
     node.run_apt("apt-get upgrade", {"vim": "2"})
     node.wait(DAY / 4, step=DAY / 12)
-    last = last_poll(node)
-    node.wait(3600, step=1800)
-    assert last_poll(node) == last
+    polls = {last_poll(node)}
+    for _ in range(4):
+        node.wait(900, step=900)
+        polls.add(last_poll(node))
+    assert len(polls) <= 2, "only the hourly poll of a node that watches its packages is left"
 
 
 def test_old_view_keeps_its_warnings_and_shows_its_age(node: Member) -> None:

@@ -355,7 +355,7 @@ REBOOTED: Final = {
     Family.LIFE: {
         "a reboot takes what has no permission": (
             "turn_at_shutdown._why_not_permitted: '' if now.answer.permission.is_granted else "
-            "_reason_given_by_fleet(now.answer) -> ''"
+            "now.answer.permission.why -> ''"
         ),
         "a one-shot from before the fleet stays in the loader": (
             "turn_at_shutdown.decide_candidate_at_shutdown: "
