@@ -49,7 +49,7 @@ def test_good_update_starts_no_needless_worker(checkpoints: Checkpoints) -> None
         "pin": 3,
         "verify": 2,
         "keep-objects": 2,
-        "node": 5,
+        "node": 6,  # one of them only says that the package run is being checked
         "fleet": 1,
         "notify": 2,
         "render": 4,

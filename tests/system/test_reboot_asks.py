@@ -30,6 +30,9 @@ OTHERS = {"kubelet": "", "toy-network": "network.target"}
 ORDER = "/srv/order"
 # What the units of ours leave in /run is gone with the boot.
 NOTE = "[Service]\nExecStopPost=+/bin/sh -c 'echo {0} >>{1}; cp -r /run/trialboot /srv/{0}'\n"
+# The records come into place once the daemon has ended, because it would overwrite them.
+ARMED = "/srv/armed"
+PUT_IN_PLACE = f"[Service]\nExecStopPost=+/bin/cp -r {ARMED}/. /\n"
 
 
 @pytest.fixture
@@ -40,13 +43,15 @@ def machine(debian, tmp_path):
         debian.run("systemctl", "enable", f"{name}.service")
     for name in (*OURS, *OTHERS):
         debian.write(f"{UNITS}/{name}.service.d/note.conf", NOTE.format(name, ORDER))
+    debian.write(f"{UNITS}/trialbootd.service.d/armed.conf", PUT_IN_PLACE)
     with Machine(debian.place, tmp_path) as booted:
         yield booted
 
 
 def arm(machine):
-    """Leave the records of an armed node whose cluster has a board."""
-    host = folder_host(machine.inside())
+    """Prepare the records of an armed node whose cluster has a board."""
+    host = folder_host(machine.inside() / ARMED[1:])
+    host.path("/etc/trialboot").mkdir(parents=True)
     host.path("/etc/trialboot/trialboot.toml").write_text('mode = "armed"\n')
     records.save(host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
     records.save(
