@@ -186,8 +186,8 @@ def test_daemon_imports_nothing_after_its_start() -> None:
     """Its package may have been upgraded by then."""
     loaded = modules_of_daemon().split()
     files = (Path(find_spec(name).origin) for name in loaded if name.startswith("trialboot"))
-    late = {name for file in files for name in imported(file)} - {*loaded, "tomli", "tomllib"}
-    assert late == set()
+    alternatives = {"tomli", "tomllib", "_sha2", "_sha256", "hashlib"}
+    assert {name for file in files for name in imported(file)} <= {*loaded, *alternatives}
 
 
 def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
@@ -198,6 +198,8 @@ def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
         "prometheus_client",
         "yaml",
         "ssl",
+        "hashlib",
+        "upgrade_plan",
         "psutil",
     )
     unused = ("asyncio", "pyroute2", " http ", " gi ")

@@ -22,7 +22,8 @@ from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, seconds_between
 from trialboot.host.host import Host
 from trialboot.readers.package_hook_notes import read_package_hook_notes
-from trialboot.readers.upgrade_plan import PlanInputs, read_plan_inputs, read_upgrade_plan
+from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
+from trialboot.readers.upgrade_plan import read_upgrade_plan
 from trialboot.records import trial_records
 from trialboot.records.fleet_records import LAST_ANSWER
 from trialboot.records.package_result_records import DONE, REQUEST, STOPS, load_package_facts

@@ -1,10 +1,10 @@
 """Defines the files of a folder, and the hash by which two such trees are compared."""
 
-import hashlib
 from dataclasses import dataclass
 from typing import ClassVar
 
 from trialboot.core.boot_set import ANY_NAME
+from trialboot.core.small_sha256 import sha256
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,4 +22,4 @@ class HashedFileTree:
 def hash_file_tree(tree: HashedFileTree) -> str:
     """Return one hash over the paths and contents of a tree."""
     lines = [*map("\0".join, tree.files), ""]
-    return hashlib.sha256("\n".join(lines).encode("utf-8", ANY_NAME)).hexdigest()
+    return sha256("\n".join(lines).encode("utf-8", ANY_NAME)).hexdigest()

@@ -20,7 +20,7 @@ from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
 from trialboot.readers.package_hook_notes import read_time_of_lists
-from trialboot.readers.upgrade_plan import PlanInputs, read_plan_inputs
+from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
 from trialboot.records.package_records import PACKAGES, PLAN
 from trialboot.records.package_result_records import RESULTS
 from trialboot.report.board_news import board_news_to_json

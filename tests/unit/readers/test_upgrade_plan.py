@@ -12,10 +12,10 @@ from trialboot.core.errors import HostError
 from trialboot.core.packages.automatic_upgrades import AutomaticReboot
 from trialboot.host.host import Host
 from trialboot.host.run_programs import ProgramResult
+from trialboot.readers.plan_inputs import read_plan_inputs
 from trialboot.readers.upgrade_plan import (
     has_automatic_upgrades,
     read_automatic_reboot,
-    read_plan_inputs,
     read_upgrade_plan,
 )
 

@@ -1,8 +1,8 @@
 """Selects and compares the firmware and microcode among the parts of a change."""
 
-import hashlib
 from collections.abc import Iterable
 
+from trialboot.core.small_sha256 import sha256
 from trialboot.core.status_enums import SHOWN_DIGITS
 from trialboot.core.update.part import PartKind, parse_part, select_parts
 from trialboot.core.update.update import PlainNames
@@ -20,7 +20,7 @@ def group_by_content(parts: Iterable[str], plain_names: PlainNames = ()) -> dict
     groups: dict[str, set[str]] = {}
     for part, name in (*plain_names, *((each, each) for each in plain)):
         if part in wanted:
-            digest = hashlib.sha256(name.encode(errors="replace")).hexdigest()
+            digest = sha256(name.encode(errors="replace")).hexdigest()
             groups.setdefault(digest[:SHOWN_DIGITS], set()).add(part)
     return groups
 

@@ -1,6 +1,5 @@
 """Defines one part of an update, and its text on the board and in records."""
 
-import hashlib
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -8,6 +7,7 @@ from typing import Final
 
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.secret_masking import mask_without_exceptions
+from trialboot.core.small_sha256 import sha256
 
 GONE: Final = "gone"
 """The version of a file that the update removes."""
@@ -92,7 +92,7 @@ def mask_argument(text: str) -> str:
     masked = mask_without_exceptions(text)
     if masked == text or re.search(r" #[0-9a-f]{2}$", text):
         return masked
-    return f"{masked} #{hashlib.sha256(text.encode('utf-8', 'replace')).hexdigest()[:2]}"
+    return f"{masked} #{sha256(text.encode('utf-8', 'replace')).hexdigest()[:2]}"
 
 
 def as_named_by_this_release(text: str) -> str:
