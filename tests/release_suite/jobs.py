@@ -58,6 +58,11 @@ _IN_OTHER_JOBS: Final = tuple(
 )
 _LARGE_NODE: Final = "tests/system/test_large_node.py"
 _NOT_IN_CONTAINERS: Final = ("--ignore=tests/system/cluster", f"--ignore={_LARGE_NODE}")
+# systemd 247 lacks the call for an ordinary rollback and networkd's settings, which 249 has.
+_ON_OLDEST_HOST: Final = (
+    *("readme", "reboot_asks", "shutdown_locks", "upgrade_timer", "upgrade_plan"),
+    *("refused_upgrades", "warnings"),
+)
 
 JOBS: Final = (
     Job("cluster", (*_LONG_SYSTEM, *_IN_OTHER_JOBS, "tests/system/cluster")),
@@ -76,6 +81,14 @@ JOBS: Final = (
     # The shell drops the options that the queue adds for pytest.
     Job("histories", ("sh", "-c", '"$0" -m tests.histories', sys.executable)),
     Job("oldest-python", (*_OLDEST, "tests/unit", "tests/bus", "tests/host")),
+    Job(
+        "oldest-host",
+        (
+            *("env", "TRIALBOOT_OLDEST_HOST=1", *_PYTEST, "-m", "system"),
+            *("-k", "not trixie and not sid and not dnf"),
+            *(f"tests/system/test_{name}.py" for name in _ON_OLDEST_HOST),
+        ),
+    ),
     Job("large-node", (*_LONG_SYSTEM, _LARGE_NODE)),
     Job(
         "containers",

@@ -12,6 +12,7 @@ import pytest
 
 from tests.system import roots, toys
 from tests.system.nspawn import Machine
+from tests.system.oldest_host import choose_root
 from tests.system.packages import Installed
 from tests.system.selection import is_left_to_release
 from tests.vm.errors import InfrastructureError
@@ -73,7 +74,7 @@ def bare(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Le
         toys.lay(place)
         roots.chroot_run(place, ("apt-get", "-q", "update"))
 
-    yield from templates(tmp_path_factory.mktemp("bare"), roots.root, prepare)
+    yield from templates(tmp_path_factory.mktemp("bare"), choose_root, prepare)
 
 
 @pytest.fixture(scope="session")

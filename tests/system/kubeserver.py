@@ -128,14 +128,19 @@ def programs() -> Path:
     return made_once(folder().name, partial(fetch, _PACKAGES, _PROGRAMS))
 
 
-def fetch(wanted: Sequence[str], names: Sequence[str], into: Path) -> None:
-    """Put programs of conda-forge's packages into a folder, without the rest of the packages."""
+def create_conda_environment(wanted: Sequence[str], prefix: Path, downloads: Path) -> None:
+    """Install packages of conda-forge below a prefix."""
     micromamba = shutil.which("micromamba")
     if micromamba is None:
         pytest.skip("no real Kubernetes: micromamba, which would fetch it, is not installed")
+    words = ("create", "--yes", "--prefix", prefix, "--channel", "conda-forge")
+    command.output(micromamba, *words, "--root-prefix", downloads, *wanted, timeout=600)
+
+
+def fetch(wanted: Sequence[str], names: Sequence[str], into: Path) -> None:
+    """Put programs of conda-forge's packages into a folder, without the rest of the packages."""
     whole, packages = into / "whole", into / "packages"
-    words = ("create", "--yes", "--prefix", whole, "--channel", "conda-forge")
-    command.output(micromamba, *words, "--root-prefix", packages, *wanted, timeout=600)
+    create_conda_environment(wanted, whole, packages)
     for name in names:
         (whole / "bin" / name).rename(into / name)
     for rest in (whole, packages):

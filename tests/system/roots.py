@@ -47,6 +47,10 @@ _RECIPE = (
     # From here on there is no network: apt shall know what is installed, and nothing else.
     '--customize-hook=rm -f "$1"/etc/apt/sources.list "$1"/etc/apt/sources.list.d/*',
 )
+# As Debian 11's installer does. mmdebstrap's own hook for this fails there.
+_MERGE_USR = (
+    '--setup-hook=for x in bin sbin lib lib64; do mkdir -p "$1/usr/$x"; ln -s usr/$x "$1/$x"; done'
+)
 _CLONE_NEWNS = 0x00020000
 _UNUSED_SECONDS = 3 * 86400
 # Settings of this machine's apt that decide whether it reaches its mirror at all.
@@ -197,7 +201,16 @@ def _make(suite: str, packages: Sequence[str], folder: Path) -> None:
     progress = Progress(log)
     progress.say(f"making a root of Debian {suite}; everything said goes to {log}")
     include = "--include=" + ",".join(packages)
-    words = (*_RECIPE, *_ways_to_mirror(), include, suite, str(folder), *mirror_lines(suite))
+    merge = (_MERGE_USR,) if suite == "bullseye" else ()
+    words = (
+        *_RECIPE,
+        *merge,
+        *_ways_to_mirror(),
+        include,
+        suite,
+        str(folder),
+        *mirror_lines(suite),
+    )
     progress.run("mmdebstrap", *words)
     progress.say(f"the root of Debian {suite} is ready")
 

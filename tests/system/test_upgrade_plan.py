@@ -11,6 +11,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.system import roots, rpms, toys
+from tests.system.oldest_host import choose_root
 from tests.system.packages import Installed
 from tests.system.rpms import RpmHost
 from tests.vm import command
@@ -22,10 +23,10 @@ from trialboot.host import apt_simulation, dnf_simulation
 from trialboot.host.host import Host
 from trialboot.host.run_programs import ProgramResult
 from trialboot.readers.packages import read_dpkg_database
+from trialboot.readers.plan_inputs import read_plan_inputs
 from trialboot.readers.rpmdb import read_rpm_packages
 from trialboot.readers.upgrade_plan import (
     read_automatic_reboot,
-    read_plan_inputs,
     read_upgrade_plan,
 )
 from trialboot.writers.upgrade_blacklist import write_upgrade_blacklist
@@ -117,8 +118,11 @@ def publish_pocket(root: Installed, pocket: str) -> None:
 
 @pytest.fixture(params=["bookworm", "trixie"])
 def apt_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Installed]:
-    packages = None if request.param == "bookworm" else ("unattended-upgrades",)
-    with roots.copy(roots.root(request.param, packages), tmp_path / "host") as place:
+    suite = request.param
+    made = (
+        choose_root(suite) if suite == "bookworm" else roots.root(suite, ["unattended-upgrades"])
+    )
+    with roots.copy(made, tmp_path / "host") as place:
         root = Installed(place)
         shutil.copy(apt_simulation.__file__, write(place, apt_simulation.__file__, ""))
         publish_pocket(root, "release")
