@@ -24,7 +24,8 @@ SOURCE = f"trialboot-{__version__}"
 FILES = {
     *(DEB, f"{SOURCE}-1.noarch.rpm", f"{SOURCE}.tar.gz", f"{SOURCE}.tgz", "kubectl-trialboot"),
     "new-board.yaml",
-    *("kured-values.yaml", "install.yml", "cloud-init.yaml", "SHA256SUMS", "SHA256SUMS.asc"),
+    *("kured-values.yaml", "install.yml", "upgrade.yml", "cloud-init.yaml"),
+    *("SHA256SUMS", "SHA256SUMS.asc"),
     *("InRelease", "Packages", "Packages.gz", "trialboot.asc"),
 }
 # Each command in a root has a network of its own, with only a loopback.

@@ -22,7 +22,7 @@ AGENT = ROOT / "agent"
 MODULES = sorted((AGENT / "trialboot").rglob("*.py"))
 # Third-party libraries: pyproject.toml says in which one module each of them is at home.
 LIBRARIES = {"dbus", "systemd", "psutil", "pyroute2", "prometheus_client", "yaml", "tomli"}
-LIBRARIES |= {"tomllib"}  # Python's own since 3.11
+LIBRARIES |= {"tomllib", "_sha2", "_sha256"}  # only some versions of Python have these
 FORBIDDEN_NAMES = {"util", "utils", "common", "helper", "helpers", "manager", "misc"}
 RERUN_OTHERS = {
     "tests/unit/core/checks/test_mutations.py",

@@ -41,8 +41,7 @@ _SECONDS: Final = 900.0
 
 def commands_of_manual() -> list[str]:
     """Return each command of the steps of «Set up a cluster», with continuation lines joined."""
-    steps, _ = _MANUAL.read_text(encoding="utf-8").split("\n## The Helm chart\n")
-    script = "".join(re.findall(r"(?s)```sh\n(.*?)```", steps))
+    script = "".join(re.findall(r"(?s)```sh\n(.*?)```", _MANUAL.read_text(encoding="utf-8")))
     lines = re.sub(r"\\\n\s*", "", script).splitlines()
     return [line for line in lines if line and not line.startswith("#")]
 
@@ -93,7 +92,7 @@ def laptop(
     """Lend a laptop with what the manual requires before its first command."""
     made = Laptop(home, server)
     shutil.copy(package, made.release / f"trialboot_{__version__}_all.deb")
-    for file in (ansible.EXAMPLES / "install.yml", kured.VALUES):
+    for file in (*ansible.EXAMPLES.glob("*.yml"), kured.VALUES):
         shutil.copy(file, made.release)
     made.type(f"helm package '{helm.CHART}'")
     made.type(f"'{_ROOT}/packaging/build-kubectl-plugin' kubectl-trialboot")

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system import ansible, roots, toys
+from tests.system import roots, toys
 from tests.system.cluster import debian_updates as updates
 from tests.system.cluster import faults, nodes, running
 from tests.system.cluster.running import QUICK, STEADY, TRYING, Cluster
@@ -106,7 +106,7 @@ def play(cluster: Cluster, code: int, **variables: object) -> str:
     words = ("ansible-playbook", "--inventory=hosts.ini", f"--extra-vars={json.dumps(every)}")
     log = cluster.folder / "play.log"
     log.write_text("")
-    with cluster.laptop.start((*words, str(ansible.EXAMPLES / "upgrade.yml")), log) as process:
+    with cluster.laptop.start((*words, "upgrade.yml"), log) as process:
         wake = partial(continue_descendants, process.pid)
         cluster.each_second.append(wake)
         try:

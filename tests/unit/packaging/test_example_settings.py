@@ -16,6 +16,6 @@ def test_no_example_sets_or_mentions_the_setting_for_networkd() -> None:
 
 
 def test_manual_of_the_plays_variables_does_not_suggest_it() -> None:
-    page = (ROOT / "docs/operations/cluster.md").read_text()
+    page = (ROOT / "docs/operations/board.md").read_text()
     (row,) = re.findall(r"(?m)^\| `protection` \|.*", page)
     assert "networkd" not in row
