@@ -28,10 +28,10 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.board_entry import merge_reports_into_entry as joined
 from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
 from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry as joined
 from trialboot.features.fleet.rules.turn_decision import decide_permission as ask
 
 _ASK: Final = """

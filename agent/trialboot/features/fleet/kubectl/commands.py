@@ -19,13 +19,12 @@ from trialboot.features.fleet.kubectl.access_nodes_and_board import (
     read_stored_board,
 )
 from trialboot.features.fleet.kubectl.explain_blockers import with_explained_blockers
-from trialboot.features.fleet.kubectl.status_screen import (
-    MAX_OF_A_STAGE,
+from trialboot.features.fleet.kubectl.status_headline import (
     format_count,
     format_node_names,
     list_blockers,
-    render_status_screen,
 )
+from trialboot.features.fleet.kubectl.status_screen import MAX_OF_A_STAGE, render_status_screen
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
 from trialboot.features.fleet.rules.board_format import entry_key
 from trialboot.features.fleet.rules.board_settings import (

@@ -6,7 +6,7 @@ from functools import cache, partial
 from trialboot.core.disruption_budgets import DisruptionBudget, parse_budgets
 from trialboot.core.errors import ClusterError
 from trialboot.core.pods_in_drain import find_blockers, parse_pods_in_drain
-from trialboot.features.fleet.kubectl.status_screen import list_blockers
+from trialboot.features.fleet.kubectl.status_headline import list_blockers
 from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
 from trialboot.host.kubectl import Kubectl
 

@@ -1,13 +1,11 @@
 """Derives this node's entry on the board from its trial.
 
 The entry holds the new reports and the earlier ones that are still valid. A failure stays valid
-until the operator withdraws it. If space is short, the newest failures are kept first and
-successes last.
+until the operator withdraws it.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
@@ -19,13 +17,11 @@ from trialboot.core.rollout.board_entries import (
     ApplicationComparisonReport,
     Entry,
     Failed,
-    PackageReport,
     Passed,
     Proven,
     RebootRequested,
     RehearsalFailed,
     Rejected,
-    Soaking,
     Stalled,
     Trying,
     Undecided,
@@ -40,16 +36,9 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
 from trialboot.core.update.pre_checks import pre_check_failure_for_change
-from trialboot.features.fleet.rules.board_format import MAX_BYTES, serialize_entry
 from trialboot.features.fleet.rules.board_without_budget import is_budget_unlimited
-from trialboot.features.fleet.rules.broken_nodes import (
-    build_boot_reports,
-    is_report_on_boot_without_trial,
-)
-from trialboot.features.fleet.rules.etcd_quorum import (
-    is_control_plane_turn,
-    new_control_plane_turn,
-)
+from trialboot.features.fleet.rules.broken_nodes import build_boot_reports
+from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
 from trialboot.features.fleet.rules.evidence_on_update import (
     RECENT_DAYS,
     count_days_with_update,
@@ -62,6 +51,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     is_unexpired_reboot_request,
     list_blamed_applications,
 )
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.package_reports import build_package_reports
 from trialboot.features.fleet.rules.recall import (
     is_report_on_non_trial_reboot,
@@ -85,22 +75,8 @@ from trialboot.features.fleet.rules.trial_report import (
     build_trial_started_report,
 )
 
-MAX_SUCCESSES: Final = 4
-"""The successes that an entry keeps, for nodes that are a few updates behind."""
 CROWDED: Final = 450_000
 """The size of a board, in bytes, above which nodes drop all successes that they can spare."""
-
-_ORDER: Final = (
-    BoardReportKind.TRYING,
-    BoardReportKind.WORSE,
-    BoardReportKind.REFUSED,
-    BoardReportKind.NEXT,
-    BoardReportKind.SOUND,
-)
-"""The order of reports: first whom to wait for, then failures.
-
-Releases up to 0.2.0 read only the first report.
-"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -351,45 +327,6 @@ def build_rehearsal_refusal_report(trial: Trial, next_boot: NextBoot | None) -> 
 
 
 # --- reports that stay valid --------------------------------------------------------------------
-
-
-def merge_reports_into_entry(*said: Entry | None) -> Entry | None:
-    """Join a node's reports into one entry, as many as fit; None if there are none."""
-    newest = sorted(filter(None, said), key=lambda each: each.at, reverse=True)
-    if not newest:
-        return None
-    surplus = [each for each in newest if each.said is BoardReportKind.SOUND][MAX_SUCCESSES:]
-    first, *rest = sorted((each for each in newest if each not in surplus), key=_report_sort_key)
-    if not rest:
-        return first
-    room, earlier = MAX_BYTES - _size(first) - len(',"earlier":[]'), []
-    for each in sorted(rest, key=lambda each: not _is_about_no_update(each)):
-        if (size := _size(each)) <= room:
-            earlier.append(each)
-            room -= size + 1
-    return replace(first, earlier=tuple(earlier))
-
-
-def _is_about_no_update(report: Entry) -> bool:
-    """Return whether a report is one of the few that limit all reboots, and so must fit."""
-    is_on_boot = is_control_plane_turn(report) or is_report_on_boot_without_trial(report)
-    return is_on_boot or isinstance(report, PackageReport)
-
-
-@lru_cache(256)  # one poll joins the same reports several times
-def _size(report: Entry) -> int:
-    return len(serialize_entry(report).encode())
-
-
-def _report_sort_key(report: Entry) -> int:
-    """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
-    if isinstance(report, ApplicationComparisonReport):
-        return len(_ORDER) + 1
-    if _is_about_no_update(report):
-        return len(_ORDER)
-    is_elsewhere = isinstance(report, Undecided)
-    said = BoardReportKind.TRYING if isinstance(report, Soaking) else report.said
-    return _ORDER.index(BoardReportKind.SOUND if is_elsewhere else said)
 
 
 def select_still_valid_reports(

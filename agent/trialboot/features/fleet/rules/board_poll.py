@@ -32,11 +32,7 @@ from trialboot.features.fleet.rules.application_comparison import (
     build_comparison_report,
     is_comparison_report,
 )
-from trialboot.features.fleet.rules.board_entry import (
-    OwnNodeFacts,
-    build_own_entry,
-    merge_reports_into_entry,
-)
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 from trialboot.features.fleet.rules.board_format import NOTE
 from trialboot.features.fleet.rules.broken_nodes import (
     build_boot_reports,
@@ -51,6 +47,7 @@ from trialboot.features.fleet.rules.etcd_quorum import (
 )
 from trialboot.features.fleet.rules.evidence_on_update import gather_evidence
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.package_soak import with_notes_on_packages
 from trialboot.features.fleet.rules.package_turns import ask_for_reboot, must_reserve_for_packages
 from trialboot.features.fleet.rules.poll_state import (

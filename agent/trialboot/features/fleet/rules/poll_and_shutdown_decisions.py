@@ -29,13 +29,13 @@ from trialboot.features.fleet.rules.board_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
     find_watched_update,
-    merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.package_reports import build_package_reports
 from trialboot.features.fleet.rules.package_soak import follow_packages
 from trialboot.features.fleet.rules.package_turns import decide_upgrade, must_reserve_for_packages

@@ -45,7 +45,6 @@ from trialboot.features.fleet.rules.budget import OVERDUE, find_nodes_at_risk, i
 from trialboot.features.fleet.rules.etcd_quorum import is_control_plane_turn
 from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
-    count_inconclusive_failures,
     is_confirmed_success,
     is_entry_about_any_part,
     is_unexpired_reboot_request,
@@ -112,19 +111,6 @@ class NodeRolloutStatus:
     """As in `Permission`."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class UpdateProgress:
-    """How far one change has come, as the names of nodes."""
-
-    parts: tuple[str, ...]
-    is_recalled: bool
-    proven: frozenset[str]
-    trying: frozenset[str]
-    """Including the nodes in their soak."""
-    waiting: frozenset[str]
-    failed: frozenset[str]
-
-
 _BY_REASON: Final = {
     "Stranded": RolloutStage.STRANDED,
     "KnownGoodDamaged": RolloutStage.STRANDED,
@@ -135,8 +121,11 @@ _BY_REASON: Final = {
 }
 """The reasons of the Node's condition that name a stage. All releases write them."""
 _WORSE: Final = frozenset({"NetworkWorse", "FaultElsewhere", "RecoveredUnsure"})
-_WAITS: Final = frozenset(
-    {RolloutStage.BLOCKED, RolloutStage.CLEARED, RolloutStage.WAITING, RolloutStage.HELD}
+WAITING_STAGES: Final = (
+    RolloutStage.CLEARED,
+    RolloutStage.WAITING,
+    RolloutStage.BLOCKED,
+    RolloutStage.HELD,
 )
 _NOT_BACK: Final = "it has not rolled back yet"
 _GONE: Final = "its Node is deleted: an inconclusive failure, if nodes may read Nodes"
@@ -149,7 +138,7 @@ def derive_node_statuses(
     board = board and with_node_facts(board, nodes)
     found = [_derive_node_status(node, board, now) for node in nodes]
     found = [*_with_permissions(found, board, now)]
-    wanted = [*{part for each in found if each.stage in _WAITS for part in each.parts}]
+    wanted = [*{part for each in found if each.stage in WAITING_STAGES for part in each.parts}]
     for name in board.nodes.gone if board else ():
         said = board.reports_by(name) if board else ()
         turns = (e for e in said if e.is_under_way or isinstance(e, Soaking))
@@ -219,7 +208,8 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
             yield f"recall: «{recall}» matches no update that a node runs or waits for"
 
 
-def _is_about_change(report: Entry) -> bool:
+def is_report_about_update(report: Entry) -> bool:
+    """Return whether a report is on a trial, and not on a reboot, packages or a comparison."""
     others = (
         is_report_on_non_trial_reboot,
         is_control_plane_turn,
@@ -233,7 +223,7 @@ def _derive_node_status(
     node: ParsedNodeObject, board: Board | None, now: Timestamp
 ) -> NodeRolloutStatus:
     own = board.reports_by(node.name) if board else ()
-    reports = sorted(filter(_is_about_change, own), key=lambda each: each.at, reverse=True)
+    reports = sorted(filter(is_report_about_update, own), key=lambda each: each.at, reverse=True)
     if node.summary and node.summary.returns and node.reason not in _BY_REASON:
         return _status_of_returning_node(node, node.summary, board)
     stages = (
@@ -478,50 +468,3 @@ def _status_from_reports(
         if is_unexpired_reboot_request(last, now):
             return replace(about, stage=RolloutStage.CLEARED, why="it has requested its reboot")
     return found
-
-
-def summarize_changes(
-    found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
-) -> list[UpdateProgress]:
-    """Return the changes that nodes are busy with, and the last finished one; the newest first."""
-    board = board or Board(rules=BoardSettings(), entries=(), version="")
-    said = (each for x in board.entries for each in x.all_reports if _is_about_change(each))
-    reports = sorted(said, key=lambda each: each.at, reverse=True)
-    own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)
-    changes = dict.fromkeys(filter(None, (*(each.candidate.parts for each in reports), *own)))
-    every = [_summarize_change(parts, found, reports, board.rules, now) for parts in changes]
-    done = [each for each in every if not (each.trying or each.waiting or each.failed)]
-    return [each for each in every if each not in done[1:]]
-
-
-def _summarize_change(
-    parts: tuple[str, ...],
-    found: Sequence[NodeRolloutStatus],
-    reports: Sequence[Entry],
-    rules: BoardSettings,
-    now: Timestamp,
-) -> UpdateProgress:
-    said = [each for each in reports if each.candidate.parts == parts]
-    stages = {each.node.name: each.stage for each in found if each.parts == parts}
-    proven = {each.node for each in said if is_confirmed_success(each, rules, now)}
-    failed = {
-        each.node
-        for each in said
-        if isinstance(each, Rejected | Undecided) and count_inconclusive_failures(each) != 1
-    }
-    failed |= {
-        name
-        for name, stage in stages.items()
-        if stage in {RolloutStage.FAILED, RolloutStage.STRANDED, RolloutStage.ROLLING_BACK}
-    }
-    waiting = {name for name, stage in stages.items() if stage in _WAITS}
-    idle = {RolloutStage.STEADY, RolloutStage.WORSE, RolloutStage.RECALLED, RolloutStage.GONE}
-    busy = {name for name, x in stages.items() if x not in {*idle, RolloutStage.CHECKING}}
-    return UpdateProgress(
-        parts=parts,
-        is_recalled=bool(find_recalled_change_part(rules, parts)),
-        proven=frozenset(proven - busy),
-        trying=frozenset(busy - waiting - failed),
-        waiting=frozenset(waiting),
-        failed=frozenset(failed),
-    )

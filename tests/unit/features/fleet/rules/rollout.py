@@ -30,8 +30,8 @@ from trialboot.features.fleet.rules.board_entry import (
     OwnNodeFacts,
     build_entry_for_permitted_trial,
     build_own_entry,
-    merge_reports_into_entry,
 )
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 BEFORE, LONG_AGO, NOW = "2025-12-31T00:00:00Z", at(0), at(600)

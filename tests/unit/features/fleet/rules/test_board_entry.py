@@ -45,9 +45,9 @@ from trialboot.features.fleet.rules.board_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
     build_rehearsal_refusal_report,
-    merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 from trialboot.features.rehearsal.rules.result import (
     NewlyRefusedProgram,

@@ -43,8 +43,9 @@ from trialboot.features.fleet.rules.poll_times import (
     do_others_wait_for_own_report,
     seconds_until_next_poll,
 )
-from trialboot.features.fleet.rules.rollout_overview import derive_node_statuses, summarize_changes
+from trialboot.features.fleet.rules.rollout_overview import derive_node_statuses
 from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.features.fleet.rules.update_progress import summarize_changes
 
 TWO = BoardSettings(budget=Budget(2))
 HEALTHY, FAULTY = (

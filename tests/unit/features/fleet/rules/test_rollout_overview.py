@@ -35,12 +35,11 @@ from trialboot.features.fleet.rules.budget_usage import (
 from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node
 from trialboot.features.fleet.rules.rollout_overview import (
     NodeRolloutStatus,
-    UpdateProgress,
     derive_node_statuses,
     find_unmatched_settings,
-    summarize_changes,
     with_node_facts,
 )
+from trialboot.features.fleet.rules.update_progress import UpdateProgress, summarize_changes
 
 
 def read(sample: Sample) -> tuple[list[NodeRolloutStatus], list[UpdateProgress]]:

@@ -20,12 +20,9 @@ from trialboot.core.rollout.board import Board, LastTakenTurn, Permission
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.events import Retried
-from trialboot.features.fleet.rules.board_entry import (
-    OwnNodeFacts,
-    build_own_entry,
-    merge_reports_into_entry,
-)
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.poll_state import PollState, has_own_entry_changed
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.turn_decision import decide_permission

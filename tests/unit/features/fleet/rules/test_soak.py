@@ -21,11 +21,9 @@ from trialboot.core.rollout.board_entries import Entry, Proven
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.board_entry import (
-    build_own_entry,
-    merge_reports_into_entry,
-)
+from trialboot.features.fleet.rules.board_entry import build_own_entry
 from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import must_read_pods_for_soak
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
