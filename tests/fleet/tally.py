@@ -230,13 +230,15 @@ class Tally:
         is_server_out = any(one.is_server for one in out)
         hosts = {x for x in hosts if x in world.hosts and x not in out}
         hosts = {x for x in hosts if not (x.is_server and is_server_out)}
-        lacking = sorted(one.name for one in hosts if not self._has(one, rollout.versions))
+        lacking = [x for x in world.hosts if x in hosts and not self._has(x, rollout.versions)]
         if lacking and world.agenda.seconds < rollout.begins + DAY + HOUR + WAITS:
             world.agenda.after(HOUR, partial(self._follow_unrelated, rollout, hosts))
         elif hosts:
             self._answer(figures.UNRELATED_ARRIVES, not lacking)
             if lacking:
-                self._break_law("unrelated", f"{lacking[0]} lacks {rollout.versions}")
+                name, asked = lacking[0].name, lacking[0].node.asked
+                why = asked.upgrade_wait.why if asked and asked.upgrade_wait else "no wait is left"
+                self._break_law("unrelated", f"{name} lacks {rollout.versions}: {why}")
 
     def count_rescue(self, words: str) -> None:
         """Count each rollout that is still under way as one that needed a person."""

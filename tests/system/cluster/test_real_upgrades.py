@@ -121,6 +121,11 @@ def test_ignored_sysctl_conf_breaks_one_more_node(cluster: Cluster, kured: Kured
     check_that_the_rest_waits_and_then_follows(cluster, kured, why)
 
 
+def wait_for_warning_at_login(cluster: Cluster, name: str, warning: str) -> None:
+    machine = cluster.nodes[name].machine
+    cluster.wait(f"{name} warns at a login", lambda: warning in unwrap(machine.run(LOGIN.split())))
+
+
 def test_friday_by_hand_warns_before_the_second_reboot(cluster: Cluster) -> None:
     """It comes last, because nobody repairs n1."""
     for node in cluster.nodes.values():
@@ -135,10 +140,12 @@ def test_friday_by_hand_warns_before_the_second_reboot(cluster: Cluster) -> None
 
     # Nobody has typed anything on n2 since its upgrade.
     failed = f"{FIREWALL.name}@2.0, which has failed on n1"
-    login = cluster.nodes["n2"].machine
-    cluster.wait("n2 warns at a login", lambda: failed in unwrap(login.run(LOGIN.split())))
+    wait_for_warning_at_login(cluster, "n2", f"this node has {failed}")
     for line in (LOGIN, "trialboot status", "trialboot next"):
         assert f"this node has {failed}" in unwrap(run_on(cluster, "n2", f"{line} || true"))
     assert cluster.nodes["n2"].ask("may-reboot")[0] == 3
 
+    # The board is read in the background, which can take longer than the upgrade of a toy.
+    run_on(cluster, "n3", "apt-get update")
+    wait_for_warning_at_login(cluster, "n3", f"an upgrade would install {failed}")
     assert f"this node has {failed}" in unwrap(run_on(cluster, "n3", f"({UPGRADE}) 2>&1"))
