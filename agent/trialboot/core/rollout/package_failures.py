@@ -188,8 +188,7 @@ def with_package_verdict(
         results = replace(
             results, old_losses=tuple(sorted(losses)), are_old_losses_unknown=is_blind
         )
-    known = (x for each in results.failures for x in each.losses)
-    new = losses.difference(known, results.old_losses, turn.losses if turn else ())
+    new = _find_new_losses(results, turn, verdict)
     runs = _select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
     results = _with_new_losses(results, event, runs if trial.pinned else (), new)
     results = replace(
@@ -221,6 +220,16 @@ def with_package_verdict(
         sound_since=NEVER,
         passed_turn=turn.at if turn else results.passed_turn,
     )
+
+
+def _find_new_losses(
+    results: PackageResults, turn: UpgradeTurn | None, verdict: Verdict
+) -> set[str]:
+    """Return the losses that are not known yet. An older one makes an unsure verdict worse."""
+    losses, old = list_losses(verdict), {*results.old_losses, *(turn.losses if turn else ())}
+    if losses <= old and is_verdict_without_api_server(verdict):
+        losses = set() if results.are_old_losses_unknown else {NO_VERDICT}
+    return losses.difference(old, *(each.losses for each in results.failures))
 
 
 def _select_suspect_runs(
@@ -266,9 +275,12 @@ def _with_new_losses(
     # Which symptoms a node has, such as the DNS beside a lost network, depends on its place.
     symptoms = {x for each in verdict.checks if each.stops_work for x in each.broken}
     symptoms -= {x for each in verdict.checks for x in each.stops_work}
+    is_hidden = NO_VERDICT in new and verdict.outcome is Outcome.WORSE
     failure = PackageFailure(
         at=event.at,
-        why=summarize_verdict_reasons(verdict),
+        why="it does not reach the API server"
+        if is_hidden
+        else summarize_verdict_reasons(verdict),
         suspects=list_versions(changed.rows),
         is_complete=not changed.why_incomplete,
         losses=losses,

@@ -166,6 +166,18 @@ def test_loss_that_was_repaired_can_come_again_with_a_package():
     assert node.failures == [(("mdadm@2",), "open")]
 
 
+def test_older_loss_does_not_hide_that_the_api_server_is_lost_after_a_run():
+    node = Node()
+    node.judge(ONE_ROUTE)
+    node.install(pam=(1, 2))
+    silent = Check(name="cluster", answer=CheckAnswer.NO_VERDICT, reasons=("no answer",))
+    node.judge(replace(ONE_ROUTE, checks=(*ONE_ROUTE.checks, silent)))
+    assert [x.why for x in node.results.failures] == ["it does not reach the API server"]
+    node.wait(3600)
+    node.judge(ONE_ROUTE)
+    assert node.failures == [(("pam@2",), "doubt")]
+
+
 def test_verdict_during_a_run_does_not_make_its_loss_an_old_one():
     node = Node()
     node.install(settled=False)

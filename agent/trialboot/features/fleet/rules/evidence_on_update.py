@@ -76,7 +76,9 @@ def gather_evidence(
         each
         for each in reports
         if (each.node != node or count_inconclusive_failures(each))
-        and (not has_worked or is_same_node_group(each, candidate) or _holds_all_groups(each))
+        and (
+            not has_worked or is_same_node_group(each, candidate) or _holds_all_groups(board, each)
+        )
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
         and each not in split
         and not _is_explained_by_firmware(board, each, candidate)
@@ -85,9 +87,16 @@ def gather_evidence(
     return ReportsOnUpdate(others=others, successes=successes, proven=proven, against=against)
 
 
-def _holds_all_groups(report: Entry) -> bool:
+def _holds_all_groups(board: Board, report: Entry) -> bool:
     """Return whether applications fail on a node. A drain can send them to any other."""
-    return isinstance(report, Passed) and report.unwell and bool(report.failing)
+    is_failing = isinstance(report, Passed) and report.unwell and bool(report.failing)
+    return is_failing or awaits_rollback_for_applications(board, report)
+
+
+def awaits_rollback_for_applications(board: Board, report: Entry) -> bool:
+    """Return whether applications have failed a node's soak, and it still runs that update."""
+    is_not_back = isinstance(report, Failed) and report.unwell and bool(report.blamed)
+    return is_not_back and report.node not in board.nodes.gone
 
 
 def list_tested_parts(report: Entry, candidate: BoardUpdate) -> tuple[str, ...]:

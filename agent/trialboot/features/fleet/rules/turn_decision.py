@@ -39,6 +39,7 @@ from trialboot.features.fleet.rules.budget import (
 )
 from trialboot.features.fleet.rules.evidence_on_update import (
     ReportsOnUpdate,
+    awaits_rollback_for_applications,
     count_distinct_nodes,
     count_inconclusive_failures,
     find_next_trial_of_other_node,
@@ -227,9 +228,10 @@ def _describe_failure(entry: Entry, node: str) -> str:
 
 def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
     others = [each for each in asked.evidence.against if each.node != asked.node]
-    stalled = [each for each in others if _is_unwell_in_soak(each)]
-    if any(map(_is_unwell_in_soak, asked.board.reports_by(asked.node))):  # it may need the fix
-        stalled = [each for each in stalled if not isinstance(each, Proven)]
+    stalled = [each for each in others if _is_unwell_in_soak(asked.board, each)]
+    own = asked.board.reports_by(asked.node)
+    if any(_is_unwell_in_soak(asked.board, each) for each in own):  # it may need the fix
+        stalled = [each for each in stalled if not isinstance(each, Proven | Failed)]
     if count_distinct_nodes(stalled) >= asked.failure_limit:
         yield _wait_for_node(asked, stalled[0])
     for each in others:
@@ -240,12 +242,13 @@ def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
         yield BoardWaitReason.REQUESTED.answer(cures[0].node)
 
 
-def _is_unwell_in_soak(report: Entry) -> bool:
+def _is_unwell_in_soak(board: Board, report: Entry) -> bool:
     """Return whether what fails on a node holds its change."""
     if isinstance(report, Proven):
         return report.unwell and bool(report.why)
     is_soaking = isinstance(report, Soaking) and (report.unwell or bool(report.blamed))
-    return is_soaking or isinstance(report, Stalled)
+    is_stalled = isinstance(report, Stalled)
+    return is_soaking or is_stalled or awaits_rollback_for_applications(board, report)
 
 
 def _wait_for_node(asked: _Question, other: Entry) -> Permission:
@@ -263,7 +266,7 @@ def _wait_for_node(asked: _Question, other: Entry) -> Permission:
             wait = BoardWaitReason.SILENT
         case Proven(idle=True, why=""):
             wait = BoardWaitReason.RECHECK
-        case Proven() if other.why:
+        case Proven() | Failed() if other.why:
             wait = BoardWaitReason.UNHEALTHY
         case _:
             wait = BoardWaitReason.STALLED if other.why else BoardWaitReason.SOAK

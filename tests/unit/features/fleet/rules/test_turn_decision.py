@@ -15,8 +15,15 @@ from tests.unit.features.fleet.rules.samples import (
     says,
 )
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.rollout.board import ENOUGH, BoardSettings, BoardUpdate, Gate, Permission
-from trialboot.core.rollout.board_entries import ANY, Entry
+from trialboot.core.rollout.board import (
+    ENOUGH,
+    BoardSettings,
+    BoardUpdate,
+    Gate,
+    NodeObjectFacts,
+    Permission,
+)
+from trialboot.core.rollout.board_entries import ANY, Entry, Failed
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
 from trialboot.features.fleet.rules.turn_decision import (
@@ -150,6 +157,22 @@ def test_failure_in_other_node_group_blocks_until_own_node_group_has_a_success()
     bad = says("a", BoardReportKind.WORSE, like="mlx5")
     assert answer(*proofs(9, like="e1000"), bad) == failed("it failed on a")
     assert answer(*proofs(1), bad).claims
+
+
+@pytest.mark.parametrize("like", ["ice", "mlx5"])
+def test_failed_soak_holds_all_node_groups_until_its_node_is_back_or_deleted(like) -> None:
+    bad = says("a", BoardReportKind.WORSE, like=like).as_kind(
+        Failed, why="db is down", doubts=1, blamed=("db",), unwell=True
+    )
+    assert answer(*proofs(2), bad) == wait("a has got it, and is unhealthy: db is down")
+    assert answer(*proofs(2), replace(bad, unwell=False)).is_granted
+    gone = replace(board(*proofs(2), bad), nodes=NodeObjectFacts(gone=frozenset("a")))
+    assert decide_permission(gone, "me", NEW, now=at(600)).is_granted
+
+
+def test_nodes_that_await_their_rollbacks_do_not_hold_each_other() -> None:
+    bad = says("a", BoardReportKind.WORSE).as_kind(Failed, doubts=1, blamed=("db",), unwell=True)
+    assert answer(*proofs(2), bad, replace(bad, node="me")).is_granted
 
 
 def test_widely_proven_change_is_stopped_only_at_failure_limit() -> None:
