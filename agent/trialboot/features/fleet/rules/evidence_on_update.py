@@ -48,6 +48,8 @@ class ReportsOnUpdate:
     """The successes in its node group that are old enough for this node."""
     against: tuple[Entry, ...]
     """Those whose trouble counts against it, and the node's own inconclusive failure."""
+    not_back: tuple[Entry, ...]
+    """Soaks that applications have failed, in any node group, while the rollback is awaited."""
 
     @property
     def loaded(self) -> int:
@@ -72,25 +74,29 @@ def gather_evidence(
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
     has_worked = any(not each.idle for each in proven)
     split = list_failures_that_firmware_may_explain(reports, node, candidate)
-    against = tuple(
+    applying = [
         each
         for each in reports
         if (each.node != node or count_inconclusive_failures(each))
-        and (
-            not has_worked or is_same_node_group(each, candidate) or _holds_all_groups(board, each)
-        )
         and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
         and each not in split
         and not _is_explained_by_firmware(board, each, candidate)
         and not is_firmware_due_for_own_trial(board, each, candidate)
+    ]
+    against = tuple(
+        each
+        for each in applying
+        if not has_worked or is_same_node_group(each, candidate) or _holds_all_groups(each)
     )
-    return ReportsOnUpdate(others=others, successes=successes, proven=proven, against=against)
+    not_back = tuple(x for x in applying if awaits_rollback_for_applications(board, x))
+    return ReportsOnUpdate(
+        others=others, successes=successes, proven=proven, against=against, not_back=not_back
+    )
 
 
-def _holds_all_groups(board: Board, report: Entry) -> bool:
+def _holds_all_groups(report: Entry) -> bool:
     """Return whether applications fail on a node. A drain can send them to any other."""
-    is_failing = isinstance(report, Passed) and report.unwell and bool(report.failing)
-    return is_failing or awaits_rollback_for_applications(board, report)
+    return isinstance(report, Passed) and report.unwell and bool(report.failing)
 
 
 def awaits_rollback_for_applications(board: Board, report: Entry) -> bool:

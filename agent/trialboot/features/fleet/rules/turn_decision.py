@@ -228,10 +228,12 @@ def _describe_failure(entry: Entry, node: str) -> str:
 
 def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
     others = [each for each in asked.evidence.against if each.node != asked.node]
-    stalled = [each for each in others if _is_unwell_in_soak(asked.board, each)]
+    stalled = [each for each in others if _is_unwell_in_soak(each)]
     own = asked.board.reports_by(asked.node)
-    if any(_is_unwell_in_soak(asked.board, each) for each in own):  # it may need the fix
-        stalled = [each for each in stalled if not isinstance(each, Proven | Failed)]
+    if any(map(_is_unwell_in_soak, own)):  # it may need the fix
+        stalled = [each for each in stalled if not isinstance(each, Proven)]
+    elif not any(awaits_rollback_for_applications(asked.board, each) for each in own):
+        stalled += asked.evidence.not_back
     if count_distinct_nodes(stalled) >= asked.failure_limit:
         yield _wait_for_node(asked, stalled[0])
     for each in others:
@@ -242,13 +244,12 @@ def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
         yield BoardWaitReason.REQUESTED.answer(cures[0].node)
 
 
-def _is_unwell_in_soak(board: Board, report: Entry) -> bool:
+def _is_unwell_in_soak(report: Entry) -> bool:
     """Return whether what fails on a node holds its change."""
     if isinstance(report, Proven):
         return report.unwell and bool(report.why)
     is_soaking = isinstance(report, Soaking) and (report.unwell or bool(report.blamed))
-    is_stalled = isinstance(report, Stalled)
-    return is_soaking or is_stalled or awaits_rollback_for_applications(board, report)
+    return is_soaking or isinstance(report, Stalled)
 
 
 def _wait_for_node(asked: _Question, other: Entry) -> Permission:
