@@ -56,7 +56,7 @@ def prometheus(cluster: Cluster) -> Prometheus:
 
 
 def unwrap(screen: str) -> str:
-    return " ".join(screen.split())
+    return " ".join(screen.replace("\ntrialboot:  ", "").split())
 
 
 def put_setting_back(cluster: Cluster, name: str, why: str) -> None:
