@@ -1,4 +1,4 @@
-"""Drawn worlds keep the laws. Each known exception is listed here, with its cause."""
+"""Drawn worlds keep the laws. Each known exception is listed here."""
 
 import pytest
 
@@ -6,10 +6,21 @@ from tests.fleet.drawing import draw_mixed_layout
 from tests.fleet.figures import LAWS, ROWS, Result, summarize_results
 from tests.fleet.mixed_world import play_world
 
-KNOWN_FAILURES = {
-    2500505: "a server that awaits its weekly reboot holds the other servers' upgrades",
-    2500516: "an application's own faults fail both soaks of a good kernel",
+_SEEDS_BY_FAILURE = {
+    "the second try of a package passes on an empty node, so a third node gets it": [2500158],
+    "a kernel and a package break the same pods, and only the package is blamed": [2500268],
+    "an unrelated fix waits for Longhorn's replica on a broken node, or for another server": [
+        *(2500262, 2500296, 2500379, 2500404, 2500428),
+        *(2500433, 2500465, 2500505, 2500736, 2500784),
+    ],
+    "an application's own faults fail both soaks of a good kernel": [2500516],
+    "the good kernel stops without a report of a failure; the cause is open": [2500590, 2500819],
+    "a harmless change stops a good package; the cause is open": [2500697, 2500899],
+    "a package breaks an application, and no alert fires in time; the cause is open": [
+        *(2500768, 2500832, 2500921),
+    ],
 }
+KNOWN_FAILURES = {seed: why for why, seeds in _SEEDS_BY_FAILURE.items() for seed in seeds}
 
 
 def expect_failure(seed):
@@ -17,7 +28,7 @@ def expect_failure(seed):
     return pytest.param(seed, marks=mark)
 
 
-@pytest.mark.parametrize("seed", [1, 5, 6, *map(expect_failure, KNOWN_FAILURES)])
+@pytest.mark.parametrize("seed", [1, 5, 6, 2500620, 2500621, *map(expect_failure, KNOWN_FAILURES)])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 
