@@ -243,8 +243,7 @@ def _select_suspect_runs(
 ) -> Journal:
     """Return the runs against which new losses count. A mere difference must follow at once."""
     verdict, first = event.verdict, results.first_verdict
-    needed = names_of_broken_items(x for x in verdict.checks if x.name in _NEEDED_BY_PODS)
-    matters = does_work_fail(verdict) or not {NO_VERDICT, *needed}.isdisjoint(new)
+    matters = _is_more_than_difference(verdict, new)
     is_fresh = has_turn or abs(seconds_between(first or results.last_run, event.at)) < AFTERMATH
     since = _find_start_of_last_runs(journal)
     if CONTAINERS_START in new and last_start < results.last_run:
@@ -258,6 +257,12 @@ def _select_suspect_runs(
             else matters and run.time > (results.booted_run or NEVER)
         )
     )
+
+
+def _is_more_than_difference(verdict: Verdict, losses: Collection[str]) -> bool:
+    """Return whether the node's work fails, or pods need one of these losses."""
+    needed = names_of_broken_items(x for x in verdict.checks if x.name in _NEEDED_BY_PODS)
+    return does_work_fail(verdict) or not {NO_VERDICT, *needed}.isdisjoint(losses)
 
 
 def _with_new_losses(
@@ -321,7 +326,10 @@ def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFai
     if failure.is_of_applications or not failure.losses:
         return failure
     is_only_elsewhere = failure.is_certain and not has_own_loss(event.verdict)
-    is_back = is_only_elsewhere or list_losses(event.verdict).isdisjoint(failure.losses)
+    left = list_losses(event.verdict).intersection(failure.losses)
+    # A node without its uplink has lost each route, also one that somebody removes meanwhile.
+    works_again = failure.stops_work and not _is_more_than_difference(event.verdict, left)
+    is_back = is_only_elsewhere or works_again or not left
     return _end_failure(failure, event.at) if is_back else failure
 
 

@@ -206,6 +206,14 @@ def test_recovery_with_the_same_versions_is_inconclusive(verdict):
     assert node.failures == [(BOTH, "doubt")]
 
 
+@pytest.mark.parametrize(("left", "state"), [("routes", "doubt"), ("mounts", "open")])
+def test_node_that_works_again_has_recovered_unless_pods_need_what_it_lacks(left, state):
+    node = upgraded()
+    node.judge(lost("links", left))
+    node.judge(lost(left, is_bearable=True))
+    assert node.failures == [(BOTH, state)]
+
+
 def test_verdict_without_the_api_server_is_no_recovery():
     node = upgraded()
     node.judge(NO_ROUTES)
