@@ -65,11 +65,14 @@ def render_package_failures(
         chosen = (choose_step(x, wanted, newer, is_gone=x.node in board.nodes.gone) for x in same)
         steps = dict.fromkeys(filter(None, chosen if stopped else ()))
         them = "some" if each.suspects[1:] else "them"
+        held = _find_waits_of_other_updates(found, lacking)
+        free = [name for name in lacking if name not in held]
         rows = (
             ("suspects", join_names(each.suspects, 16)),
             *(("inconclusive" if x.doubts else "failed", f"on {x.node}: {x.why}") for x in same),
             (f"have {them}", having and f"{join_names(having)}: not rebooted since"),
-            (f"lack {them}", lacking and f"{join_names(lacking)}: other updates go on"),
+            (f"lack {them}", free and f"{join_names(free)}: other updates go on"),
+            *((f"lack {them}", f"{x}: other updates wait too: {why}") for x, why in held.items()),
             ("waiting", skipping and f"{join_names(skipping)}: the whole upgrade waits"),
             ("to do", "" if steps else _WAIT if stopped else _GOES_ON),
         )
@@ -85,6 +88,14 @@ def render_package_failures(
 def _list_stopped(board: Board, failure: PackagesFailed) -> list[str]:
     found = find_failures_by_version(board, failure.suspects)
     return [version for version, failures in found.items() if is_version_stopped(failures)]
+
+
+def _find_waits_of_other_updates(
+    found: Sequence[NodeRolloutStatus], names: Sequence[str]
+) -> dict[str, str]:
+    """Return those of the nodes that do not install the rest of an upgrade yet, and why."""
+    waits = {x.node.name: x.node.summary.rest_waits for x in found if x.node.summary}
+    return {name: waits[name] for name in names if waits[name]}
 
 
 def _find_nodes(

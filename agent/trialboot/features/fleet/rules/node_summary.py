@@ -96,6 +96,8 @@ class NodeSummary:
     waiting: tuple[WaitingPackage, ...] = ()
     newer: str = ""
     """`waiting` and `newer` are the first of those in `WaitingPackages`."""
+    rest_waits: str = ""
+    """Why an upgrade that leaves stopped versions out does not install the rest yet."""
     blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
 
@@ -123,7 +125,9 @@ def build_node_summary(
     packages = packages or PackageFacts()
     times = [x.at for x in trial.condemned] + [x.at for x in packages.results.failures]
     history = (trial.forgiven_at, crashes, *times)
-    plan = packages.request.plan if packages.request and asked and asked.upgrade_wait else ()
+    wait = asked.upgrade_wait if asked else None
+    plan = packages.request.plan if packages.request and wait else ()
+    rest_waits = wait.why if wait and waiting.packages and not wait.is_stopped else ""
     summary = NodeSummary(
         phase=trial.phase,
         known_good=good.release if good else "",
@@ -139,6 +143,7 @@ def build_node_summary(
         else " ".join(map(digest_version, plan[:MAX_VERSIONS])),
         waiting=waiting.packages[:MAX_WAITING],
         newer=" ".join(waiting.newer[:MAX_WAITING]),
+        rest_waits=shorten_text(rest_waits, _LONGEST_REASON),
     )
     change = _find_pending_or_failed_boot_set(trial, next_boot)
     if change is None:

@@ -281,6 +281,14 @@ SAMPLES = {
         ],
         data(PACKAGE_FAILURE, **SHIPPED),
     ),
+    "package_stopped_beside_storage": Sample(
+        [
+            node("w1", STEADY),
+            node("w2", replace(LEAVES_OUT, rest_waits="volume pvc-1 needs this node's replica")),
+            node("w3", LEAVES_OUT),
+        ],
+        data(PACKAGE_FAILURE, **SHIPPED),
+    ),
     "package_among_several": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, planned=digest_version(SYSTEMD)))],
         data(replace(TWO_SUSPECTS, unwell=True), **SHIPPED),

@@ -12,6 +12,7 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from tests.unit.features.fleet.rules.answers import GO
+from tests.unit.features.fleet.rules.clusters import LEAVES_OUT
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, RECALLED, RECOVERED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.basic_host_facts import Unknown
@@ -19,6 +20,7 @@ from trialboot.core.rollout.board import PackageWait
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
+from trialboot.core.waiting_packages import WaitingPackages
 from trialboot.features.fleet.rules.node_summary import (
     NodeSummary,
     build_node_labels,
@@ -131,3 +133,13 @@ def test_invalid_summary_text_is_parsed_as_none(text: str) -> None:
 def test_unknown_keys_and_wrong_types_are_ignored() -> None:
     found = {"phase": "armed", "new": 1, "late": "x", "parts": [1], "since": "now", "waits": True}
     assert parse_summary(json.dumps(found)) == NodeSummary(phase=Phase.ARMED, waits=True)
+
+
+@pytest.mark.parametrize(
+    ("left_out", "is_stopped", "shown"), [(1, False, "a replica"), (1, True, ""), (0, False, "")]
+)
+def test_summary_says_why_the_rest_of_an_upgrade_waits(left_out, is_stopped, shown):
+    asked = replace(GO, upgrade_wait=PackageWait("a replica", "curl", is_stopped))
+    waiting = WaitingPackages(packages=LEAVES_OUT.waiting[:left_out])
+    summary = build_node_summary(trials.STEADY, None, asked=asked, waiting=waiting)
+    assert summary.rest_waits == shown
