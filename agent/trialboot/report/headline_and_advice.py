@@ -225,8 +225,11 @@ def _look_elsewhere_advice(state: StateJson) -> str:
 
 def _probation_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
     back = boot_set_display_name(state, state["known_good"])
-    if state["wants_reboot"] and state["phase"] != Phase.ARMED:
+    if state["wants_reboot"]:
         todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
+        if state["phase"] == Phase.ARMED:
+            new = boot_set_display_name(state, state["candidate"])
+            todo += f"; if it is this node's turn, that reboot tries {new} first"
         yield StatusWithAdvice(ATTENTION, state["wants_reboot"], todo, REBOOT_IN_TURN)
     if (fleet := state["fleet"]) and (why := fleet["soak_trouble"]):
         todo = "look at this node's pods, and at what «kubectl trialboot status» advises"

@@ -271,6 +271,6 @@ def on_recall(trial: Trial, event: Recalled, policy: TrialSettings) -> Decision:
     trial = with_timeline_entry(
         replace(trial, condemned=(*trial.condemned, failed)), event.at, why
     )
-    words = f"{why}; the next reboot starts {earlier.release}"
+    words = f"{why}; {earlier.release} is the known-good again"
     update = make_node_update_action(trial, event.at, "Recalled", words, cordon=trial.cordon)
     return Decision(trial=trial, todo=(update,))
