@@ -86,7 +86,9 @@ class HarmWatch:
             site.note("cluster", f"{alert} fires while {name} is broken")
         elif hosts and now - since >= TOLD_WITHIN:
             site.note(hosts[0].name, f"leaves {name} broken")
-            self.untold.setdefault(kind, f"{name} stays broken on {hosts[0].name}, unreported")
+            others = ", ".join(sorted({alert for alert, _ in firing})) or "none"
+            how = f"{name} stays broken on {hosts[0].name}; other alerts: {others}"
+            self.untold.setdefault(kind, how)
         elif now - self._watched[key] < _GAP:
             return False
         del self._watched[key]

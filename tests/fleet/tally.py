@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 from tests.fleet import figures
 from tests.fleet.agenda import DAY, HOUR
 from tests.fleet.apt import APT_TIMER, KERNEL, LIBC, NEW, OLD, WAITS, Versions
+from tests.fleet.bad_packages import Repair
 from tests.fleet.drawing import SWITCH
 from tests.fleet.faults import OF_APPLICATIONS, OF_NEW_PODS, Fault, Scene
 from tests.fleet.figures import Result, Row
@@ -294,7 +295,9 @@ class Tally:
             return
         is_large = layout.nodes > layout.budget
         if bad.fault is Fault.APPS_CRASH and not bad.spares and is_large:
-            self._answer(figures.NODES_WITH_CRASHES, len(self._had_culprit))
+            keeps = bad.repair in {Repair.RESTART, Repair.SETTING}  # then one more node tries it
+            repair = "a repair that keeps it" if keeps else "another repair, or none"
+            self._answer(figures.NODES_WITH_CRASHES, len(self._had_culprit), repair)
         if is_large:
             self._answer(figures.OVER_BUDGET, broken > layout.budget, bad.fault.value)
         if bad.fault in OF_NEW_PODS or bad.fault is Fault.ONE_APP:

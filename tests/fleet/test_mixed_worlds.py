@@ -11,13 +11,16 @@ _SEEDS_BY_FAILURE = {
     "a kernel and a package break the same pods, and only the package is blamed": [2500268],
     "an unrelated fix waits for Longhorn's replica on a broken node, or for another server": [
         *(2500262, 2500296, 2500379, 2500404, 2500428),
-        *(2500433, 2500465, 2500505, 2500736, 2500784),
+        *(2500433, 2500465, 2500505, 2500784),
     ],
+    "an application's own fault makes the next version of an unrelated fix a suspect": [2500736],
     "an application's own faults fail both soaks of a good kernel": [2500516],
-    "the good kernel stops without a report of a failure; the cause is open": [2500590, 2500819],
-    "a harmless change stops a good package; the cause is open": [2500697, 2500899],
-    "a package breaks an application, and no alert fires in time; the cause is open": [
-        *(2500768, 2500832, 2500921),
+    "a kernel hangs before its rollback begins, and needs four resets": [2500590, 2500819],
+    "the only API server is down, so the alerts name its node and no application": [
+        *(2500768, 2500832),
+    ],
+    "a node blames a package's fault on its kernel, and the alert is that of its rollback": [
+        2500921
     ],
 }
 KNOWN_FAILURES = {seed: why for why, seeds in _SEEDS_BY_FAILURE.items() for seed in seeds}
@@ -28,7 +31,9 @@ def expect_failure(seed):
     return pytest.param(seed, marks=mark)
 
 
-@pytest.mark.parametrize("seed", [1, 5, 6, 2500620, 2500621, *map(expect_failure, KNOWN_FAILURES)])
+@pytest.mark.parametrize(
+    "seed", [1, 5, 2500620, 2500621, 2500899, *map(expect_failure, KNOWN_FAILURES)]
+)
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 

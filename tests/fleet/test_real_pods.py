@@ -100,7 +100,7 @@ def test_law_of_repair_finds_an_application_that_stays_broken():
     world = make_world(2, Fault.ONE_APP, App("db", is_sensitive=True), 1)
     world.ignored = ("application: *",)
     roll_out(world, DAY)
-    assert world.left_broken == "db stays broken on worker-1, unreported"
+    assert world.left_broken == "db stays broken on worker-1; other alerts: none"
 
 
 @pytest.mark.parametrize("has_budget", [True, False])
