@@ -187,7 +187,7 @@ def folders(tmp_path: Path) -> Folders:
         (BAD, "after its reboot: it is recovered"),
         (BAD_TWICE, "after its reboot: it is stranded"),
         (NOT_TRIED, "after its reboot: it is armed"),
-        (BAD_WITHOUT_TRIAL, "has the verdict worse: it is steady"),
+        (BAD_WITHOUT_TRIAL, "has the verdict worse, in the phase steady"),
     ],
 )
 def test_upgrade_playbook_stops_after_failed_canary(folders, trial, why):

@@ -9,6 +9,7 @@ from trialboot.report.common_screen_rows import text_if_in_cluster
 from trialboot.report.state_json_types import StateJson
 
 _SYSCTL_FILE: Final = "/etc/sysctl.d/99-node.conf"
+_CHECKED_AGAIN: Final = "This node is checked again within ten minutes"
 
 
 def advise_on_broken_node(state: StateJson) -> StatusWithAdvice:
@@ -28,11 +29,12 @@ def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWi
     peers = text_if_in_cluster(state, ", also on the other nodes that have this update")
     for lost in others["settings"][:1] if others else ():
         kind, _, name = lost["subject"].partition(" ")
-        todo = f"put the setting back{peers}"
+        others_too = text_if_in_cluster(state, " on all nodes that have or will get this update")
+        todo = f"put the setting back{others_too}"
         if kind == "sysctl":
             line, load = f"{name} = {lost['before']}", f"sysctl -p {_SYSCTL_FILE}"
             todo += f": add «{line}» to {_SYSCTL_FILE}, and run «{load}»"
-        return situation._replace(todo=todo, command=WHY)
+        return situation._replace(todo=f"{todo}. {_CHECKED_AGAIN}", command=WHY)
     is_by_networkd = others and NETWORKD in others["restarted"]
     if is_by_networkd or (state["verdict"] and state["verdict"]["only_cni"]):
         steps.append("restart the CNI's agent on this node")
@@ -48,7 +50,7 @@ def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWi
 
 def _advise_reboot(state: StateJson) -> str:
     drain = "drain this node, and " if state["cluster"]["cordoned"] is False else ""
-    return f"If the checks do not pass then, {drain}reboot when «trialboot may-reboot» agrees"
+    return f"If the next checks do not pass, {drain}reboot when «trialboot may-reboot» agrees"
 
 
 def describe_whether_cordoned(state: StateJson, node: str = "the node") -> str:

@@ -311,7 +311,7 @@
           block:
             - name: Say what the reboot waits for
               ansible.builtin.debug:
-                msg: "{{ inventory_hostname }} waits with its reboot: {{ may_reboot.stdout }}"
+                msg: "{{ inventory_hostname }} waits with its reboot: {{ may_reboot.stdout.split()[1:] | join(' ') }}"
 
             - name: Wait a little, before a drained node takes pods again
               ansible.builtin.command: trialboot may-reboot --no-reserve --wait {{ tries | int * short_pause }}s
@@ -365,12 +365,12 @@
             - name: Stop if the update has failed on another node
               ansible.builtin.assert:
                 that: answer.rc != reboot_is.stopped
-                fail_msg: "{{ inventory_hostname }} must not reboot: {{ answer.stdout }}"
+                fail_msg: "{{ inventory_hostname }} must not reboot: {{ answer.stdout.split()[1:] | join(' ') }}"
                 quiet: true
 
             - name: Say why the node is not rebooted now
               ansible.builtin.debug:
-                msg: "{{ inventory_hostname }} is not rebooted now: {{ answer.stdout }}"
+                msg: "{{ inventory_hostname }} is not rebooted now: {{ answer.stdout.split()[1:] | join(' ') }}"
               when: answer.rc != reboot_is.safe
 
             - name: Reboot the node
@@ -414,8 +414,8 @@
           ansible.builtin.assert:
             that: is_sound | bool and state.phase in ['steady', 'armed']
             fail_msg: >-
-              {{ inventory_hostname }} has the verdict {{ (state.verdict or {}).get('outcome') }}:
-              {{ state.meaning }}
+              {{ inventory_hostname }} has the verdict {{ (state.verdict or {}).get('outcome') }},
+              in the phase {{ state.phase }}. The cause follows.
             quiet: true
           tags: always
 

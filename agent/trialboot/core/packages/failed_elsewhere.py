@@ -52,7 +52,8 @@ def find_exposures(
 ) -> tuple[tuple[Exposure, FailedVersions], ...]:
     """Return the failures that concern this node, with only their most urgent versions.
 
-    A version is named once, with its first conclusive failure if it has one.
+    A version is named once, with its first conclusive failure if it has one. An inconclusive one
+    no longer concerns a node that has booted with the version.
     """
     sources = {x.name: x.source or x.name for x in own.installed}
     has = _group((sources[x.name], x.source_version or x.version) for x in own.installed)
@@ -61,7 +62,8 @@ def find_exposures(
     for failure in sorted(failures, key=lambda x: (x.in_doubt, x.at)):
         is_open = own.lists_at < failure.at and seconds_between(failure.at, now) < GUESS_LASTS
         kinds = {x: _classify(x, own, has, gets, is_open=is_open) for x in failure.versions}
-        for exposure in [each for each in Exposure if each in kinds.values()][:1]:
+        concerns = (x for x in Exposure if not (failure.in_doubt and x is Exposure.BOOTED))
+        for exposure in [each for each in concerns if each in kinds.values()][:1]:
             if versions := tuple(x for x in kinds if kinds[x] is exposure and x not in named):
                 named.update(versions)
                 found.append((exposure, replace(failure, versions=versions)))

@@ -47,6 +47,12 @@ def test_version_concerns_a_node_that_has_it_or_may_get_it(own, exposure) -> Non
     assert find_exposures([FAILURE], own, AT) == expected
 
 
+def test_inconclusive_failure_concerns_a_node_only_until_it_has_booted_the_version() -> None:
+    doubt = replace(FAILURE, in_doubt=True)
+    assert find_exposures([doubt], having("1:2.36-10", unbooted=(FAILED,)), AT)
+    assert find_exposures([doubt], having("1:2.36-10"), AT) == ()
+
+
 def test_guess_ends_after_a_week() -> None:
     assert find_exposures([FAILURE], having("1"), add_seconds(AT, GUESS_LASTS)) == ()
 

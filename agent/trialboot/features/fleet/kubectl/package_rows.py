@@ -23,7 +23,10 @@ from trialboot.report.waiting_package_rows import describe_waiting_packages, joi
 
 _SHOWN_FOR: Final = 7 * DAY
 """Seconds for which a failure is shown although no node is known to wait because of it."""
-_GOES_ON: Final = "nothing: other nodes try them, and a second failure stops them"
+_GOES_ON: Final = (
+    "if a setting was the repair, give it to the other nodes first. "
+    "Those that lack the suspects may try them, and a second failure stops them"
+)
 _WAIT: Final = "wait for a newer version; packages.md has the other ways out"
 _SOURCE: Final = re.compile(r"[a-z0-9][-a-z0-9+.]+")
 
