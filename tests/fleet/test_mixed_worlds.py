@@ -1,4 +1,4 @@
-"""Drawn worlds keep the laws. Each known exception is listed here."""
+"""Drawn worlds keep the laws. Each known exception is listed here, and the release plays it."""
 
 import pytest
 
@@ -7,28 +7,44 @@ from tests.fleet.figures import LAWS, ROWS, Result, summarize_results
 from tests.fleet.mixed_world import play_world
 
 _SEEDS_BY_FAILURE = {
-    "the second try of a package passes on an empty node, so a third node gets it": [2500158],
-    "a kernel and a package break the same pods, and only the package is blamed": [2500268],
-    "an unrelated fix waits for Longhorn's replica on a broken node, or for another server": [
-        *(2500262, 2500296, 2500379, 2500404, 2500428),
-        *(2500433, 2500465, 2500505, 2500784),
+    # An update spreads.
+    "a try of a package passes on an empty node, so a third node gets it": [
+        *(2500158, 2600227, 2600355),
     ],
-    "an application's own fault makes the next version of an unrelated fix a suspect": [2500736],
+    "a node that waits for its rollback needs no place, and is the third with a package": [
+        2600104
+    ],
+    "a kernel and a package break the same pods, and only the package is blamed": [2500268],
+    "a pool's only application fails by itself, so its nodes soak without load": [2600019],
+    "a kernel hangs after its soak, and the nodes that replace the lost ones try it": [2600115],
+    "a storage agent fails in another node group, which holds no other group": [2600020, 2600453],
+    "a package or a change has made a node worse, which does not hold its kernel": [
+        *(2600638, 2600743, 2600926),
+    ],
+    # No alert names the application on its node.
+    "one new replica does not start, beside one that works": [2600514, 2600768, 2600781],
+    "the API server is down, so no node can read its pods": [2500768, 2500832, 2600304, 2600824],
+    "a node blames a package's fault on its kernel, and the alert is that of its rollback": [
+        *(2500921, 2600226, 2600421),
+    ],
+    # A good update waits.
+    "an unrelated fix waits for a broken node's replica or place, or for another server": [
+        *(2500262, 2500296, 2500379, 2500404, 2500428, 2500433, 2500465, 2500505, 2500784),
+        *(2600236, 2600669, 2600755, 2600772),
+    ],
+    "an application's own fault makes an unrelated fix a suspect for one night": [
+        *(2500736, 2600216),
+    ],
+    "a bad package's failure is reported so late that the world blames a change": [2600591],
     "an application's own faults fail both soaks of a good kernel": [2500516],
     "a kernel hangs before its rollback begins, and needs four resets": [2500590, 2500819],
-    "the only API server is down, so the alerts name its node and no application": [
-        *(2500768, 2500832),
-    ],
-    "a node blames a package's fault on its kernel, and the alert is that of its rollback": [
-        2500921
-    ],
 }
 KNOWN_FAILURES = {seed: why for why, seeds in _SEEDS_BY_FAILURE.items() for seed in seeds}
 
 
 def expect_failure(seed):
     mark = pytest.mark.xfail(reason=KNOWN_FAILURES[seed], raises=AssertionError, strict=True)
-    return pytest.param(seed, marks=mark)
+    return pytest.param(seed, marks=(mark, pytest.mark.deep, pytest.mark.long))
 
 
 @pytest.mark.parametrize(

@@ -69,7 +69,7 @@ SUBJECTS: Final = (
         "rules cluster cluster-plain-boots churn silent-network lost-disks",
     ),
     _subject("features/load_test host/bpf.py", "", "ebpf"),
-    _subject("features/fleet core/rollout cluster", "", "cluster-rollouts volume"),
+    _subject("features/fleet core/rollout cluster", "", "cluster-rollouts volume rules"),
     _subject("host", "packaging/test-oldest", "oldest-python"),
     _subject(
         "",
