@@ -9,7 +9,7 @@ import pytest
 
 from tests.bus.cluster_member import Member, member
 from tests.bus.states_before_upgrade import DAY
-from trialboot.records.package_records import SPOOL
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.workers import plan
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]

@@ -16,7 +16,7 @@ from tests.bus.states_before_upgrade import (
     verify,
 )
 from tests.fakes.pod_states import add_working_pod, report_crash_loop, report_running
-from trialboot.records.package_records import SPOOL
+from trialboot.core.daemon_paths import SPOOL
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 

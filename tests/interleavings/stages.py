@@ -11,7 +11,7 @@ from typing import Final
 from tests.interleavings.node import ExploredNode, Story
 from tests.tour.node import BAD_FIRMWARE
 from tests.unit.scenarios.node import ICE, NEW, OLD, furnish
-from trialboot.records import package_records
+from trialboot.core.daemon_paths import SPOOL
 
 SETTINGS: Final = 'mode = "armed"\nprove.pings = false\nrehearsal.enabled = false\n'
 SECONDS: Final = 150
@@ -28,7 +28,7 @@ def run_apt(node: ExploredNode, package: str) -> None:
         head = f"event={event}\nboot={node.boot}\nup={up:.2f}\npid=9\nchain={pid}:apt-get\n"
         note = node.write("/note", f"{head}{'' if number else plan}end\n")
         node.date("/note", int(node.host.now().timestamp()))
-        note.rename(node.host.path(f"{package_records.SPOOL}/{pid:09}-{number}.ev"))
+        note.rename(node.host.path(f"{SPOOL}/{pid:09}-{number}.ev"))
 
 
 def _upgrade_kernel(node: ExploredNode) -> None:
@@ -126,7 +126,7 @@ def _install(root: Path) -> ExploredNode:
     node.write("/sys/devices/sda/sda2/partition", "2\n")
     node.write("/etc/machine-id", "5" * 32)
     node.write("/etc/trialboot/notify.d/10-mail", "#!/bin/sh\n").chmod(0o755)
-    node.host.path(package_records.SPOOL).mkdir(parents=True)
+    node.host.path(SPOOL).mkdir(parents=True)
     node.write_packages()
     node.menu(OLD)
     node.configure(SETTINGS)

@@ -25,10 +25,10 @@ from tests.unit.core.checks.samples import ETH0
 from tests.unit.scenarios.node import ICE, OLD, furnish
 from tests.unit.screens.life import Life
 from tests.unit.screens.verdicts import CILIUM, HEALTHY
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.menus.menu import BOOT_WORD
 from trialboot.core.sample.network_facts import Cni, NodeSample
 from trialboot.host.host import Host, utc_now
-from trialboot.records import package_records
 from trialboot.snapshot.how_boots_ended import UPTIMES
 from trialboot.workers import pin, snapshot, take_turn, verify
 
@@ -133,7 +133,7 @@ class SimulatedNode(Life):
             note = f"event={event}\nboot={self.boot}\nup={up}\npid=9\nchain=8:apt-get\nend\n"
             draft = self.write("/note", note)
             self.date("/note", int(now.timestamp()))
-            draft.rename(self.host.path(f"{package_records.SPOOL}/{number}.ev"))
+            draft.rename(self.host.path(f"{SPOOL}/{number}.ev"))
 
     # --- the two ends of `restart`
 
@@ -191,7 +191,7 @@ def simulated_node() -> Iterator[SimulatedNode]:
         node.write("/sys/devices/sda/sda2/partition", "2\n")
         node.write("/units.json", "{}")
         node.host.path("/sys/fs/cgroup/system.slice/trialbootd.service").mkdir(parents=True)
-        node.host.path(package_records.SPOOL).mkdir(parents=True)
+        node.host.path(SPOOL).mkdir(parents=True)
         node.packages["linux-firmware"] = "20260901"
         node.write_packages()
         node.menu(OLD)

@@ -19,6 +19,7 @@ from trialboot.core.trial.state_machine.transitions import LEGAL
 
 ROOT = Path(__file__).parents[2]
 AGENT = ROOT / "agent"
+DAEMON = "trialboot.daemon.process"
 MODULES = sorted((AGENT / "trialboot").rglob("*.py"))
 # Third-party libraries: pyproject.toml says in which one module each of them is at home.
 LIBRARIES = {"dbus", "systemd", "psutil", "pyroute2", "prometheus_client", "yaml", "tomli"}
@@ -166,8 +167,8 @@ def test_imports_from_trialboot_are_found_in_embedded_scripts(
 
 
 @cache
-def modules_of_daemon() -> str:
-    program = "import sys, trialboot.daemon.process; print(*sys.modules)"
+def modules_of(entry: str) -> str:
+    program = f"import sys, {entry}; print(*sys.modules)"
     environment = {**os.environ, "PYTHONPATH": str(AGENT)}
     done = subprocess.run(
         [sys.executable, "-c", program], env=environment, capture_output=True, check=True
@@ -179,12 +180,12 @@ def modules_of_daemon() -> str:
 def test_daemon_does_not_load_what_only_workers_read(module: str) -> None:
     """Their classes would take the daemon over its limit of memory."""
     assert find_spec(f"trialboot.{module}")
-    assert f"trialboot.{module}" not in modules_of_daemon().split()
+    assert f"trialboot.{module}" not in modules_of(DAEMON).split()
 
 
 def test_daemon_imports_nothing_after_its_start() -> None:
     """Its package may have been upgraded by then."""
-    loaded = modules_of_daemon().split()
+    loaded = modules_of(DAEMON).split()
     files = (Path(find_spec(name).origin) for name in loaded if name.startswith("trialboot"))
     alternatives = {"tomli", "tomllib", "_sha2", "_sha256", "hashlib"}
     assert {name for file in files for name in imported(file)} <= {*loaded, *alternatives}
@@ -203,10 +204,19 @@ def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
         "psutil",
     )
     unused = ("asyncio", "pyroute2", " http ", " gi ")
-    assert [name for name in (*for_workers, *unused) if name in modules_of_daemon()] == []
+    assert [name for name in (*for_workers, *unused) if name in modules_of(DAEMON)] == []
 
 
 def test_documented_phase_diagram_matches_transition_table() -> None:
     moves = "".join(f"    {one} --> {other}: {word}\n" for (one, other), word in LEGAL.items())
     drawn = f"```mermaid\nstateDiagram-v2\n    [*] --> steady\n{moves}```\n"
     compare_block(ROOT / "docs/architecture.md", "phases", drawn)
+
+
+@pytest.mark.parametrize(
+    "module", ["core.rollout.board", "core.verdict", "core.packages.transaction"]
+)
+def test_status_does_not_load_the_rules(module: str) -> None:
+    """Their classes would double its time."""
+    assert find_spec(f"trialboot.{module}")
+    assert f"trialboot.{module}" not in modules_of("trialboot.cli.status").split()

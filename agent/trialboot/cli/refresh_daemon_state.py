@@ -46,10 +46,11 @@ def read_latest_state(host: Host) -> StateJson:
 
 def with_fresh_board_news(host: Host, state: StateJson) -> StateJson:
     """Return the state for a screen: after a poll if the shared rate allows one, and as of now."""
-    fleet, until = state["fleet"], host.monotonic() + NEWS_PATIENCE
+    fleet = state["fleet"]
     age = seconds_between(fleet["at"], host.timestamp()) if fleet and fleet["at"] else inf
     is_polled = _last_board_poll_time_if_waiting(state)  # the caller has waited for that
     if fleet and not is_polled and age >= max(FRESH, fleet["spacing"]):
+        until = host.monotonic() + NEWS_PATIENCE
         with suppress(TrialbootError):  # only root may call it, and the daemon may be down
             call_daemon(host, "LookAtBoard")
             while state["fleet"] == fleet and host.monotonic() < until:

@@ -11,10 +11,9 @@ from trialboot.cli.terminal import (
     print_message_to_stderr,
     print_screen,
 )
-from trialboot.core.daemon_paths import STATE_FILE
+from trialboot.core.daemon_paths import SPOOL, STATE_FILE
 from trialboot.core.errors import HostError
 from trialboot.host.host import Host
-from trialboot.records.package_records import SPOOL
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.report import daemon_down, state_file
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, StatusWithAdvice

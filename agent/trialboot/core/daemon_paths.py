@@ -12,5 +12,7 @@ MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 """The daemon's name, object and interface on the bus."""
 APT_CONFIG: Final = "/run/trialboot-upgrade/apt.conf"
 """Settings that only one run of apt's automatic upgrade sees. systemd deletes them after it."""
+SPOOL: Final = f"{STATE}/spool"
+"""The package hooks leave their notes here."""
 UPGRADE_STOPS: Final = f"{STATE}/upgrade-stops.json"
 """It exists only while the board stops upgrades. The drop-in of apt or dnf looks for it."""

@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
+NETWORKD: Final = "systemd-networkd"
+"""Its name in `Verdict.restarted`."""
 KERNEL_REPORTS: Final = "the kernel reports: "
 """Introduces a new error that names a lost device, a changed file or a module."""
 KERNEL_WROTE: Final = "the kernel wrote: "

@@ -153,3 +153,13 @@ def phase_display_name(name: str) -> str:
 def short_fingerprint(fingerprint: str) -> str:
     """Return the first digits of a fingerprint, as screens show it."""
     return fingerprint[:SHOWN_DIGITS]
+
+
+class Exposure(TextEnum):
+    """How a version that has failed elsewhere concerns this node, the most urgent first."""
+
+    UNBOOTED = "unbooted"
+    PLANNED = "planned"
+    POSSIBLE = "possible"
+    """An older version is installed, and what an upgrade would install is not known."""
+    BOOTED = "booted"

@@ -5,7 +5,6 @@ from typing import Final
 
 from trialboot.core.board_news import BoardNews, FailedVersions
 from trialboot.core.packages.failed_elsewhere import (
-    Exposure,
     OwnVersions,
     find_exposures,
     parse_arriving_packages,
@@ -14,6 +13,7 @@ from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.board_answer_age import FRESH
 from trialboot.core.rollout.package_results import PackageResults
+from trialboot.core.status_enums import Exposure
 from trialboot.core.timestamp import NEVER, seconds_between
 from trialboot.daemon.board_polling import FleetPollScheduler
 from trialboot.daemon.event_loop import DueTime
@@ -23,7 +23,7 @@ from trialboot.readers.package_hook_notes import read_time_of_lists
 from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
 from trialboot.records.package_records import PACKAGES, PLAN
 from trialboot.records.package_result_records import RESULTS
-from trialboot.report.board_news import board_news_to_json
+from trialboot.report.board_news_json import board_news_to_json
 from trialboot.report.state_json_types import BoardNewsJson
 
 PLANNER: Final = "trialboot-plan.service"

@@ -8,6 +8,7 @@ would take a known-good that is still being stored for a damaged one.
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.transaction import Transaction
@@ -24,7 +25,6 @@ from trialboot.host.inotify import (
     IN_MOVED_TO,
     FolderWatch,
 )
-from trialboot.records import package_records
 
 SNAPSHOT: Final = "trialboot-snapshot.service"
 QUIET_AFTER_PACKAGES: Final = 5.0
@@ -130,7 +130,7 @@ class SnapshotScheduler:
         """Watch the notes of package hooks, and the files of packages and boot loaders."""
         self._notes.mark()
         try:
-            spool = FolderWatch(self._host, {package_records.SPOOL: IN_MOVED_TO})
+            spool = FolderWatch(self._host, {SPOOL: IN_MOVED_TO})
             files = FolderWatch(self._host, WATCHED)
         except HostError as error:
             self._publisher.set_trouble("files", f"{error}; changes are seen later")

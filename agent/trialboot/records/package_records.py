@@ -11,7 +11,6 @@ from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
-SPOOL: Final = f"{STATE}/spool"
 JOURNAL: Final = Record(f"{STATE}/transactions.json", tuple[Transaction, ...])
 PACKAGES: Final = Record(f"{STATE}/packages.json", tuple[Package, ...])
 """The package list whose changes are all in the journal of transactions."""

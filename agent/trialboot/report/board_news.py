@@ -1,53 +1,26 @@
 """Words the warnings about other nodes, which all screens and the package notice share."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from trialboot.core.board_news import FailedVersions
-from trialboot.core.packages.failed_elsewhere import Exposure
-from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.status_enums import Exposure
 from trialboot.core.timestamp import seconds_between
 from trialboot.report.common_screen_rows import Row, labeled_rows
 from trialboot.report.monitoring_summary import format_duration
 from trialboot.report.screen_layout import cell_with_max_lines, warning_text
-from trialboot.report.state_json_types import BoardNewsJson, FailedVersionsJson, StateJson
+from trialboot.report.state_json_types import FailedVersionsJson, StateJson
 
 _OLD: Final = 600.0
 """Seconds from which news are shown with their age."""
 _CHECKS_LAST: Final = 3600.0
 """Seconds after which a node that was being checked has long had its verdict."""
 _MAX_NAMES: Final = 2
-_MAX_STORED: Final = 20
 _HERE: Final[Mapping[str, str]] = {
     Exposure.UNBOOTED: "this node has {}, which",
     Exposure.PLANNED: "an upgrade would install {}, which",
     Exposure.POSSIBLE: "an upgrade may install {}, which",
     Exposure.BOOTED: "this node has booted with {}, which",
 }
-
-
-def board_news_to_json(
-    asked: LastBoardAnswer | None, exposures: Iterable[tuple[Exposure, FailedVersions]]
-) -> BoardNewsJson | None:
-    """Return the news of a poll, with those of its failures that concern this node."""
-    if asked is None or asked.news is None:
-        return None
-    failures: list[FailedVersionsJson] = [
-        {
-            "node": x.node,
-            "why": x.why,
-            "versions": list(x.versions),
-            "in_doubt": x.in_doubt,
-            "here": str(exposure),
-        }
-        for exposure, x in exposures
-    ]
-    return {
-        "at": asked.at,
-        "failures": failures[:_MAX_STORED],
-        "broken": list(asked.news.broken),
-        "checking": list(asked.news.checking),
-    }
 
 
 def find_failed_versions(state: StateJson, *exposures: Exposure) -> list[FailedVersionsJson]:

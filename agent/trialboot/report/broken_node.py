@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from trialboot.core.packages.run_times_and_restarts import NETWORKD
+from trialboot.core.failure_cause import NETWORKD
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, WHY, StatusWithAdvice
 from trialboot.report.changed_package_rows import may_undo_help
 from trialboot.report.common_screen_rows import text_if_in_cluster

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from typing import Final
 
+from trialboot.core.failure_cause import NETWORKD
 from trialboot.core.packages.package_changes import describe_versions
-from trialboot.core.packages.run_times_and_restarts import NETWORKD
 from trialboot.report.common_screen_rows import Row, labeled_rows, text_if_in_cluster
 from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.state_json_types import OtherPackagesJson, StateJson

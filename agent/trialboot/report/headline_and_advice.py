@@ -6,11 +6,11 @@ Both come from one `StatusWithAdvice`, so that the state word and the advice can
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
-from trialboot.core.packages.failed_elsewhere import Exposure
 from trialboot.core.protection_level import FIRST_REBOOT
 from trialboot.core.status_enums import (
     BoardAnswer,
     BoardReportKind,
+    Exposure,
     KnownGoodComparison,
     Outcome,
     Phase,

@@ -4,8 +4,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from trialboot.core.failure_cause import summarize_cause
-from trialboot.core.packages.failed_elsewhere import Exposure
-from trialboot.core.status_enums import Phase, phase_display_name
+from trialboot.core.status_enums import Exposure, Phase, phase_display_name
 from trialboot.report.board_news import describe_age_if_old, find_failed_versions, list_warnings
 from trialboot.report.common_screen_rows import AT_REST, format_month_day_time
 from trialboot.report.monitoring_summary import is_rolled_back, is_verdict_worse

@@ -5,8 +5,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from trialboot.core.packages.failed_elsewhere import Exposure
-from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea, ChangeRisk, Phase
+from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea, ChangeRisk, Exposure, Phase
 from trialboot.core.update.next_boot_change import ChangeKind
 from trialboot.report.advice import NEEDS_YOU
 from trialboot.report.board_news import find_failed_versions, warning_rows

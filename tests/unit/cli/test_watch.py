@@ -25,9 +25,9 @@ from tests.unit.report.states import (
 from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state_types import Probation
-from trialboot.records.package_records import SPOOL
 from trialboot.report.verification_progress import (
     FILE,
     VerifyProgress,

@@ -11,6 +11,7 @@ from tests.unit.core.trial.samples import AT, HERE, todo_of
 from trialboot.config import PATH
 from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.record_codec import stored_class_name
 from trialboot.core.trial.actions import Action
@@ -26,7 +27,7 @@ from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
 from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.daemon.trial_runner import TrialRunner
 from trialboot.daemon.verdict_handler import VerdictHandler
-from trialboot.records import package_records, trial_records
+from trialboot.records import trial_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.state_file import read_state
 from trialboot.report.state_json import StateFileInputs
@@ -216,7 +217,7 @@ class Rig:
         """Leave the note of a running apt-get, which the daemon has not read then."""
         write(self.root, f"/proc/{_APT}/stat", f"{_APT} (apt-get) S {'0 ' * 18}1000 0\n")
         note = f"event=begin\nup=90.00\nboot={HERE}\npid=900\nchain={_APT}:apt-get\nend\n"
-        write(self.root, f"{package_records.SPOOL}/1-begin.ev", note)
+        write(self.root, f"{SPOOL}/1-begin.ev", note)
 
     def break_disk(self) -> None:
         """Make the decision unwritable; the one for this boot only can still be written."""

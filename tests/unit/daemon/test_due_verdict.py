@@ -7,10 +7,11 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.core.trial.samples import HERE, LATER, SOUND, STEADY, judged
 from tests.unit.daemon.rig import Rig
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.packages.package_run_journal import SILENT
 from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
 from trialboot.daemon.due_verdict import LOOK_AGAIN
-from trialboot.records import package_records, verdict_records
+from trialboot.records import verdict_records
 from trialboot.report.verification_progress import VerifyProgress, write_verification_progress
 
 DUE = {"failing": []}
@@ -34,7 +35,7 @@ def run_apt(rig: Rig, *events: str) -> None:
             rig.begin_package_run()
         else:
             note = f"event=end\nup=95.00\nboot={HERE}\npid=901\nchain=777:apt-get\nend\n"
-            write(rig.root, f"{package_records.SPOOL}/2-end.ev", note)
+            write(rig.root, f"{SPOOL}/2-end.ev", note)
         rig.snapshots.process_hook_notes()
 
 

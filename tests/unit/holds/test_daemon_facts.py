@@ -13,13 +13,14 @@ from tests.unit.core.trial.flat import flat_replace, flat_trial
 from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from tests.unit.core.trial.samples import SOUND, UNSURE
 from tests.unit.report.states import WISH, blocked_drain
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, PackageWait, Permission
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Keep
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.process import Daemon
 from trialboot.host.idle_lock import is_daemon_idle
-from trialboot.records import fleet_records, node_object_records, package_records, trial_records
+from trialboot.records import fleet_records, node_object_records, trial_records
 from trialboot.report.state_file import read_state
 from trialboot.writers.reboot_required_file import FLAG
 
@@ -95,7 +96,7 @@ def test_running_package_manager_holds(start_daemon, tmp_path):
     daemon = start_daemon()
     write(tmp_path, "/proc/77/stat", f"77 (apt-get) S {'0 ' * 18}1000 0\n")
     note = f"event=begin\nup=490.00\nboot={BOOT}\npid=900\nchain=77:apt-get\nend\n"
-    write(tmp_path, f"{package_records.SPOOL}/1-begin.ev", note)
+    write(tmp_path, f"{SPOOL}/1-begin.ev", note)
     daemon._snapshots.runs.import_hook_notes()
     assert "a package run is under way" in holds(daemon)["busy"]
 

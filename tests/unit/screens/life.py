@@ -20,6 +20,7 @@ from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import Config, read_config
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.checks.verdict_from_samples import SampledChecks
+from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.errors import (
     BootStoreError,
     ConfigError,
@@ -75,7 +76,6 @@ from trialboot.records import (
     fleet_records,
     next_and_past_boot_records,
     node_object_records,
-    package_records,
     trial_records,
 )
 from trialboot.report import state_file
@@ -351,7 +351,7 @@ class Life(Node):
             f"Requested-By: {user}\nEnd-Date: {now:%Y-%m-%d  %H:%M:%S}\n",
         )
         for number, event in enumerate(("begin", "end")):
-            note = f"{package_records.SPOOL}/{number}.ev"
+            note = f"{SPOOL}/{number}.ev"
             text = (
                 f"event={event}\nboot={self.boot}\nup={number + 1}\npid=9\nchain=8:apt-get\nend\n"
             )

@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Package
 from trialboot.core.board_news import FailedVersions
-from trialboot.core.python_compat import TextEnum
+from trialboot.core.status_enums import Exposure
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
 GUESS_LASTS: Final = 7 * 86400.0
@@ -15,16 +15,6 @@ GUESS_LASTS: Final = 7 * 86400.0
 _APT_STEP: Final = re.compile(r"(\S+) (?:\S+ ){3}[<=>] (\S+) \S+ \S+ [^*].*")
 _DNF_STEP: Final = re.compile(r"(\S+) (?!remove|replaced)\S+ (\S+)\.\w+")
 _EPOCH_OR_REBUILD: Final = re.compile(r"^\d+:|\+b\d+$")
-
-
-class Exposure(TextEnum):
-    """How a version concerns this node, the most urgent first."""
-
-    UNBOOTED = "unbooted"
-    PLANNED = "planned"
-    POSSIBLE = "possible"
-    """An older version is installed, and what an upgrade would install is not known."""
-    BOOTED = "booted"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

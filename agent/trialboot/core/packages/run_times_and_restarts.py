@@ -3,6 +3,7 @@
 from typing import Final, TypeAlias
 
 from trialboot.core.check_table import CheckName
+from trialboot.core.failure_cause import NETWORKD
 from trialboot.core.packages.transaction import Journal, Transaction, count_changed_packages
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.verdict import CheckAnswer, Verdict
@@ -11,7 +12,6 @@ RunTimes: TypeAlias = tuple[tuple[Timestamp, Timestamp], ...]
 """When each of some package runs began and ended."""
 _LAST_HOOKS: Final = 60.0
 """Seconds for which hooks that run after ours, such as needrestart, still belong to a run."""
-NETWORKD: Final = "systemd-networkd"
 _HARMED_BY_RESTART: Final = {
     NETWORKD: (CheckName.ROUTES, CheckName.RULES, CheckName.NEIGHBOURS),
     **dict.fromkeys(

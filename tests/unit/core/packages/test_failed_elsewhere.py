@@ -8,11 +8,11 @@ from trialboot.core.basic_host_facts import Package
 from trialboot.core.board_news import FailedVersions
 from trialboot.core.packages.failed_elsewhere import (
     GUESS_LASTS,
-    Exposure,
     OwnVersions,
     find_exposures,
     parse_arriving_packages,
 )
+from trialboot.core.status_enums import Exposure
 from trialboot.core.timestamp import add_seconds
 
 AT = "2026-01-01T00:00:00Z"
@@ -61,7 +61,7 @@ def test_each_version_is_named_once_and_the_most_urgent_first() -> None:
     own = having("1:2.36-10", unbooted=("runc@2",))
     doubt = replace(FAILURE, node="w0", in_doubt=True)
     both = replace(FAILURE, node="w2", versions=(FAILED, "runc@2"))
-    assert find_exposures([doubt, FAILURE, both], own, AT) == (
+    assert find_exposures([doubt, FAILURE, both, replace(FAILURE, node="w3")], own, AT) == (
         (Exposure.UNBOOTED, replace(both, versions=("runc@2",))),
         (Exposure.BOOTED, FAILURE),
     )
