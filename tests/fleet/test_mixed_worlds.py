@@ -48,7 +48,7 @@ def expect_failure(seed):
 
 
 @pytest.mark.parametrize(
-    "seed", [1, 5, 2500620, 2500621, 2500899, *map(expect_failure, KNOWN_FAILURES)]
+    "seed", [1, 5, 6, 2500620, 2500621, 2500899, *map(expect_failure, KNOWN_FAILURES)]
 )
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []

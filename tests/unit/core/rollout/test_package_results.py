@@ -214,6 +214,13 @@ def test_node_that_works_again_has_recovered_unless_pods_need_what_it_lacks(left
     assert node.failures == [(BOTH, state)]
 
 
+def test_difference_that_a_run_has_brought_stays_a_failure_while_it_lasts():
+    node = upgraded()
+    node.judge(ONE_ROUTE)
+    node.judge(ONE_ROUTE)
+    assert node.failures == [(BOTH, "open")]
+
+
 def test_verdict_without_the_api_server_is_no_recovery():
     node = upgraded()
     node.judge(NO_ROUTES)
