@@ -13,10 +13,7 @@ from trialboot.core.baseline.baseline import (
 )
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.check_table import CheckName
-from trialboot.core.checks.cluster_checks import (
-    mark_pods_and_resources_as_awaited,
-    with_causes_of_back_offs,
-)
+from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.checks.compare_with_baseline import (
     check_basic_network_health,
     compare_with_baseline,
@@ -41,6 +38,7 @@ from trialboot.core.checks.network.running_agents import (
     check_units_running,
     find_refusals_of_missing_programs,
 )
+from trialboot.core.checks.pod_state import with_causes_of_back_offs
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.checks.verdict_from_samples import (
     STANDING,

@@ -5,7 +5,6 @@ that lacks them from its start, or a package run after which they are gone. Any 
 note, and the next baseline no longer has its line. A runtime that starts nothing always fails.
 """
 
-import re
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
@@ -24,8 +23,22 @@ from trialboot.core.baseline.cluster_items import (
 from trialboot.core.baseline.network_items import BaselineItem
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
+from trialboot.core.checks.pod_state import (
+    describe_container_failure,
+    has_crashed,
+    has_exited,
+    has_run,
+    has_running_container,
+    is_pulling_or_building,
+    is_refused,
+    is_stopped_by_runtime,
+    lacks_sandbox,
+    list_pods_of_pod_network,
+    pending_containers,
+    why_pod_blocked_externally,
+)
 from trialboot.core.failure_cause import describe_resource_shortfall
-from trialboot.core.sample.cluster_view import ClusterView, NodePod, PodContainer
+from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.verdict import (
     NOT_IN_BASELINE,
     NOT_TRIED,
@@ -36,25 +49,6 @@ from trialboot.core.verdict import (
 )
 
 CHECKS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
-_LACKS_IMAGE: Final = frozenset(
-    {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
-)
-"""The kubelet's reasons for a container whose image cannot be pulled."""
-_LACKS_OBJECT: Final = re.compile(r'^(?:configmap|secret) ".*" not found| find key \S+ in ')
-"""The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
-RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
-"""The kubelet's reasons for a container whose program was never started."""
-_NOT_CREATABLE: Final = "CreateContainerError"
-_LACKS_PROGRAM: Final = re.compile(r'exec: ".*": |executable file .*not found')
-"""The words of runc and crun for an image whose program cannot be run."""
-_EXITED: Final = "Error"
-"""The kubelet's reason for a program that has started, and has failed by itself."""
-_BACKS_OFF: Final = "CrashLoopBackOff"
-_ENDED: Final = (_EXITED, "Completed", "Unknown")
-NOT_CREATED: Final = frozenset({"ContainerCreating", "PodInitializing", "Unknown"})
-"""The kubelet's reasons while it sets up a pod and pulls an image; the last after a reboot."""
-_BUSY_CORES: Final = 0.25
-"""The average CPU use from which a container that is not ready counts as working."""
 _POLL_AT_REST: Final = 30.0
 """The fewest seconds between two polls outside a trial: a whole fleet may be failing."""
 _STALE: Final = "the kubelet has not reported in this boot"
@@ -240,7 +234,7 @@ def _check_workloads(
         state=", ".join(up) if "*" in strict else "",
     )
     lost = {one.subject: _pods_of_item(one.subject, baseline, view) for one in failed}
-    refused = tuple(subject for subject, pods in lost.items() if any(map(_is_refused, pods)))
+    refused = tuple(subject for subject, pods in lost.items() if any(map(is_refused, pods)))
     late = [pod for pods in lost.values() for pod in pods]
     return replace(
         check,
@@ -250,7 +244,7 @@ def _check_workloads(
         is_proof=bool(refused),
         stops_work=check.broken if is_stopped else (),
         is_busy=bool(delayed)
-        or any(map(_is_pulling_or_building, late))
+        or any(map(is_pulling_or_building, late))
         or _is_driver_due(late, baseline, view),
     )
 
@@ -264,37 +258,10 @@ def _awaits_controller(expected: BaselineWorkload, view: ClusterView) -> bool:
     return expected.name.startswith("daemonset ") and ended == {True}
 
 
-def _is_pulling_or_building(pod: NodePod) -> bool:
-    """Return whether a pod that has not crashed pulls an image, or keeps a CPU busy."""
-    pending = pending_containers(pod)
-    # The kubelet pulls an image after it has set up the sandbox, and reports nothing meanwhile.
-    is_pulling = pod.has_sandbox and all(one.trouble in NOT_CREATED for one in pending)
-    is_building = any(one.age and one.cpu_seconds >= one.age * _BUSY_CORES for one in pending)
-    return (is_pulling or is_building) and not has_crashed(pod)
-
-
 def _is_driver_due(late: Sequence[NodePod], baseline: Baseline, view: ClusterView) -> bool:
     """Return whether devices are missing while pods start up, as when one downloads a driver."""
-    is_starting = any(map(_has_running_container, late)) and not any(map(has_crashed, late))
+    is_starting = any(map(has_running_container, late)) and not any(map(has_crashed, late))
     return is_starting and bool(find_resource_shortfalls(baseline.resources, view))
-
-
-def pending_containers(pod: NodePod) -> list[PodContainer]:
-    """Return the containers of a pod without the init containers that are done."""
-    return [
-        one
-        for one in pod.containers
-        if one.is_lasting or one.age is not None or one.last_end != "Completed"
-    ]
-
-
-def _has_running_container(pod: NodePod) -> bool:
-    return any(one.age is not None for one in pod.containers)
-
-
-def has_crashed(pod: NodePod) -> bool:
-    """Return whether a container of a pod was restarted in this boot, or waits for that."""
-    return any(one.restarts or one.trouble == _BACKS_OFF for one in pod.containers)
 
 
 def _is_pod_blocked_until_verdict(pod: NodePod) -> bool:
@@ -311,25 +278,6 @@ def why_workload_excused(expected: BaselineWorkload, pods: Sequence[NodePod]) ->
     return next((lack for pod in pods if (lack := why_pod_blocked_externally(pod))), "")
 
 
-def why_pod_blocked_externally(pod: NodePod) -> str:
-    """Return what a pod waits for that only others can provide; empty if nothing."""
-    for container in pod.containers:
-        if container.trouble in _LACKS_IMAGE or _LACKS_OBJECT.search(container.message):
-            return f"waits for its image or its configuration ({container.trouble})"
-    return ""
-
-
-def _has_exited(container: PodContainer) -> bool:
-    """Return whether a container's program ran in this boot, and failed by itself."""
-    is_down = container.trouble in {_EXITED, _BACKS_OFF}
-    return is_down and container.has_started and container.last_end == _EXITED
-
-
-def has_run(pod: NodePod) -> bool:
-    """Return whether the runtime has started a program of a pod in this boot."""
-    return _has_running_container(pod) or any(map(_has_exited, pod.containers))
-
-
 def _describe_workload_fault(pods: Sequence[NodePod]) -> str:
     """Return what is wrong with the pods of a workload, as the end of a sentence."""
     if not pods:
@@ -338,16 +286,6 @@ def _describe_workload_fault(pods: Sequence[NodePod]) -> str:
     if is_pod_up(pod):
         return "does not stay up, it did before"
     return f"is not ready, it was before{describe_container_failure(pod)}"
-
-
-def describe_container_failure(pod: NodePod) -> str:
-    """Return the kubelet's words on the first container that does not run, after a colon."""
-    for one in pod.containers:
-        if one.trouble in _ENDED and not one.has_started:  # the last shutdown ended it
-            return f": container {one.name} has not been started in this boot"
-        if one.trouble:
-            return f": container {one.name}: {one.trouble}{one.message and f': {one.message}'}"
-    return ""
 
 
 def _find_container_start_failures(
@@ -367,11 +305,6 @@ def _find_container_start_failures(
             yield expected, f"{words}: {first.name}{describe_container_failure(first)}"
 
 
-def list_pods_of_pod_network(view: ClusterView) -> list[NodePod]:
-    """Return the pods that need the CNI, and are meant to run."""
-    return [pod for pod in view.pods if not (pod.in_host_network or pod.is_shut_down)]
-
-
 def _does_node_stop_all_containers(view: ClusterView) -> bool:
     """Return whether no container of the pod network has run, and the node is to blame for one."""
     pods = list_pods_of_pod_network(view)
@@ -380,77 +313,10 @@ def _does_node_stop_all_containers(view: ClusterView) -> bool:
     )
 
 
-def is_stopped_by_runtime(pod: NodePod) -> bool:
-    """Return whether the runtime cannot create or start a container whose image has no fault."""
-    return _is_refused(pod) or any(
-        one.trouble == _NOT_CREATABLE and not _LACKS_PROGRAM.search(one.message)
-        for one in pod.containers
-    )
-
-
-def lacks_sandbox(pod: NodePod) -> bool:
-    """Return whether a pod has got no sandbox, although it waits for nothing outside the node.
-
-    It gets none until its volumes are mounted, and their server may be down.
-    """
-    return not (has_got_sandbox(pod) or pod.has_volumes or why_pod_blocked_externally(pod))
-
-
-def is_first_sandbox_awaited(view: ClusterView) -> bool:
-    """Return whether the pod network has pods, and none has got a sandbox in this boot."""
-    pods = list_pods_of_pod_network(view)
-    return bool(pods) and not any(map(has_got_sandbox, pods))
-
-
-def has_got_sandbox(pod: NodePod) -> bool:
-    """Return whether a pod has a sandbox. That of CRI-O has no process, so a start counts too."""
-    has_started = any(one.has_started and one.trouble not in NOT_CREATED for one in pod.containers)
-    return pod.has_sandbox or has_started or _has_running_container(pod)
-
-
 def _pods_of_item(subject: str, baseline: Baseline, view: ClusterView) -> list[NodePod]:
     names = {one.name for one in baseline.workloads if one.subject == subject}
     uids = {uid for one in baseline.running_pods if one.subject == subject for uid in one.uids}
     return [pod for pod in view.pods if pod.workload in names or pod.uid in uids]
-
-
-def _is_refused(pod: NodePod) -> bool:
-    """Return whether the runtime could not start a container, through no fault of its image."""
-    return any(
-        one.age is None
-        and {one.trouble, one.last_end} & RUNTIME_REFUSES
-        and not _LACKS_PROGRAM.search(one.message)
-        for one in pod.containers
-    )
-
-
-def with_causes_of_back_offs(
-    view: ClusterView | Unknown | None, before: ClusterView | Unknown | None
-) -> ClusterView | Unknown | None:
-    """Return the view with each back-off replaced by its cause in the view `before`.
-
-    Between two attempts to pull or create a container that ran in the last boot, the kubelet
-    reports a crash loop, although the container has not started in this one.
-    """
-    if not (isinstance(view, ClusterView) and isinstance(before, ClusterView)):
-        return view
-    causes = {
-        (pod.uid, one.name): one
-        for pod in before.pods
-        for one in pod.containers
-        if one.trouble in {*_LACKS_IMAGE, _NOT_CREATABLE} or _LACKS_OBJECT.search(one.message)
-    }
-
-    def explain(pod: NodePod) -> NodePod:
-        containers = (
-            causes.get((pod.uid, one.name), one)
-            if one.trouble == _BACKS_OFF and not one.has_started
-            else one
-            for one in pod.containers
-        )
-        return replace(pod, containers=tuple(containers))
-
-    return replace(view, pods=tuple(map(explain, view.pods)))
 
 
 # --- what the cordon causes ---------------------------------------------------------------------
@@ -479,12 +345,12 @@ def _why_left_to_soak(pod: NodePod, view: ClusterView) -> str:
 
 
 def _has_run_in_pod_network(pod: NodePod) -> bool:
-    return has_run(pod) and not pod.in_host_network and not _is_refused(pod)
+    return has_run(pod) and not pod.in_host_network and not is_refused(pod)
 
 
 def _may_wait_for_others(pod: NodePod) -> bool:
     """Return whether the node has done its part for a pod. Init containers load drivers."""
     has_failed_init = any(
-        one.restarts or _has_exited(one) for one in pending_containers(pod) if not one.is_lasting
+        one.restarts or has_exited(one) for one in pending_containers(pod) if not one.is_lasting
     )
-    return _has_run_in_pod_network(pod) and not (has_failed_init or _is_pulling_or_building(pod))
+    return _has_run_in_pod_network(pod) and not (has_failed_init or is_pulling_or_building(pod))

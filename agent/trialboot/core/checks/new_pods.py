@@ -9,7 +9,7 @@ from dataclasses import replace
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.cluster_items import RunningPods
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.cluster_checks import (
+from trialboot.core.checks.pod_state import (
     describe_container_failure,
     has_got_sandbox,
     has_run,

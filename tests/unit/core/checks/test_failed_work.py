@@ -36,7 +36,6 @@ from trialboot.core.baseline.baseline import (
     with_non_network_items,
 )
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
-from trialboot.core.checks.cluster_checks import with_causes_of_back_offs
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.failed_work import (
     judge_if_work_fails,
@@ -48,6 +47,7 @@ from trialboot.core.checks.network.gateway_and_api_server import (
     list_subjects_awaiting_api_server,
     mark_ping_loss_as_clear_failure,
 )
+from trialboot.core.checks.pod_state import with_causes_of_back_offs
 from trialboot.core.checks.verdict_from_samples import (
     SampledChecks,
     VerdictTimeLimits,

@@ -54,6 +54,7 @@ from trialboot.core.checks import (
     cluster_checks,
     compare_with_baseline,
     host_checks,
+    pod_state,
     preexisting_faults,
 )
 from trialboot.core.checks.network import (
@@ -74,7 +75,7 @@ LAW = (
     compare_with_baseline, baseline_comparison, baselines, ebpf_programs, network_summary,
     network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
-    preexisting_faults, application_health, replaced_cards,
+    preexisting_faults, application_health, replaced_cards, pod_state,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300

@@ -6,7 +6,7 @@ from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.cluster_items import is_pod_up
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
-from trialboot.core.checks.cluster_checks import (
+from trialboot.core.checks.pod_state import (
     has_crashed,
     is_first_sandbox_awaited,
     list_pods_of_pod_network,

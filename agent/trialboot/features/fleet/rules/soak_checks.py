@@ -18,12 +18,11 @@ from trialboot.core.checks.application_health import (
     list_working_agents,
     select_applications_that_count_as_load,
 )
-from trialboot.core.checks.cluster_checks import (
+from trialboot.core.checks.cluster_checks import find_resource_shortfalls, why_workload_excused
+from trialboot.core.checks.pod_state import (
     NOT_CREATED,
     describe_container_failure,
-    find_resource_shortfalls,
     pending_containers,
-    why_workload_excused,
 )
 from trialboot.core.remembered_pods import (
     Application,
