@@ -1,12 +1,16 @@
 """What trialboot costs a node of a real cluster, and its API server."""
 
+import math
 import re
 import time
 
 from tests.system.cluster.controlplane import requests_of_trialboot
 from tests.system.cluster.running import STEADY, Cluster
+from trialboot.core.rollout.board_answer_age import FRESH
 
 VERIFY = "trialboot-verify.service"
+NODE = "trialboot-node.service"
+POLL = "get /api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 MOST_REQUESTS = 5
 MOST_MIB = 20.0
 AFTERMATH_SECONDS = 5
@@ -14,19 +18,30 @@ AFTERMATH_SECONDS = 5
 
 
 def record_verification(cluster: Cluster) -> list[str] | None:
-    """Run a verification and list its requests; None if the daemon has begun one of its own."""
+    """Run a verification and list its requests; None if the daemon has begun one of its own.
+
+    After the typed installation, the node also reads the board by its own timer. Those polls are
+    left out, as many as that timer explains.
+    """
     node = cluster.nodes[STEADY]
 
+    def has_job(unit: str) -> bool:
+        return bool(node.machine.run(("systemctl", "show", "--value", "-p", "Job", unit)).strip())
+
     def rests() -> bool:
-        job = node.machine.run(("systemctl", "show", "--value", "-p", "Job", VERIFY))
-        return not (job.strip() or node.state()["verifying"])
+        return not (has_job(VERIFY) or node.state()["verifying"])
 
     cluster.wait("it rests", rests)
-    before = len(requests_of_trialboot(cluster.folder, STEADY))
+    time.sleep(AFTERMATH_SECONDS)
+    cluster.wait("the Node has the last verdict", lambda: rests() and not has_job(NODE))
+    before, began = len(requests_of_trialboot(cluster.folder, STEADY)), time.monotonic()
     node.machine.run(("systemctl", "start", VERIFY), timeout=200)
     time.sleep(AFTERMATH_SECONDS)
     requests = requests_of_trialboot(cluster.folder, STEADY)[before:]
     sent = [f"{request['verb']} {request['requestURI']}" for request in requests]
+    polls = [request for request in sent if request.startswith(POLL)]
+    for poll in polls[: math.ceil((time.monotonic() - began) / FRESH)]:
+        sent.remove(poll)
     return sent if rests() else None
 
 
