@@ -25,6 +25,7 @@ from tests.system.cluster.upgrade_nights import (
     wait_for_update,
     wait_until_broken,
     wait_until_in_service,
+    wait_until_plugin_says,
     wait_until_turns_end,
 )
 from tests.system.packages import apt
@@ -104,7 +105,7 @@ def test_ignored_sysctl_conf_breaks_one_more_node(cluster: Cluster, kured: Kured
     kured.open_window(*TRYING)
     why = wait_until_broken(cluster, "n1")
     assert "sysctl net.ipv4.ip_forward: 1 → not set" in why
-    assert "systemd@257" in ask_plugin(cluster)
+    wait_until_plugin_says(cluster, "systemd@257")
     assert kured.rebooted == ["n1"]
 
     # n1 recovers with the same versions, so one more node tries them.
@@ -136,7 +137,7 @@ def test_friday_by_hand_warns_before_the_second_reboot(cluster: Cluster) -> None
     cluster.wait("n1 is being checked", lambda: cluster.nodes["n1"].state().get("due_verdict"))
     assert not run_on(cluster, "n1", "trialboot status || true").startswith("OK")
     wait_until_broken(cluster, "n1")
-    assert f"{FIREWALL.name}@2.0" in ask_plugin(cluster)
+    wait_until_plugin_says(cluster, f"{FIREWALL.name}@2.0")
 
     # Nobody has typed anything on n2 since its upgrade.
     failed = f"{FIREWALL.name}@2.0, which has failed on n1"
