@@ -34,15 +34,17 @@ def play_at_each_boot(cluster: Cluster, name: str, script: str) -> None:
     write(cluster.nodes[name].place, _SCRIPT, script)
 
 
-def reboot_until_judged(cluster: Cluster, names: Sequence[str]) -> dict[str, PlainBoot]:
-    """Reboot nodes at once, with a short deadline, and return what came of each."""
+def reboot_until_judged(
+    cluster: Cluster, names: Sequence[str], *, with_default_deadline: Sequence[str] = ()
+) -> dict[str, PlainBoot]:
+    """Reboot nodes at once, most with a short deadline, and return what came of each."""
     cordoned: set[str] = set()
 
     def watch() -> None:
         cordoned.update(filter(cluster.is_cordoned, names))
 
     for name in names:
-        cluster.configure(name, _SETTINGS)
+        cluster.configure(name, "" if name in with_default_deadline else _SETTINGS)
     cluster.each_second.append(watch)
     try:
         cluster.reboot(*names)

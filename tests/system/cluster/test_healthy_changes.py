@@ -154,7 +154,8 @@ def test_absent_registry_leaves_the_nodes_in_service(cluster: Cluster) -> None:
     mirror = f'[host."http://{registry.ADDRESS}"]\n'
     write(place, "etc/containerd/hosts.d/mirror.test/hosts.toml", mirror)
     try:
-        boots = reboot_until_judged(cluster, ["n1", "n2"])
+        # The kubelet names the failed pull only at each attempt, and its pauses grow to minutes.
+        boots = reboot_until_judged(cluster, ["n1", "n2"], with_default_deadline=["n1"])
     finally:
         cluster.registry.start()
         (place / MIRROR_CHECK).unlink()
