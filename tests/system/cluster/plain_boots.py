@@ -50,9 +50,6 @@ def reboot_until_judged(
         cluster.reboot(*names)
         cluster.wait("all have a verdict", lambda: all(map(cluster.outcome, names)), timeout=700)
         cluster.sleep(_CORDON_SECONDS)
-        broken = [name for name in names if cluster.nodes[name].state()["broken"]]
-        cluster.wait("they have reported", lambda: all(map(cluster.has_told_the_cluster, broken)))
-        watch()
     finally:
         cluster.each_second.remove(watch)
     boots = {}
