@@ -29,7 +29,7 @@ _SEEDS_BY_FAILURE = {
     ],
     # A good update waits.
     "an unrelated fix waits for a broken node's replica or place, or for another server": [
-        *(2500262, 2500296, 2500379, 2500404, 2500428, 2500433, 2500465, 2500505, 2500784),
+        *(2500262, 2500296, 2500379, 2500404, 2500433, 2500505, 2500784),
         *(2600236, 2600669, 2600755, 2600772),
     ],
     "an application's own fault makes an unrelated fix a suspect for one night": [
@@ -48,7 +48,7 @@ def expect_failure(seed):
 
 
 @pytest.mark.parametrize(
-    "seed", [1, 5, 6, 2500620, 2500621, 2500899, *map(expect_failure, KNOWN_FAILURES)]
+    "seed", [1, 5, 6, 2500428, 2500620, 2500621, 2500899, *map(expect_failure, KNOWN_FAILURES)]
 )
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
