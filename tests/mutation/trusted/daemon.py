@@ -24,6 +24,7 @@ TESTS = (
             "runner_pins",
             "runner_snapshots",
             "current_config",
+            "due_verdict",
         )
     ),
     *(

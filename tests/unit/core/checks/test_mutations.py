@@ -9,6 +9,7 @@ import os
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import product
 from types import ModuleType
 from typing import Any
 
@@ -31,6 +32,7 @@ from tests.unit.core.checks import (
     test_inconclusive,
     test_moves,
     test_moving_addresses,
+    test_new_pods,
     test_optional_baseline_items,
     test_replaced_cards,
     test_routes,
@@ -54,6 +56,7 @@ from trialboot.core.checks import (
     cluster_checks,
     compare_with_baseline,
     host_checks,
+    new_pods,
     pod_state,
     preexisting_faults,
 )
@@ -75,7 +78,7 @@ LAW = (
     compare_with_baseline, baseline_comparison, baselines, ebpf_programs, network_summary,
     network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
-    preexisting_faults, application_health, replaced_cards, pod_state,
+    preexisting_faults, application_health, replaced_cards, pod_state, new_pods,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
@@ -138,7 +141,7 @@ TABLES = (
     test_running_agents, test_verdict, test_answers, test_failed_earlier_in_boot, test_amendments,
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
-    test_failed_work, test_failure_cause,
+    test_failed_work, test_failure_cause, test_new_pods,
 )  # fmt: skip
 
 
@@ -154,13 +157,15 @@ def rows() -> Iterator[tuple[str, Row]]:
 
 def _cases(test: Callable[..., None]) -> Iterator[dict[str, Any]]:
     """Yield the arguments of each case: pytest's mark has them."""
-    tables = [mark for mark in getattr(test, "pytestmark", ()) if mark.name == "parametrize"]
-    if not tables:
-        yield {}
-    for names, values in (mark.args for mark in tables):
-        several = not isinstance(names, str)
-        for value in values:
-            yield dict(zip(names, value, strict=True)) if several else {names: value}
+    tables = (mark.args for mark in getattr(test, "pytestmark", ()) if mark.name == "parametrize")
+    for case in product(*(_name_values(*table) for table in tables)):
+        yield {name: value for row in case for name, value in row.items()}
+
+
+def _name_values(names, rows) -> list[dict[str, Any]]:
+    if isinstance(names, str):
+        return [{names: value} for value in rows]
+    return [dict(zip(names, row, strict=True)) for row in rows]
 
 
 class RowRunner:

@@ -9,10 +9,12 @@ from tests.unit.core.checks.nodes import FLANNEL
 from tests.unit.core.checks.stories import learned_from
 from trialboot.core.baseline.baseline import NO_AMENDMENTS, BaselineAmendments
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.check_table import CheckName
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.failed_work import list_failed_work
-from trialboot.core.checks.new_pods import has_container_started_since
+from trialboot.core.checks.new_pods import add_failure_of_new_pods, has_container_started_since
 from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.verdict import BrokenItemFinding, make_check
 
 BEFORE, BEGAN, DURING, ENDED, AFTER = (f"2026-01-01T06:0{x}:00Z" for x in range(5))
 RUN = (BEGAN, ENDED)
@@ -50,6 +52,9 @@ FAILS = {
     "not creatable": [down(x, "CreateContainerError", "runc failed") for x in NEW],
     "one of each": (STUCK[0], refused(OLDER)),
     "they came during the run": [replace(x, bound_at=DURING) for x in STUCK],
+    "they came as the run began": [replace(x, bound_at=BEGAN) for x in STUCK],
+    "they were refused as the run began": [replace(x, bound_at=BEGAN) for x in REFUSED],
+    "two DaemonSets": [replace(x, workload=f"daemonset {x.name}", application="") for x in STUCK],
     "restarts are refused": (refused(OLDER), REFUSED[0]),
     "a restart needs no sandbox": (*STUCK, RESTARTED),
     "a pod in the host's network needs no CNI": (*STUCK, application("c", in_host_network=True)),
@@ -80,6 +85,7 @@ PASSES = {
     "one application gets no sandbox": (STUCK[0], replace(STUCK[0], uid="second")),
     "the addresses ran out before the run": (*STUCK, without_sandbox(OLDER)),
     "a burst takes the last address": (*STUCK, pulling(application("c"))),
+    "a pod got its sandbox as the run ended": (*STUCK, pulling(application("c", ENDED))),
     "another new pod runs": (*REFUSED, application("c")),
     "an old pod has restarted": (*REFUSED, RESTARTED),
     "they were refused before the run": [replace(x, bound_at=BEFORE) for x in REFUSED],
@@ -115,6 +121,14 @@ def test_loss_is_named_once_if_the_old_pods_are_down_too():
     assert check(view(refused(OLD), *REFUSED)).broken == (STARTS,)
 
 
+def test_stuck_pods_add_to_what_the_check_has_found():
+    found = make_check(CheckName.WORKLOADS, [BrokenItemFinding("agent", "it is refused")])
+    found = replace(found, clear=("agent",), may_recover=True)
+    both = add_failure_of_new_pods(found, learned_from(FLANNEL), view(OLD, *STUCK), (RUN,))
+    assert (both.broken, both.clear) == ((STARTS, "agent"), ("agent", STARTS))
+    assert (both.reasons[1:], both.may_recover) == (("it is refused",), False)
+
+
 def test_sandbox_without_a_process_may_be_pulling():
     assert check(replace(view(OLD, *STUCK), hides_sandboxes=True)).answer == "pass"
 
@@ -139,3 +153,7 @@ def test_ignored_line_or_absent_api_server_fails_nothing():
 @pytest.mark.parametrize("kind", ["pods", "tasks", "agents"])
 def test_any_container_that_has_started_tests_the_runtime(one, has_started, kind):
     assert has_container_started_since(replace(view(), **{kind: (one,)}), ENDED) is has_started
+
+
+def test_container_that_starts_as_the_run_ends_tests_the_runtime():
+    assert has_container_started_since(view(replace(OLD, started_at=ENDED)), ENDED)
