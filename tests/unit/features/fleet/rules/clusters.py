@@ -9,6 +9,7 @@ from trialboot.core.rollout.board_entries import (
     PACKAGES,
     REBOOT,
     UPGRADE,
+    Broken,
     Entry,
     PackagesFailed,
     Rebooting,
@@ -18,6 +19,7 @@ from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.core.waiting_packages import WaitCause, WaitingPackage
 from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
 from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.node_summary import (
     RETRY,
     SUMMARY,
@@ -292,6 +294,17 @@ SAMPLES = {
     "package_among_several": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, planned=digest_version(SYSTEMD)))],
         data(replace(TWO_SUSPECTS, unwell=True), **SHIPPED),
+    ),
+    "package_breaks_first_node": Sample(
+        [node("w1", STEADY, "NetworkWorse", cordoned=True), node("w2", STEADY)],
+        data(
+            merge_reports_into_entry(
+                upgrading("w1"),
+                Broken(node="w1", at=at(40), candidate=REBOOT, why=PACKAGE_FAILURE.why),
+                replace(TWO_SUSPECTS, unwell=True),
+            ),
+            **SHIPPED,
+        ),
     ),
     "package_loss_of_working_node": Sample(
         [node("w1", STEADY), node("w2", LEAVES_OUT)],
