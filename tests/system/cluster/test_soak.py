@@ -103,4 +103,6 @@ def test_budget_bounds_a_bad_kernel_and_the_next_one_arrives(
     good = cluster.new_release()
     cluster.install_on(TRYING, toys.kernel(good))
     cluster.wait("all run the good kernel", lambda: cluster.all_run(good), timeout=1800)
-    assert sum(bad in cluster.booted[name] for name in TRYING) == 2
+    # The second drain sends n1 the pods that fail. If n1 reports them before that node's shutdown
+    # asks the board, the bad kernel stays on n1 alone.
+    assert [good] in (cluster.booted["n2"], cluster.booted["n3"])
