@@ -30,7 +30,7 @@ from tests.bus.states_before_upgrade import (
     upgrade,
 )
 from tests.vm.released import RELEASES
-from trialboot.core.rollout.board_entries import Proven
+from trialboot.core.rollout.board_entries import ApplicationComparisonReport, Entry, Proven
 from trialboot.core.rollout.package_results import ASKER_WAITS
 from trialboot.features.fleet.rules.board_format import parse_board
 
@@ -122,8 +122,15 @@ def ask(peer: Member, cluster: dict[str, Any]) -> dict[str, str]:
     return refusals
 
 
+def is_harmless(report: Entry) -> bool:
+    """Return whether a report is a success, or only names the versions that a worker asks for."""
+    if isinstance(report, ApplicationComparisonReport):
+        return bool(report.wanted) and not (report.failing or report.broken)
+    return isinstance(report, Proven)
+
+
 def list_obstacles(peer: Member, cluster: dict[str, Any]) -> dict[str, object]:
-    """Return the cordons, the reports other than plain successes, and the refusals."""
+    """Return the cordons, the reports that are not harmless, and the refusals."""
     found: dict[str, object] = {
         f"cordon of {name}": node["spec"]
         for name, node in cluster["nodes"].items()
@@ -133,7 +140,7 @@ def list_obstacles(peer: Member, cluster: dict[str, Any]) -> dict[str, object]:
     assert board.unread == ()
     for report in board.reports:
         stored = report.to_stored_form()
-        if stored.unwell or not isinstance(report, Proven):
+        if stored.unwell or not is_harmless(report):
             kind = f"{type(report).__name__} of {report.node}"
             facts = ("", *stored.suspects, *["unwell"] * stored.unwell)
             found |= {f"{kind} {fact}": report.why for fact in facts}
