@@ -533,6 +533,18 @@ def test_repair_outweighs_what_seemed_to_fit():
     assert node.failures == [(("tzdata@2",), "final")]
 
 
+def test_wrong_guess_that_is_upgraded_again_does_not_stay_stopped():
+    node = upgraded()
+    node.judge(NO_ROUTES)
+    node.install(tzdata=(2, 1))
+    node.reboot()
+    node.judge(NO_ROUTES)
+    node.install(tzdata=(1, 2))
+    node.install(systemd=(2, 1))
+    node.judge(SOUND)
+    assert node.failures == [(("systemd@2",), "final")]
+
+
 def test_downgrade_outweighs_an_upgrade_that_the_broken_node_got_meanwhile():
     node = upgraded()
     node.judge(NO_ROUTES)
