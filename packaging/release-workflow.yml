@@ -44,5 +44,6 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: |
+          rm -r build/dist/collections  # trialboot-ansible-*.tar.gz has it
           gh release create "$GITHUB_REF_NAME" --title "trialboot ${GITHUB_REF_NAME#v}" \
             --notes "See CHANGELOG.md." build/dist/*

@@ -49,6 +49,7 @@ IN_FOLDER = """
 """
 # A node's files list what it answers, a line for each question; the last line stays.
 #   life: a hold on reboots (1 or 4, otherwise 0), the phase, and the verdict unless it is due.
+#     After «worse» may follow the only check that fails; without one, the node's work fails.
 #   now: the exit status of may-reboot without such a hold.  upgrade: that of may-upgrade.
 # The files «upgraded» and «trial» become its life after the upgrade and after a reboot.
 TRIALBOOT = """\
@@ -75,7 +76,7 @@ may-reboot*)
   code=$(cat hold)
   [ "$code" != 0 ] || code=$(take now)
   case "$code $*" in *--no-reserve*) ;; 0*) log reserves ;; esac
-  echo "answer $code"
+  printf '{"reasons": ["answer %s", "and more"]}' "$code"
   exit "$code" ;;
 status*)
   words=$*
@@ -83,7 +84,11 @@ status*)
   echo "$1" >hold
   case "$3 $words" in " "*--watch*) exit 124 ;; esac
   printf '{"boot": "boot-%s", "phase": "%s", "meaning": "it is %s",' "$NODE" "$2" "$2"
-  printf ' "fleet": {"waits_until": "TOMORROW"}, "verdict": {"outcome": "%s"}}' "$3"
+  [ "$3 $4" = "worse " ] && work_fails=true || work_fails=false
+  printf ' "running": {"release": "%s"},' "$(cat kernel 2>/dev/null || echo 6.1)"
+  printf ' "fleet": {"waits_until": "TOMORROW"}, "verdict": {"outcome": "%s",' "$3"
+  printf ' "work_fails": %s, "reasons": ["%s"],' $work_fails "$4"
+  printf ' "checks": {"%s": "fail"}}}' "$4"
   case "$2 $3 $words" in
   *worse*--exit-code) exit 2 ;;
   recovered*--exit-code | *unsure*--exit-code) exit 1 ;;
@@ -97,6 +102,7 @@ echo "$NODE reboots" >>../log
 cat /proc/sys/kernel/random/uuid >boot_id
 mount --bind boot_id /proc/sys/kernel/random/boot_id
 cp trial life
+grep -q condemned life || echo 6.2 >kernel
 echo 0 | tee now >next
 rm -f reboot-note reboot-required
 [ ! -e url-dies ] || mv url-dies url-is-dead
@@ -104,6 +110,18 @@ rm -f reboot-note reboot-required
 LS = """\
 #!/bin/sh
 cat FOLDER/$NODE/etcd || exit 2
+"""
+# The file «packages» lists a node's updates. With «apt-fails», the upgrade says that, and fails.
+APT_GET = """\
+#!/bin/sh
+cd FOLDER/$NODE
+case "$*" in
+*--simulate*) [ ! -e packages ] || sed 's/.*/Inst & [1] (2 Ubuntu [amd64])/' packages ;;
+*dist-upgrade)
+  ! cat apt-fails 2>/dev/null || exit 100
+  echo "$NODE installs" >>../log
+  rm packages ;;
+esac
 """
 # The real kubectl. The file «interrupt» names a command after which the play is killed.
 KUBECTL = """\
@@ -119,17 +137,19 @@ BAD_TWICE = "4 trial\n4 condemned worse\n1 stranded worse\n"
 NOT_TRIED = "0 armed\n0 armed sound\n"
 BAD_WITHOUT_TRIAL = "0 steady\n0 steady worse\n"
 DEFAULTS = {"next": "1", "now": "0", "upgrade": "0", "life": "0 steady sound", "trial": GOOD}
+PACKAGES = {"packages": "sed\nrunc"}
 
 
 class Folders:
-    """Plays the upgrade on nodes whose `trialboot`, `ls` and reboot are programs of the test."""
+    """Plays the upgrade on nodes whose `trialboot`, apt, `ls` and reboot are stand-ins."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.names: list[str] = []
         self.variables: dict[str, object] = {}
-        self.write_program("connections/test.py", CONNECTION + IN_FOLDER)
-        for name, text in (("trialboot", TRIALBOOT), ("reboot-node", REBOOT), ("ls", LS)):
+        self.write_program("connections/test.py", CONNECTION + IN_FOLDER + MAY_BE_AWAY)
+        programs = {"trialboot": TRIALBOOT, "reboot-node": REBOOT, "ls": LS, "apt-get": APT_GET}
+        for name, text in programs.items():
             self.write_program(f"bin/{name}", text)
 
     def write_program(self, name: str, text: str) -> None:
@@ -147,7 +167,7 @@ class Folders:
         own = f"{self.folder}/{{{{ inventory_hostname }}}}"
         shared = {
             "patience": 2,
-            "turn_minutes": 3,
+            "turn_minutes": 6,
             "short_pause": 0,
             "long_pause": 0,
             "ansible_pipelining": True,
@@ -155,7 +175,8 @@ class Folders:
             "reboot_request": f"{own}/reboot-required",
             "reboot_note": f"{own}/reboot-note",
             "url_note": f"{own}/url-note",
-            "has_packages": "{{ (url_note | dirname ~ '/packages') is file }}",
+            "faults_note": f"{own}/faults-note",
+            "upgrade_log": f"{own}/upgrade.log",
         }
         words = play(self.names, "upgrade.yml", **shared | self.variables | variables)
         # The first process of a namespace would ignore a signal.
@@ -165,7 +186,7 @@ class Folders:
             'sh -c \'echo $$ >play-pid; exec env --default-signal=INT "$@"\' - "$@"; exit',
             "-",
         )
-        done = run(self.folder, *FENCE, *start, *words, "--skip-tags=package_manager", *options)
+        done = run(self.folder, *FENCE, *start, *words, *options)
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout
 
@@ -184,10 +205,10 @@ def folders(tmp_path: Path) -> Folders:
 @pytest.mark.parametrize(
     ("trial", "why"),
     [
-        (BAD, "after its reboot: it is recovered"),
-        (BAD_TWICE, "after its reboot: it is stranded"),
-        (NOT_TRIED, "after its reboot: it is armed"),
-        (BAD_WITHOUT_TRIAL, "has the verdict worse, in the phase steady"),
+        (BAD, "Its update has not passed: it is recovered"),
+        (BAD_TWICE, "Its update has not passed: it is stranded"),
+        (NOT_TRIED, "Its update has not passed: it is armed"),
+        (BAD_WITHOUT_TRIAL, "Its verdict is worse"),
     ],
 )
 def test_upgrade_playbook_stops_after_failed_canary(folders, trial, why):
@@ -201,9 +222,121 @@ def test_upgrade_playbook_stops_after_failed_canary(folders, trial, why):
 @pytest.mark.parametrize("verdict", ["worse", "unsure"])
 @pytest.mark.parametrize("changes_boot", ["0", "1"])
 def test_upgrade_playbook_awaits_the_verdict_on_the_packages(folders, verdict, changes_boot):
-    folders.add(a={"next": changes_boot, "upgraded": f"0 steady\n0 steady {verdict}"}, b={})
+    harmed = {"next": changes_boot, "upgraded": f"0 steady\n0 steady {verdict}"}
+    folders.add(a=PACKAGES | harmed, b=PACKAGES)
     assert "the story of a" in folders.play(2)
-    assert folders.log() == ["a asks", "a done"]
+    assert folders.log() == ["a asks", "a asks", "a installs", "a done"]
+
+
+def test_upgrade_playbook_stops_with_the_error_of_apt(folders):
+    folders.add(a=PACKAGES | {"apt-fails": "E: no space left"}, b=PACKAGES)
+    assert "upgrade.log ends with:\nE: no space left" in folders.play(2)
+    assert (folders.who("done"), folders.who("reboots")) == (["a"], [])
+
+
+def test_upgrade_playbook_has_no_check_mode(folders):
+    folders.add(a=PACKAGES)
+    assert "has no check mode" in folders.play(2, "--check")
+    assert folders.log() == []
+
+
+def test_upgrade_playbook_can_leave_the_packages_out(folders):
+    folders.add(a=PACKAGES)
+    folders.play(0, "--skip-tags=packages")
+    assert folders.log() == ["a reserves", "a reboots"]
+
+
+def test_upgrade_playbook_names_each_step_and_ends_with_a_table(folders):
+    folders.add(a=SERVER | PACKAGES, b=SERVER | UNCHANGED, c=SERVER | FAILS, d=SERVER)
+    said = folders.play(2)
+    first = said.split("PLAY [Upgrade a control plane node]")[1].splitlines()
+    assert [line for line in first if line.startswith("a: ")] == [
+        "a: runs 6.1, and its verdict is sound",
+        "a: will get runc, sed",
+        "a: installs",
+        "a: has installed, and its verdict is sound",
+        "a: reboots",
+        "a: is up, and its update is on trial",
+        "a: runs 6.2, and its verdict is sound",
+        "a: upgraded, rebooted",
+    ]
+    assert len(first) <= 34
+    assert (
+        "NODE  PACKAGES  KERNEL      VERDICT  RESULT\n"
+        "a     2         6.1 -> 6.2  sound    upgraded, rebooted\n"
+        "b     -         6.1         sound    nothing to do\n"
+        "c     -         6.1         sound    STOPPED\n"
+        "d     -         6.1         sound    not begun\n"
+    ) in said.rpartition("TASK [")[2]
+
+
+def test_new_fault_stops_each_run_although_an_old_one_does_not(folders):
+    old = UNCHANGED | PACKAGES | {"life": "0 steady worse routes"}
+    folders.add(a=old, b=old | {"upgraded": "0 steady worse devices"}, c=PACKAGES)
+    for _ in range(2):
+        said = folders.play(2)
+        assert "keeps its old fault" in said.partition("The play has stopped at b")[0]
+        assert "c asks" not in folders.log()
+    write(folders.folder, "b/life", "0 steady sound\n")
+    folders.play(0)
+    assert [*folders.folder.glob("*/faults-note")] == []
+
+
+@pytest.mark.parametrize("example", ["install.yml", "upgrade.yml"])
+@pytest.mark.parametrize(
+    ("hosts", "options"),
+    [("", ()), ("[server]\na\n[agent]\nb\n", ()), ("b\n[nodes]\na\n", ("--limit=b",))],
+    ids=["no host", "other groups", "another limit"],
+)
+def test_playbooks_fail_if_they_match_no_node(tmp_path, example, hosts, options):
+    inventory = f"--inventory={write(tmp_path, 'hosts.ini', hosts)}"
+    done = run(
+        tmp_path, *FENCE, "--net", "ansible-playbook", inventory, *options, EXAMPLES / example
+    )
+    assert (done.returncode, "No host matches 'nodes'" in done.stdout) == (2, True), done.stdout
+    assert ("these groups: agent, server" in done.stdout) == ("server" in hosts)
+
+
+# --- a node that does not answer ----------------------------------------------------------------
+
+# While the log has the line of the node's file «away-after», SSH fails.
+MAY_BE_AWAY = """
+    run_in_folder = exec_command
+
+    def exec_command(self, cmd, in_data=None, sudoable=True):
+        from ansible.errors import AnsibleConnectionFailure
+        away = Path("FOLDER", self._play_context.remote_addr, "away-after")
+        if away.exists() and away.read_text().strip() in Path("FOLDER/log").read_text():
+            raise AnsibleConnectionFailure("No route to host")
+        return self.run_in_folder(cmd, in_data, sudoable)
+"""
+
+
+@pytest.mark.parametrize("example", ["install.yml", "upgrade.yml"])
+def test_playbooks_change_nothing_if_a_node_does_not_answer(folders, example):
+    folders.add(a=PACKAGES, b={"away-after": ""})
+    write(folders.folder, "log", "")
+    done = run(folders.folder, *FENCE, *play(folders.names, example))
+    assert done.returncode == 2
+    assert "stopped at b, because it cannot run a command there: No route to host" in done.stdout
+    assert done.stdout.count("PLAY [") == 2
+
+
+@pytest.mark.parametrize("after", ["a done", "a reboots"])
+@pytest.mark.parametrize("batches", [1, 2])
+def test_upgrade_playbook_stops_at_a_node_that_stays_away(folders, after, batches):
+    folders.add(a=PACKAGES | {"away-after": after}, b=UNCHANGED, c=PACKAGES)
+    said = folders.play(2, batches=batches)
+    assert "No route to host" in said.partition("The play has stopped at a")[2]
+    assert "STOPPED: does not answer" in said
+    assert "c asks" not in folders.log()
+
+
+def test_no_server_goes_while_another_does_not_answer(folders):
+    folders.add(a=SERVER | PACKAGES, b=SERVER | {"away-after": "a done"})
+    said = folders.play(2)
+    assert "The play has stopped at a. The play needs b. It does not answer" in said
+    assert folders.who("reboots") == []
 
 
 def test_upgrade_playbook_changes_nothing_if_a_release_is_too_old(folders):
@@ -226,6 +359,22 @@ PLAYS = {
         2,
         [],
     ),
+    "nor while another has lost the API server": (
+        [SERVER, SERVER | {"life": "0 steady worse cluster"}],
+        2,
+        [],
+    ),
+    "a server's old route holds no other": (
+        [SERVER, SERVER | UNCHANGED | {"life": "0 steady worse routes"}],
+        0,
+        [0],
+    ),
+    "a node with an old loss is passed": (
+        [UNCHANGED | {"life": "0 steady worse routes"}, FINE],
+        0,
+        [1],
+    ),
+    "but not one that cannot work": ([UNCHANGED | {"life": "0 steady worse"}, FINE], 2, []),
     "the second node is alone as well": ([FINE, FAILS, *[FINE] * 8], 2, [0, 1]),
     "the next play stops at a node that went back before": ([WENT_BACK, FINE], 2, []),
     "a broken node gets the reboot that fixes it": ([{"life": "0 armed worse"}], 0, [0]),
@@ -233,7 +382,7 @@ PLAYS = {
     "nor does it wait for other nodes": ([UNCHANGED | {"now": "3"}], 0, []),
     "a node whose change is held lets the others follow": ([ARMED | {"now": "6"}, FINE], 0, [1]),
     "a node that waits for its fleet is waited for": ([ARMED | {"now": "3"}, FINE], 2, []),
-    "a soak may outlast the patience": ([ARMED | {"now": "3\n3\n3\n3\n0"}], 0, [0]),
+    "a soak may outlast the patience": ([ARMED | {"now": "3\n" * 7 + "0"}], 0, [0]),
     "a failure elsewhere ends that wait": ([ARMED | {"now": "3\n5\n0"}, FINE], 2, []),
     "a node that must not reboot stops the play": ([UNCHANGED | {"now": "1"}, FINE], 2, []),
     "a server that waits for a day lets the next go first": (
@@ -253,16 +402,36 @@ def test_upgrade_playbook_continues_only_while_nodes_succeed(folders, nodes, cod
 
 
 def test_upgrade_playbook_can_end_instead_of_waiting_for_the_servers(folders):
-    folders.add(a=SERVER, b=SERVER | ARMED | {"now": "7"})
+    folders.add(a=SERVER | PACKAGES, b=SERVER | PACKAGES | ARMED | {"now": "7"})
     said = folders.play(0, wait_for_servers=False)
-    assert "b has its packages, and should get its turn to reboot from TOMORROW. Run the" in said
-    assert (folders.who("asks"), folders.who("reboots")) == (["a", "b"], ["a"])
+    assert "upgraded, may reboot from TOMORROW\n\nRun the play again" in said
+    assert (folders.who("installs"), folders.who("reboots")) == (["a", "b"], ["a"])
 
 
 def test_upgrade_playbook_takes_workers_in_batches(folders):
     folders.add(a={}, b={}, c=FAILS, d={})
     folders.play(2, "--forks=1", batches=[1, 2])
-    assert folders.who("asks") == ["a", "b", "c"]
+    assert folders.who("reboots") == ["a", "b", "c"]
+
+
+# Like a rollout board, it gives b no turn before a has come through.
+ONE_AT_A_TIME = """\
+#!/bin/sh
+case "$NODE $*" in "b may-upgrade --json"*)
+  grep -q "a reboots" FOLDER/log || { echo '{"stopped": false, "reason": "a soaks"}'; exit 3; } ;;
+esac
+exec FOLDER/bin/stand-in "$@"
+"""
+
+
+@pytest.mark.parametrize("first", [FINE, {"upgraded": "0 steady worse"}], ids=["passes", "fails"])
+def test_node_of_a_batch_waits_for_another_without_holding_it(folders, first):
+    folders.write_program("bin/stand-in", TRIALBOOT)
+    folders.write_program("bin/trialboot", ONE_AT_A_TIME)
+    folders.add(a=PACKAGES | first, b=PACKAGES)
+    said = folders.play(2 if first else 0, batches=2, turn_minutes=100_000)
+    assert folders.who("installs") == (["a"] if first else ["a", "b"])
+    assert ("b: It does not go on after the stop at a" in said) == bool(first)
 
 
 @pytest.mark.parametrize(
@@ -272,9 +441,9 @@ def test_upgrade_playbook_takes_workers_in_batches(folders):
 )
 def test_upgrade_playbook_asks_before_it_upgrades(folders, answers, code, questions):
     folders.add(a={"upgrade": answers}, b={})
-    said = folders.play(code, "--tags=packages")
+    said = folders.play(code, "--tags=turn")
     assert folders.log() == ["a asks"] * questions + ["a done"] + ["b asks", "b done"] * (not code)
-    assert ("a waits: somebody upgrades" in said) == (questions > 1)
+    assert ("a: waits with its upgrade: somebody upgrades" in said) == (questions > 1)
 
 
 def test_upgrade_playbook_keeps_the_order_of_an_inventory_without_groups(folders):
@@ -313,7 +482,7 @@ def test_url_must_answer_again_only_if_it_did_before(folders, url):
 # --- the drain, with a real API server and the real kubectl -------------------------------------
 
 NODES_PATH = "/api/v1/nodes"
-HAS_PACKAGES = UNCHANGED | {"packages": ""}
+HAS_PACKAGES = UNCHANGED | PACKAGES
 
 
 @pytest.fixture(scope="module")
@@ -349,15 +518,18 @@ def deeds(folders: Folders, name: str) -> str:
 @pytest.mark.parametrize(
     ("node", "expected"),
     [
-        (HAS_PACKAGES, "asks drain asks done drain reserves reboots uncordon"),
+        (HAS_PACKAGES, "asks drain asks installs done drain reserves reboots uncordon"),
         (UNCHANGED, ""),
         (FINE, "drain reserves reboots uncordon"),
         (UNCHANGED | {"reboot-required": ""}, "drain reserves reboots uncordon"),
-        (HAS_PACKAGES | {"now": "6"}, "asks drain asks done uncordon"),
-        (HAS_PACKAGES | {"now": "3\n0"}, "asks drain asks done drain reserves reboots uncordon"),
+        (HAS_PACKAGES | {"now": "6"}, "asks drain asks installs done uncordon"),
         (
-            HAS_PACKAGES | {"now": "3\n3\n0"},
-            "asks drain asks done uncordon drain reserves reboots uncordon",
+            HAS_PACKAGES | {"now": "3\n0"},
+            "asks drain asks installs done drain reserves reboots uncordon",
+        ),
+        (
+            HAS_PACKAGES | {"now": "3\n3\n3\n3\n0"},
+            "asks drain asks installs done uncordon drain reserves reboots uncordon",
         ),
     ],
     ids=[
@@ -399,21 +571,20 @@ def test_blocked_drain_installs_nothing_and_returns_the_node(drained, server, li
     drained.add(a=HAS_PACKAGES | {"life": life}, b=HAS_PACKAGES)
     said = drained.play(2, drain_timeout="2s", drain_options="--force")
     assert "disruption budget" in said
-    assert "TASK [Remember that the node is being changed]" not in said
     assert (drained.log(), cordoned(server)) == (["a asks", "a drain", "a done", "a uncordon"], [])
 
 
 def test_cordon_of_somebody_else_stays(drained, server):
     server.kubectl("cordon", "a")
     drained.add(a=HAS_PACKAGES, b=HAS_PACKAGES)
-    assert "a stays cordoned, because that cordon is not" in drained.play(0)
+    assert "stays under somebody else's cordon" in drained.play(0)
     assert (drained.who("reboots"), cordoned(server)) == (["a", "b"], ["a"])
 
 
 def test_play_stops_if_the_cluster_does_not_record_whose_cordon_it_is(drained, server):
     server.kubectl("patch", "node", "a", "--type=merge", '-p={"metadata":{"managedFields":[{}]}}')
     drained.add(a=FINE, b=FINE)
-    assert "a stays cordoned, because that cordon is not" in drained.play(2)
+    assert "stays cordoned, because that cordon is not" in drained.play(2)
     assert cordoned(server) == ["a"]
 
 
@@ -421,7 +592,7 @@ def test_node_of_another_cluster_is_not_drained(drained, server):
     other = {"status": {"nodeInfo": {"bootID": "elsewhere"}}}
     server.kubectl("patch", "node", "a", "--subresource=status", f"--patch={json.dumps(other)}")
     drained.add(a=HAS_PACKAGES)
-    assert "Find this node in the cluster" in drained.play(2).rpartition("has stopped at a")[2]
+    assert "kubectl finds no Node" in drained.play(2).rpartition("has stopped at a")[2]
     assert (drained.log(), cordoned(server)) == ([], [])
 
 
@@ -441,7 +612,6 @@ def test_second_run_goes_on_after_an_interruption(drained, server, tmp_path, is_
 def test_second_run_reboots_a_node_that_has_only_installed(drained, server, tmp_path):
     drained.add(a=HAS_PACKAGES | {"now": "1"})
     drained.play(2)
-    (tmp_path / "a/packages").unlink()
     write(tmp_path, "a/now", "0\n")
     drained.play(0)
     assert (drained.who("reboots"), cordoned(server)) == (["a"], [])

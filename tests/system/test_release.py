@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system import roots
+from tests.system import ansible, roots
 from tests.system.conftest import OLDER
 from tests.system.made_once import made_once
 from tests.system.packages import Installed, apt
@@ -21,9 +21,10 @@ from trialboot import __version__
 
 DEB = f"trialboot_{__version__}_all.deb"
 SOURCE = f"trialboot-{__version__}"
+PLAYS = f"trialboot-ansible-{__version__}.tar.gz"
 FILES = {
     *(DEB, f"{SOURCE}-1.noarch.rpm", f"{SOURCE}.tar.gz", f"{SOURCE}.tgz", "kubectl-trialboot"),
-    "new-board.yaml",
+    *("new-board.yaml", PLAYS),
     *("kured-values.yaml", "install.yml", "upgrade.yml", "cloud-init.yaml"),
     *("SHA256SUMS", "SHA256SUMS.asc"),
     *("InRelease", "Packages", "Packages.gz", "trialboot.asc"),
@@ -49,7 +50,7 @@ def release(key: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def contents(folder: Path) -> dict[str, bytes]:
-    return {file.name: file.read_bytes() for file in folder.iterdir()}
+    return {file.name: file.read_bytes() for file in folder.iterdir() if file.is_file()}
 
 
 def unpack(archive: Path, into: Path) -> None:
@@ -69,6 +70,14 @@ def test_release_contains_all_files_with_signed_checksums(release: Path, tmp_pat
     with tarfile.open(release / f"{SOURCE}.tgz") as chart:
         assert all(member.isfile() for member in chart), "links are replaced by their files"
         assert {"trialboot/Chart.yaml", "trialboot/files/fleet.yaml"} <= set(chart.getnames())
+
+
+def test_plays_run_in_the_release_and_from_their_archive(release: Path, tmp_path: Path) -> None:
+    unpack(release / PLAYS, tmp_path)
+    for folder in (release, tmp_path):
+        plays = (folder / "install.yml", folder / "upgrade.yml")
+        done = ansible.run(tmp_path, "ansible-playbook", "--syntax-check", *plays)
+        assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_apt_installs_and_upgrades_from_the_repository(

@@ -2,10 +2,30 @@
 # Installs trialboot on nodes with apt or dnf, gives them the same settings and arms them in turn.
 # With arm=false, new nodes only observe. Nothing is rebooted. Run it again for new nodes and for
 # new settings. An armed node's automatic upgrades take turns, unless upgrades_take_turns=false.
+# The folder 'collections' has to stay beside this file.
+- name: Check the inventory
+  ansible.builtin.import_playbook: collections/ansible_collections/trialboot/nodes/playbooks/check_inventory.yml
+
+- name: Check the nodes
+  hosts: &nodes "{{ nodes | default('k3s_cluster' if 'k3s_cluster' in groups and 'nodes' not in groups else 'nodes') }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Reach each node
+      trialboot.nodes.inspect_node:
+      register: inspected
+
+    - name: Let ssh notice a connection that has died
+      ansible.builtin.set_fact:
+        ansible_ssh_common_args: "{{ inspected.ssh_options }}"
+      when: inspected.ssh_options != ''
+
 - name: Install and set up trialboot
-  hosts: "{{ nodes | default('nodes') }}"
+  hosts: *nodes
   serial: "{{ at_once | default(1) }}"
-  max_fail_percentage: 0
+  # Unlike max_fail_percentage, this also counts a node that has become unreachable.
+  any_errors_fatal: true
   become: true
   gather_facts: false
   vars:
@@ -90,16 +110,15 @@
 
     # After an installation or a reboot, a slow node has no state yet.
     - name: Ask what it does now
-      ansible.builtin.command: trialboot status --json
+      trialboot.nodes.await_state:
+        goal: daemon
+        patience: "{{ patience | default(90) }}"
+        pause: 10
       register: before
-      until: before.rc == 0
-      retries: "{{ patience | default(90) }}"
-      delay: 10
-      changed_when: false
 
     - name: Arm it, with the new settings
       ansible.builtin.command: trialboot arm
-      changed_when: (before.stdout | from_json).mode != 'armed'
+      changed_when: before.mode != 'armed'
       when: arm | default(true) | bool
 
     - name: Load the new settings, and leave the mode as it is
@@ -110,16 +129,14 @@
 
 # The first verdict takes a minute or more, so the nodes wait for it together.
 - name: Wait for the first known-good
-  hosts: "{{ nodes | default('nodes') }}"
-  max_fail_percentage: 0
+  hosts: *nodes
+  any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
     - name: Wait until what runs is its known-good
-      ansible.builtin.command: trialboot status --json
-      register: status
-      until: status.rc == 0 and (status.stdout | from_json).pinned
-      retries: "{{ patience | default(90) }}"
-      delay: 10
-      changed_when: false
+      trialboot.nodes.await_state:
+        goal: known_good
+        patience: "{{ patience | default(90) }}"
+        pause: 10
       when: arm | default(true) | bool

@@ -8,6 +8,7 @@ removes no package for an upgrade, so it could not replace libssl3.
 import hashlib
 import shutil
 import tempfile
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -64,16 +65,16 @@ Debug::NoLocking "true";
 """
 
 
-def downloaded() -> Path:
+def downloaded(from_suite: Mapping[str, Sequence[str]] = _FROM_SUITE) -> Path:
     """Return a folder that has a folder of packages for each suite."""
     root = nodes.debian()
-    key = hashlib.sha256(f"{root.name} {_FROM_SUITE}".encode()).hexdigest()[:16]
-    return made_once(f"debian-updates-{key}", partial(_download, root))
+    key = hashlib.sha256(f"{root.name} {from_suite}".encode()).hexdigest()[:16]
+    return made_once(f"debian-updates-{key}", partial(_download, root, from_suite))
 
 
-def _download(root: Path, folder: Path) -> None:
+def _download(root: Path, from_suite: Mapping[str, Sequence[str]], folder: Path) -> None:
     """Let this machine's apt fetch what a root needs, from this machine's mirror."""
-    for suite, wanted in _FROM_SUITE.items():
+    for suite, wanted in from_suite.items():
         lines = roots.mirror_lines(suite)
         if not lines:
             raise InfrastructureError("this machine's apt has no list of Debian: apt-get update")
@@ -130,6 +131,13 @@ def offer_toy(node: Node, toy: Toy, version: str) -> None:
     """Offer a node a toy as an update."""
     toys.pack(toy, version, node.place / _UPDATES[1:])
     _write_index_of_updates(node.place)
+
+
+def replace_toy(node: Node, toy: Toy, version: str) -> None:
+    """Offer a toy in place of its earlier updates, as Ubuntu's archive does."""
+    for earlier in (node.place / _UPDATES[1:]).glob(f"{toy.name}_*.deb"):
+        earlier.unlink()
+    offer_toy(node, toy, version)
 
 
 def withdraw_updates(node: Node) -> None:

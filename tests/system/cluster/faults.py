@@ -108,6 +108,14 @@ UPLINK_DEAD: Final = Fault(
     _NO_POD,
 )
 DAEMONSET_UNREADY: Final = Fault("iptables -A OUTPUT -p tcp --dport 8080 -j REJECT")
+_WHILE_WATCHED: Final = (
+    # No verdict comes first, and then somebody's command waits for one.
+    f"{DAEMONSET_UNREADY.script}\n"
+    'systemd-run --no-block sh -c \'until pgrep -f "status --[w]atch"; do sleep 1; done; sleep 2'
+)
+GOES_SILENT: Final = Fault(f"{_WHILE_WATCHED}; ip link set eth0 down; systemctl reboot -ff'")
+"""As in a panic or a reset: no connection is closed, and nothing shuts down."""
+LOSES_UPLINK: Final = Fault(f"{_WHILE_WATCHED}; ip link set eth0 down'")
 OLD_AGENT_EXITS: Final = Fault("touch /run/played/faults/agent-1")
 APPLICATIONS_FAIL: Final = Fault("touch /run/played/faults/applications")
 

@@ -1,4 +1,4 @@
-"""The administrator's machine: the files of a release, Helm, Ansible and kubectl.
+"""The administrator's machine: the files of a release, Helm, Ansible, ssh and kubectl.
 
 Its commands run in the cluster's network, and see no settings of this machine.
 """
@@ -18,6 +18,7 @@ from typing import Final
 from tests.fakes import kured
 from tests.fakes.folder import write
 from tests.system import ansible, helm
+from tests.system.cluster.nodes import USER, address_of
 from tests.system.cluster_node import Node
 from tests.system.kubeserver import KubeServer
 from tests.system.switch import Switch
@@ -28,12 +29,24 @@ _ROOT: Final = Path(__file__).parents[3]
 _MANUAL: Final = _ROOT / "docs/operations/cluster.md"
 _KURED: Final = Path(__file__).with_name("kured")
 _HOSTS: Final = """\
-[nodes:vars]
-ansible_connection=test
-ansible_become=false
-ansible_pipelining=true
-ansible_python_interpreter=/usr/bin/python3
-[nodes]
+[server]
+{servers}
+[agent]
+{agents}
+[k3s_cluster:children]
+server
+agent
+[all:vars]
+ansible_user={user}
+ansible_become=true
+ansible_ssh_common_args=-F {home}/.ssh/config
+"""
+"""As k3s-ansible's. ssh needs the option, because it does not take its home from the variable."""
+_SSH: Final = """\
+IdentityFile {home}/.ssh/key
+IdentitiesOnly yes
+UserKnownHostsFile {home}/.ssh/known_hosts
+StrictHostKeyChecking accept-new
 """
 _SECONDS: Final = 900.0
 """The most that one command takes, on a machine that is busy with others."""
@@ -50,24 +63,34 @@ class Laptop:
     """A home folder, and a shell in the folder of the release."""
 
     def __init__(self, home: Path, server: KubeServer) -> None:
+        self.home = home
         self.release = home / "release"
         self._enter = server.enter
         folders = (home / ".local/bin", helm.program(4).parent, server.programs, ansible.tools())
-        self._environment = {
+        self.environment = {
             "PATH": os.pathsep.join((*map(str, folders), "/usr/sbin:/usr/bin:/sbin:/bin")),
             "HOME": str(home),
             "LANG": "C.UTF-8",
             "KUBECONFIG": str(server.admin_config),
-            "ANSIBLE_CONNECTION_PLUGINS": str(home / "connections"),
         }
         for folder in (self.release, folders[0]):
             folder.mkdir(parents=True)
+
+    def write_inventory(self, names: Collection[str], servers: Collection[str]) -> None:
+        """Write hosts.ini, which names each node by its address."""
+        text = _HOSTS.format(
+            servers="\n".join(address_of(name) for name in names if name in servers),
+            agents="\n".join(address_of(name) for name in names if name not in servers),
+            user=USER,
+            home=self.home,
+        )
+        write(self.release, "hosts.ini", text)
 
     def type(self, line: str) -> str:
         """Run a line of shell, which must succeed, and return its output."""
         done = subprocess.run(
             (*self._enter, "sh", "-ec", line),
-            env=self._environment,
+            env=self.environment,
             cwd=self.release,
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -80,7 +103,7 @@ class Laptop:
 
     def start(self, words: Sequence[str], log: Path) -> subprocess.Popen[bytes]:
         """Start a command that runs while the cluster's time passes."""
-        variables = (f"{name}={value}" for name, value in self._environment.items())
+        variables = (f"{name}={value}" for name, value in self.environment.items())
         inside = ("env", "--ignore-environment", f"--chdir={self.release}", *variables)
         return command.start((*self._enter, *inside, *words), log)
 
@@ -92,12 +115,15 @@ def laptop(
     """Lend a laptop with what the manual requires before its first command."""
     made = Laptop(home, server)
     shutil.copy(package, made.release / f"trialboot_{__version__}_all.deb")
-    for file in (*ansible.EXAMPLES.glob("*.yml"), kured.VALUES):
-        shutil.copy(file, made.release)
+    shutil.copytree(ansible.EXAMPLES, made.release, dirs_exist_ok=True)
+    shutil.copy(kured.VALUES, made.release)
     made.type(f"helm package '{helm.CHART}'")
     made.type(f"'{_ROOT}/packaging/build-kubectl-plugin' kubectl-trialboot")
-    write(made.release, "hosts.ini", _HOSTS + "".join(f"{node.name}\n" for node in nodes))
-    ansible.connect(home, nodes)
+    write(home, ".ssh/config", _SSH.format(home=home))
+    made.type("ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/key")
+    for node in nodes:
+        key = (home / ".ssh/key.pub").read_text()
+        write(node.place, f"home/{USER}/.ssh/authorized_keys", key)
     made.type(f"helm package --destination ~/charts '{_KURED}' && helm repo index ~/charts")
     with _served(home / "charts", switch) as url:
         made.type(f"helm repo add kubereboot {url}")

@@ -18,8 +18,11 @@ from tests.system.switch import Switch
 _PACKAGES: Final = (
     *roots.BASE,
     *("containerd", "runc", "containernetworking-plugins", "python3-grpcio", "busybox"),
+    *("openssh-server", "sudo"),
     "python3-apt",  # for Ansible, which would fetch it
 )
+USER: Final = "ops"
+"""Logs in over SSH, and may use sudo. Root cannot log in."""
 FILES: Final = Path(__file__).with_name("root")
 _BASELINE_SECONDS: Final = 30.0
 """How long agents must have run before a baseline is learned, in place of five minutes."""
@@ -40,6 +43,8 @@ def template(folder: Path) -> Iterator[Path]:
         roots.compile_libraries(installed)
         toys.lay(installed)
         Installed(installed).apt("update")
+        roots.chroot_run(installed, ("useradd", "--create-home", "--shell=/bin/bash", USER))
+        write(installed, f"etc/sudoers.d/{USER}", f"{USER} ALL=(ALL) NOPASSWD: ALL\n")
         with cluster_node.bootable(installed, folder, FILES) as place:
             yield place
 
@@ -52,6 +57,10 @@ def hasten(node: Node) -> None:
 def number_of(name: str) -> int:
     """Return N of a node's address 10.0.2.N, and of its pods' 10.244.N.0/24: 11 for n1."""
     return 10 + int(name.removeprefix("n"))
+
+
+def address_of(name: str) -> str:
+    return f"10.0.2.{number_of(name)}"
 
 
 def pod_network_of(name: str) -> str:
@@ -92,7 +101,8 @@ def configure(
     server.keys.issue_node(name, name=name)
     kubelet.install(place, server.keys, server.url, name=name)
     write(place, "etc/hostname", f"{name}\n")
-    write(place, "etc/default/uplink", f"ADDRESS=10.0.2.{number}\n")
+    write(place, "etc/default/uplink", f"ADDRESS={address_of(name)}\n")
+    write(place, "etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 {name}\n")
     peers = " ".join(str(number_of(other)) for other in others)
     network = f'OWN={number}\nOTHERS="{peers}"\nTUNNEL={"yes" if tunnel else "no"}\n'
     write(place, "etc/default/pod-network", network)

@@ -92,7 +92,7 @@ class Cluster:
     def set_up(self) -> None:
         """Type the commands of the manual."""
         for line in commands_of_manual():
-            print(self.type(line.replace("worker-1", TRYING[0])))
+            print(self.type(line.replace("node-1", nodes.address_of(TRYING[0]))))
             if line.startswith("ansible-playbook"):
                 self.wait("all daemons run", lambda: all(map(Node.state, self.nodes.values())))
                 armed = [n for n, node in self.nodes.items() if node.state()["mode"] == "armed"]
@@ -155,14 +155,21 @@ class Cluster:
         with ThreadPoolExecutor() as threads:
             list(threads.map(lambda name: self.install(name, toy), names))
 
+    def set_servers(self, *names: str) -> None:
+        """Label and list only these nodes as the control plane, which still runs outside them."""
+        for name in self.nodes:
+            labels = {_CONTROL_PLANE: "" if name in names else None}
+            self.patch(f"/api/v1/nodes/{name}", {"metadata": {"labels": labels}})
+        self.laptop.write_inventory(self.nodes, names)
+
     @contextmanager
     def control_plane_role(self, *names: str) -> Iterator[None]:
-        """Label nodes as those of the control plane, which still runs outside them."""
-        self.server.kubectl("label", "nodes", *names, f"{_CONTROL_PLANE}=")
+        """Make nodes those of the control plane for a while."""
+        self.set_servers(*names)
         try:
             yield
         finally:
-            self.server.kubectl("label", "nodes", *names, f"{_CONTROL_PLANE}-")
+            self.set_servers()
 
     def wait_until_armed(self, names: Sequence[str], release: str) -> None:
         self.wait(f"{release} is armed", lambda: all(self.is_armed(n, release) for n in names))
@@ -283,8 +290,12 @@ class Cluster:
 
     # --- what is told when a test fails
 
+    def seconds(self) -> float:
+        """Return the time since the cluster's start."""
+        return time.monotonic() - self._started
+
     def note(self, what: str) -> None:
-        self.seen.append((time.monotonic() - self._started, what))
+        self.seen.append((self.seconds(), what))
         print(f"{self.seen[-1][0]:6.1f} s  {what}", flush=True)
 
     def evidence(self) -> str:
@@ -336,11 +347,13 @@ def cluster(
     folder: Path,
     *,
     names: Sequence[str] = (*TRYING, STEADY),
+    servers: Sequence[str] = (),
     tunnel: bool = True,
     prepare: Callable[[Path], object] = lambda _: None,
 ) -> Iterator[Cluster]:
     """Start a cluster, and set trialboot up on it by the commands of the manual.
 
+    ``servers`` are labelled as control plane nodes from the start.
     With ``tunnel`` the pods of different nodes talk through VXLAN, otherwise by plain routes.
     ``prepare`` changes the root that all nodes are copies of.
     """
@@ -373,6 +386,7 @@ def cluster(
             "all nodes are Ready",
             lambda: all(made.condition(name, "Ready")[0] == "True" for name in names),
         )
+        made.set_servers(*servers)
         server.kubectl("apply", "--filename", WORKLOADS)
         made.set_up()
         yield made

@@ -1,157 +1,130 @@
-"""The real Ansible runs upgrade.yml with `drain`, on a cluster of its own."""
+"""The real Ansible runs the manual's upgrade command over SSH, on three servers.
 
-import json
-import os
-import signal
-from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+The stories build on each other.
+"""
+
+import re
+from collections.abc import Iterator
 from dataclasses import replace
-from functools import partial
-from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 
 import pytest
 
-from tests.system import roots, toys
 from tests.system.cluster import debian_updates as updates
-from tests.system.cluster import faults, nodes, running
-from tests.system.cluster.running import QUICK, STEADY, TRYING, Cluster
-from tests.system.packages import apt
-from tests.system.toys import Toy
+from tests.system.cluster import faults
+from tests.system.cluster.nodes import address_of
+from tests.system.cluster.running import Cluster
+from tests.system.cluster.three_servers import (
+    ALL,
+    FIREWALL,
+    FIRST,
+    OTHERS,
+    SETTINGS,
+    Output,
+    cordoned,
+    does_shop_answer,
+    left_alone,
+    offer_kernel,
+    play,
+    shop_keeps_answering,
+    three_servers,
+)
+from tests.system.packages import Installed
 
 pytestmark = pytest.mark.long
 
-ALL = (*TRYING, STEADY)
-FIRST, *OTHERS = ALL
-PORT = 30080
-KERNEL, FIREWALL = "linux-image-toy", "toy-firewall"
-"""Each node begins with version 1.0 of these, which has no content."""
-PATIENCE = 1800
-VARIABLES = {
-    "drain": True,
-    "url": f"http://10.0.2.1{{{{ inventory_hostname[1:] }}}}:{PORT}/",
-    "control_plane": f"{{{{ inventory_hostname == '{STEADY}' }}}}",
-    "long_pause": 10,
-}
+MOST_LINES_OF_A_NODE = 32
 
 
 @pytest.fixture(scope="module")
 def cluster(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    def prepare(place: Path) -> None:
-        updates.prepare(place)
-        files = [toys.pack(Toy(name), "1.0", place / "srv") for name in (KERNEL, FIREWALL)]
-        roots.chroot_run(place, apt("install", *(f"/srv/{file.name}" for file in files)))
-
-    with running.cluster(package, tmp_path_factory.mktemp("play"), prepare=prepare) as made:
-        kubectl = made.server.kubectl
-        kubectl("delete", "pod/steady", "service/steady")
-        anywhere = json.dumps({"spec": {"template": {"spec": {"nodeSelector": None}}}})
-        kubectl("patch", "--namespace=kube-system", "deployment/coredns", f"--patch={anywhere}")
-        kubectl("apply", "--filename", Path(__file__).with_name("shop.yaml"))
-        for name in ALL:
-            made.configure(name, f"{QUICK}deadline_seconds = 130\n")
-        made.wait_until_settled()
-        made.set_board(soak="15s", servers_wait="1d")
-        with made.control_plane_role(STEADY):
-            yield made
+    with three_servers(package, tmp_path_factory.mktemp("play")) as made:
+        yield made
 
 
-def does_shop_answer(cluster: Cluster, name: str) -> bool:
-    """Ask for a page from outside the cluster, through a node's port."""
-
-    def ask() -> bool:
-        address = f"10.0.2.{nodes.number_of(name)}"
-        with closing(HTTPConnection(address, PORT, timeout=5)) as line:
-            line.request("GET", "/")
-            return line.getresponse().status == 200
-
-    try:
-        return cluster.switch.do(ask)
-    except (OSError, HTTPException):
-        return False
+def row_of(output: Output, name: str) -> str:
+    """Return a node's row of the last table, without its name."""
+    return " ".join(re.findall(rf"(?m)^{address_of(name)}  (?! *:)(.*)", output.text)[-1].split())
 
 
-@contextmanager
-def shop_keeps_answering(cluster: Cluster) -> Iterator[None]:
-    """Ask each second through each node that is in service, as a load balancer would."""
-    answers: list[tuple[str, bool]] = []
-
-    def ask() -> None:
-        in_service = [name for name in ALL if not cluster.is_cordoned(name)]
-        assert len(in_service) >= len(ALL) - 1
-        answers.extend((name, does_shop_answer(cluster, name)) for name in in_service)
-
-    cluster.each_second.append(ask)
-    try:
-        yield
-    finally:
-        cluster.each_second.remove(ask)
-    cluster.note(f"the shop was asked {len(answers)} times")
-    assert answers
-    assert [name for name, has_answered in answers if not has_answered] == []
-
-
-def continue_descendants(pid: int) -> None:
-    """Wake the nsenter that stops when a node shuts down under it, and would hold that up."""
-    with suppress(OSError):
-        os.kill(pid, signal.SIGCONT)
-        for children in Path(f"/proc/{pid}/task").glob("*/children"):
-            for child in children.read_text().split():
-                continue_descendants(int(child))
-
-
-def play(cluster: Cluster, code: int, **variables: object) -> str:
-    """Run the play while time passes, check its exit status, and return its output."""
-    every = VARIABLES | {"reboot_command": "/usr/bin/systemctl --no-block reboot"} | variables
-    words = ("ansible-playbook", "--inventory=hosts.ini", f"--extra-vars={json.dumps(every)}")
-    log = cluster.folder / "play.log"
-    log.write_text("")
-    with cluster.laptop.start((*words, "upgrade.yml"), log) as process:
-        wake = partial(continue_descendants, process.pid)
-        cluster.each_second.append(wake)
-        try:
-            cluster.wait(
-                "the play has ended", lambda: process.poll() is not None, timeout=PATIENCE
-            )
-        finally:
-            cluster.each_second.remove(wake)
-            process.kill()
-            print(log.read_text(), flush=True)
-    assert process.returncode == code
-    return log.read_text()
-
-
-def offer_kernel(cluster: Cluster, fault: faults.Fault) -> str:
-    """Offer all nodes a new kernel through its metapackage, and return its release."""
-    release = cluster.new_release()
-    kernel = faults.kernel_with(fault, release)
-    for node in cluster.nodes.values():
-        updates.offer_toy(node, kernel, "1.0")
-        updates.offer_toy(node, Toy(KERNEL, depends=kernel.name), release)
-    return release
-
-
-def cordoned(cluster: Cluster) -> list[str]:
-    return list(filter(cluster.is_cordoned, ALL))
-
-
-def list_packages(cluster: Cluster, names: Sequence[str]) -> list[str]:
-    return [cluster.nodes[name].machine.run(("dpkg-query", "--show")) for name in names]
-
-
-@contextmanager
-def left_alone(cluster: Cluster, names: Sequence[str]) -> Iterator[None]:
-    """Check that these nodes are neither upgraded nor rebooted."""
-    before = list_packages(cluster, names), [cluster.nodes[name].boots for name in names]
-    yield
-    assert (list_packages(cluster, names), [cluster.nodes[name].boots for name in names]) == before
-
-
-def play_until_it_stops_at_the_first_node(cluster: Cluster, **variables: object) -> str:
+def play_until_it_stops_at_the_first_node(cluster: Cluster, **variables: object) -> Output:
     with left_alone(cluster, OTHERS):
-        said = play(cluster, 2, **variables)
-    assert f"The play has stopped at {FIRST}" in said
-    return said
+        output = play(cluster, 2, **variables)
+    assert f"The play has stopped at {address_of(FIRST)}" in output.text
+    assert [row_of(output, name).endswith("not begun") for name in ALL] == [False, True, True]
+    return output
+
+
+def why_of(output: Output) -> str:
+    return output.text.partition("'trialboot why'")[2]
+
+
+def test_drain_without_the_option_stops_and_names_it(cluster: Cluster) -> None:
+    for node in cluster.nodes.values():
+        updates.publish(node, *updates.HARMLESS)
+    with left_alone(cluster, ALL):
+        output = play_until_it_stops_at_the_first_node(cluster, drain_options="")
+    assert "kube-system/metrics-server" in output.text
+    assert "add --extra-vars drain_options=--delete-emptydir-data" in output.text
+    assert cordoned(cluster) == []
+
+
+def test_good_packages_and_a_kernel_reach_all_servers(cluster: Cluster) -> None:
+    old, release = cluster.known_good(FIRST), offer_kernel(cluster, faults.NONE)
+    with shop_keeps_answering(cluster):
+        output = play(cluster, 0, wait_for_servers=False)
+        assert (
+            row_of(output, FIRST) == f"4 {old} -> {release} sound upgraded, rebooted, URL answers"
+        )
+        for name in OTHERS:
+            assert row_of(output, name).startswith(f"4 {old} sound upgraded, may reboot from 2")
+        assert [name for name in ALL if cluster.known_good(name) == release] == [FIRST]
+        assert cordoned(cluster) == []
+        first = output.text.split("PLAY [Upgrade a control plane node]")[1]
+        assert "runc, sed" in first
+        assert len(first.splitlines()) <= MOST_LINES_OF_A_NODE
+
+        cluster.set_board(servers_wait="0")
+        with left_alone(cluster, [FIRST]):
+            play(cluster, 0)
+    assert cluster.booted == {name: [release] for name in ALL}
+    assert cluster.all_run(release)
+    for node in cluster.nodes.values():
+        assert all(updates.has_update(node, package) for package in updates.HARMLESS)
+
+
+def test_workers_of_one_batch_go_first_and_one_keeps_an_old_fault(cluster: Cluster) -> None:
+    worker = cluster.nodes[OTHERS[0]]
+    Installed(worker.place).add_check("required.d/backup", "exit 1")
+    cluster.set_servers(FIRST)
+    try:
+        worker.machine.run(("systemctl", "start", "--no-block", "trialboot-verify.service"))
+        cluster.wait(
+            "a worker has a fault", lambda: cluster.outcome(worker.name) == "worse", timeout=900
+        )
+        for node in cluster.nodes.values():
+            node.ask("fleet")  # it learns its new role
+            updates.publish(node, *updates.LATER)
+        output = play(cluster, 0, drain=False, batches=2)
+    finally:
+        (worker.place / "etc/trialboot/checks.d/required.d/backup").unlink()
+        cluster.set_servers(*ALL)
+    installs = re.findall(r"(?m)^(\S+): installs$", output.text)
+    assert (sorted(installs[:2]), installs[2:]) == (
+        [*map(address_of, OTHERS)],
+        [address_of(FIRST)],
+    )
+    assert "waits with its upgrade" in output.text, "the second worker waits for the first's soak"
+    assert "worse upgraded, keeps its old fault" in row_of(output, worker.name)
+    for node in cluster.nodes.values():
+        assert all(updates.has_update(node, package) for package in updates.LATER)
+        node.ask("fleet")
+    worker.machine.run(("systemctl", "start", "--no-block", "trialboot-verify.service"))
+    wait_until_sound(cluster, worker.name)
+
+
+def wait_until_sound(cluster: Cluster, name: str) -> None:
+    cluster.wait(f"{name} is sound", lambda: cluster.outcome(name) == "sound", timeout=600)
 
 
 def undo_on_first_node(cluster: Cluster) -> None:
@@ -161,54 +134,37 @@ def undo_on_first_node(cluster: Cluster) -> None:
     cluster.nodes[FIRST].install("--allow-downgrades", f"/srv/{FIREWALL}_1.0_all.deb")
 
 
-def return_first_node_to_service(cluster: Cluster) -> None:
-    cluster.wait(f"{FIRST} is sound", lambda: cluster.outcome(FIRST) == "sound", timeout=600)
-    cluster.uncordon(FIRST)
-
-
-def test_good_packages_and_a_kernel_reach_all_nodes(cluster: Cluster) -> None:
-    for node in cluster.nodes.values():
-        updates.publish(node, *updates.HARMLESS)
-    release = offer_kernel(cluster, faults.NONE)
-    with shop_keeps_answering(cluster):
-        said = play(cluster, 0, wait_for_servers=False)
-        assert f"{STEADY} has its packages, and should get its turn to reboot from 2" in said
-        assert [name for name in ALL if cluster.known_good(name) != release] == [STEADY]
-        assert cordoned(cluster) == []
-
-        cluster.set_board(servers_wait="0")
-        with left_alone(cluster, TRYING):
-            play(cluster, 0)
-    assert cluster.booted == {name: [release] for name in ALL}
-    assert (cluster.known_good(STEADY), cordoned(cluster)) == (release, [])
-    for node in cluster.nodes.values():
-        assert all(updates.has_update(node, package) for package in updates.HARMLESS)
-
-
 def test_play_stops_at_a_package_that_breaks_the_next_boot(cluster: Cluster) -> None:
     for node in cluster.nodes.values():
-        updates.offer_toy(node, faults.userspace_with(faults.OTHER_NODES_DEAD), "2.0")
+        updates.replace_toy(node, faults.userspace_with(faults.OTHER_NODES_DEAD), "2.0")
+    cluster.configure(FIRST, "")
     with shop_keeps_answering(cluster):
-        said = play_until_it_stops_at_the_first_node(cluster)
-    assert f"{FIREWALL} 1.0" in said.partition("'trialboot why'")[2]
+        output = play_until_it_stops_at_the_first_node(cluster)
+    cluster.configure(FIRST, SETTINGS)
+    assert f"{FIREWALL} 1.0" in why_of(output)
     assert (cluster.outcome(FIRST), cordoned(cluster)) == ("worse", [FIRST])
+    start = f"{FIRST}: {cluster.booted[FIRST][-1]} starts"
+    seconds = cluster.seconds_between(start, f"{FIRST}: its verdict is worse")
+    print(f"{seconds:.0f} s from the boot without a pod network to its verdict")
     undo_on_first_node(cluster)
     cluster.reboot(FIRST)
-    return_first_node_to_service(cluster)
+    wait_until_sound(cluster, FIRST)
+    cluster.uncordon(FIRST)
 
 
 def test_play_stops_at_a_runtime_that_starts_no_pod(cluster: Cluster) -> None:
     fault = faults.NO_CONTAINER_STARTS
     at_once = replace(faults.userspace_with(fault), scripts={"postinst": fault.script})
     for node in cluster.nodes.values():
-        updates.offer_toy(node, at_once, "3.0")
+        updates.replace_toy(node, at_once, "3.0")
     with shop_keeps_answering(cluster):
-        said = play_until_it_stops_at_the_first_node(cluster)
-    assert f"{FIREWALL} 1.0" in said.partition("'trialboot why'")[2]
+        output = play_until_it_stops_at_the_first_node(cluster)
+    assert f"{FIREWALL} 1.0" in why_of(output)
     assert (cluster.outcome(FIRST), cordoned(cluster)) == ("worse", [FIRST])
     undo_on_first_node(cluster)
     cluster.reboot(FIRST)
-    return_first_node_to_service(cluster)
+    wait_until_sound(cluster, FIRST)
+    cluster.uncordon(FIRST)
 
 
 # These come last: a node that has rolled back reboots again only for a newer kernel.
@@ -216,22 +172,32 @@ def test_play_stops_at_a_runtime_that_starts_no_pod(cluster: Cluster) -> None:
 
 def test_play_stops_at_a_dead_node_port(cluster: Cluster) -> None:
     release = offer_kernel(cluster, faults.NODE_PORTS_DEAD)
-    said = play_until_it_stops_at_the_first_node(cluster, patience=6)
-    assert "answered before, and no longer does" in said
+    output = play_until_it_stops_at_the_first_node(cluster, patience=6)
+    assert f"http://{address_of(FIRST)}:30080/ answered before, and no longer does" in output.text
     assert (cluster.known_good(FIRST), cordoned(cluster)) == (release, [FIRST])
     assert cluster.outcome(FIRST) == "sound", "no check on the node sees this fault"
 
     boots = cluster.nodes[FIRST].boots
     cluster.nodes[FIRST].ask("roll-back", "--yes", "its NodePorts are dead")
     cluster.wait(f"{FIRST} has rolled back", lambda: cluster.nodes[FIRST].boots > boots)
-    return_first_node_to_service(cluster)
+    wait_until_sound(cluster, FIRST)
+    cluster.uncordon(FIRST)
     assert does_shop_answer(cluster, FIRST)
 
 
-def test_play_stops_at_a_bad_kernel(cluster: Cluster) -> None:
-    good, release = cluster.known_good(FIRST), offer_kernel(cluster, faults.SERVICES_DEAD)
+@pytest.mark.parametrize(
+    "fault",
+    [faults.GOES_SILENT, faults.LOSES_UPLINK, faults.SERVICES_DEAD],
+    ids=["goes-silent", "loses-uplink", "services-dead"],
+)
+def test_play_reports_the_rollback_of_a_bad_kernel(cluster: Cluster, fault: faults.Fault) -> None:
+    good, release = cluster.known_good(FIRST), offer_kernel(cluster, fault)
     with shop_keeps_answering(cluster):
-        said = play_until_it_stops_at_the_first_node(cluster)
-    assert release in said.partition("'trialboot why'")[2]
+        output = play_until_it_stops_at_the_first_node(cluster)
+    assert release in why_of(output)
     assert cluster.booted[FIRST][-2:] == [release, good]
     assert (cluster.nodes[FIRST].state()["phase"], cordoned(cluster)) == ("recovered", [])
+    returned = max(at for at, what in cluster.seen if what == f"{FIRST}: {good} starts")
+    reported = output.seen_at[f"{address_of(FIRST)}: has rolled back from {release} to {good}"]
+    print(f"{reported - returned:.0f} s from the node's return to the report of its rollback")
+    assert reported - returned < 120

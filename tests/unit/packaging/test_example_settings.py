@@ -8,7 +8,8 @@ EXAMPLES = ROOT / "packaging/examples"
 
 
 def test_no_example_sets_or_mentions_the_setting_for_networkd() -> None:
-    texts = {path.name: path.read_text() for path in EXAMPLES.rglob("*") if path.is_file()}
+    files = (path for path in EXAMPLES.rglob("*") if path.is_file() and path.suffix != ".pyc")
+    texts = {path.name: path.read_text() for path in files}
     assert {"install.yml", "upgrade.yml", "cloud-init.yaml"} <= texts.keys()
     assert [
         name for name, text in texts.items() if re.search("networkd|ManageForeign", text)

@@ -46,7 +46,7 @@ def files_of(word: str) -> Iterator[tuple[str, str]]:
     for path in ROOT.glob(word):
         inside = path.rglob("*") if path.is_dir() else [path]
         for file in inside:
-            if file.is_file():
+            if file.is_file() and "__pycache__" not in file.parts:
                 yield str(file.relative_to(ROOT)), str(file.relative_to(path.parent))
 
 

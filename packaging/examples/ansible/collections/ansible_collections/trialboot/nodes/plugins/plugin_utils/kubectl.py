@@ -1,0 +1,113 @@
+"""Cordons, drains and uncordons a node with the operator's kubectl.
+
+It runs as the operator, whatever the inventory says about sudo.
+"""
+
+import os
+import shlex
+import subprocess
+from typing import Final, NamedTuple
+
+from .errors import StopError
+from .settings import Settings
+from .shell import poll
+
+CORDON_OWNER: Final = "upgrade.yml"
+"""Kubernetes records who has set a cordon, and forgets that with the uncordon."""
+_REQUEST_TIMEOUT: Final = "--request-timeout=30s"
+_FIND_REPEATS: Final = 3
+_EMPTY_DIR: Final = "--delete-emptydir-data"
+
+
+class NodeObject(NamedTuple):
+    """A Node of the cluster."""
+
+    name: str
+    is_cordoned: bool
+
+
+class Kubectl:
+    """The operator's command. Each method raises `StopError` if it keeps failing."""
+
+    def __init__(self, settings: Settings, folder: str) -> None:
+        self._settings = settings
+        self._folder = folder
+
+    def find_node(self, boot: str) -> NodeObject:
+        """Find a Node by its boot, because its name may also exist in another cluster."""
+        template = (
+            f'jsonpath={{range .items[?(@.status.nodeInfo.bootID=="{boot}")]}}'
+            '{.metadata.name} {.spec.unschedulable}{"\\n"}{end}'
+        )
+        for _ in poll(_FIND_REPEATS, self._settings.short_pause):
+            found = self._ask("get", "nodes", "--output", template, repeats=_FIND_REPEATS)
+            if len(found.splitlines()) == 1:
+                name, *cordon = found.split()
+                return NodeObject(name, bool(cordon))
+        raise StopError(
+            "kubectl finds no Node that runs this host's boot. Check that its context is this "
+            "cluster's, and that the node's kubelet runs."
+        )
+
+    def cordon(self, name: str) -> None:
+        """Cordon a Node. A cordon that is there already keeps its owner."""
+        patch = '{"spec": {"unschedulable": true}}'
+        self._ask("patch", "node", name, f"--field-manager={CORDON_OWNER}", "--patch", patch)
+
+    def drain(self, name: str) -> None:
+        """Cordon a Node, and evict its pods as far as their disruption budgets allow."""
+        self.cordon(name)
+        options = (
+            f"--timeout={self._settings.drain_timeout}",
+            *_split(self._settings.drain_options),
+        )
+        done = self._run("drain", name, "--ignore-daemonsets", *options)
+        if done.returncode == 0:
+            return
+        # kubectl repeats a blocked eviction's message every five seconds.
+        lines = list(dict.fromkeys(done.stderr.splitlines()))
+        if _EMPTY_DIR in done.stderr:
+            lines.append(
+                "If you can spare the data in the emptyDir volumes of these pods, add "
+                f"--extra-vars drain_options={_EMPTY_DIR}"
+            )
+        raise StopError("\n".join(("Its drain has failed:", *lines)))
+
+    def remove_own_cordon(self, name: str) -> bool:
+        """Uncordon a Node if the cordon is the play's. Return whether it takes pods now."""
+        owner = f'{{.metadata.managedFields[?(@.manager=="{CORDON_OWNER}")].manager}}'
+        template = f"jsonpath={owner} {{.spec.unschedulable}}"
+        found = self._ask("get", "node", name, "--show-managed-fields", "--output", template)
+        if CORDON_OWNER in found:
+            self._ask("uncordon", name)
+        return found.strip() != "true"
+
+    def _ask(self, *words: str, repeats: int | None = None) -> str:
+        """Repeat a request until it succeeds: it may go to the server that has just rebooted."""
+        why = ""
+        repeats = self._settings.patience if repeats is None else repeats
+        for _ in poll(repeats, self._settings.short_pause):
+            done = self._run(*words, _REQUEST_TIMEOUT)
+            if done.returncode == 0:
+                return done.stdout
+            why = done.stderr.strip().rpartition("\n")[2]
+        raise StopError(f"'kubectl {words[0]}' has failed on your machine: {why}")
+
+    def _run(self, *words: str) -> subprocess.CompletedProcess[str]:
+        try:
+            return subprocess.run(
+                (*_split(self._settings.kubectl), *words),
+                cwd=self._folder,
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                errors="replace",
+                check=False,
+            )
+        except OSError as error:
+            raise StopError(f"kubectl could not be started on your machine: {error}") from error
+
+
+def _split(line: str) -> list[str]:
+    """Return the words of a command line, as Ansible's module 'command' would."""
+    return [os.path.expanduser(os.path.expandvars(word)) for word in shlex.split(line)]

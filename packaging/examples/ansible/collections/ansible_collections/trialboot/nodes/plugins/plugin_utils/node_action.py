@@ -1,0 +1,94 @@
+"""Connects the actions of this collection with Ansible. Only this module uses its connection."""
+
+from abc import abstractmethod
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from ansible import constants
+from ansible.errors import AnsibleError
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+
+from .errors import StopError, UnreachableError
+from .progress import Records
+from .shell import Result, Shell
+
+_KEEPALIVE: Final = "-o ServerAliveInterval=10 -o ServerAliveCountMax=3"
+"""Without this, ssh waits for two hours on the connection to a node that has panicked."""
+RECORDS: Final = Records(Path(constants.DEFAULT_LOCAL_TMP, "trialboot"))
+
+
+def show(text: str) -> None:
+    """Print at once, while the task still runs. Output for programs stays as they expect it."""
+    Display().display(text, stderr="json" in constants.DEFAULT_STDOUT_CALLBACK)
+
+
+class NodeAction(ActionBase):
+    """An action that runs commands on a node, and fails instead of becoming unreachable.
+
+    Ansible runs no 'rescue' for an unreachable host, and may go on with the next ones.
+    """
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Do the action's work, and return Ansible's result."""
+        result: dict[str, Any] = super().run(tmp, task_vars)
+        self.variables = task_vars or {}
+        self.host: str = self._task.delegate_to or self.variables["inventory_hostname"]
+        self.ssh_options = self._add_keepalive()
+        self._facts: dict[str, Any] = {}
+        try:
+            result |= self.work(self._task.args)
+        except StopError as error:
+            result |= {"failed": True, "msg": str(error)}
+        with suppress(AnsibleError):
+            self._remove_tmp_path(self._connection._shell.tmpdir)
+        self._connection._shell.tmpdir = None
+        return result | {"ansible_facts": self._facts} if self._facts else result
+
+    @abstractmethod
+    def work(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the action's part of the result. Raises `StopError`."""
+
+    def open_shell(self, patience: int, pause: float) -> Shell:
+        """Return the node's shell."""
+        return Shell(self._run_script, lambda text: show(f"{self.host}: {text}"), patience, pause)
+
+    def reconnect(self) -> None:
+        """End a shared connection that an earlier command has opened without the keepalive."""
+        if self._connection.transport == "ssh":
+            with suppress(AnsibleError):
+                self._connection.reset()
+
+    def _add_keepalive(self) -> str:
+        """Append to the operator's own options for ssh, which win. Return them all."""
+        if self._connection.transport != "ssh":
+            return ""
+        try:
+            options = self._connection.get_option("ssh_common_args") or ""
+        except KeyError:
+            options = ""
+        # Ansible 2.10 has the command line's options only here, and reads only these.
+        options = options or getattr(self._play_context, "ssh_common_args", "") or ""
+        if _KEEPALIVE not in options:
+            options = f"{options} {_KEEPALIVE}".lstrip()
+        self._connection.set_option("ssh_common_args", options)
+        self._connection._play_context.ssh_common_args = options
+        return str(options)
+
+    def _run_script(self, script: str) -> Result:
+        arguments = {"_raw_params": script, "_uses_shell": True}
+        try:
+            found = self._execute_module(
+                "ansible.legacy.command", arguments, task_vars=self.variables
+            )
+        except AnsibleError as error:
+            found = {"msg": error.message}
+        # The Python that Ansible has found on the node, for the later tasks.
+        self._facts |= found.get("ansible_facts", {})
+        if "cmd" in found and "rc" in found:
+            return Result(found["rc"], found.get("stdout", ""), found.get("stderr", ""))
+        self._connection._shell.tmpdir = None  # a reboot may delete it
+        why = found.get("module_stderr") or found.get("module_stdout") or found.get("msg")
+        raise UnreachableError(" ".join(str(why).split()))

@@ -1,0 +1,94 @@
+"""Reboots a node, and follows it through its trial and any rollback."""
+
+import time
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final
+
+from .errors import StopError, UnreachableError
+from .node_state import NodeState
+from .shell import Shell
+from .trialboot_command import Trialboot
+
+_READ_BOOT: Final = "cat /proc/sys/kernel/random/boot_id"
+_LONGEST_REBOOT: Final = 360
+"""Pauses that a trial and its rollback may take: an hour."""
+_LONG_SILENCE: Final = 600.0
+"""Seconds. Even slow firmware has booted by then."""
+_KILLED: Final = 128
+
+
+def reboot_until_judged(shell: Shell, command: str) -> NodeState:
+    """Reboot a node, and return its state once it is at rest again. Raises `StopError`.
+
+    The node may vanish at any moment: in a panic, a reset, a rollback, or with its uplink.
+    """
+    before = shell.check(_READ_BOOT)
+    with suppress(UnreachableError):  # the order is never repeated: it may have arrived
+        if 0 < (result := shell.run_once(command)).code < _KILLED:
+            raise StopError(f"'{command}' has failed: {result.text}")
+    watcher = _Watcher(replace(shell, patience=0), before)
+    end = time.monotonic() + (_LONGEST_REBOOT * shell.pause or _LONG_SILENCE)
+    for _ in shell.poll(_LONGEST_REBOOT):
+        if state := watcher.look():
+            return state
+        if time.monotonic() > end:
+            break
+    raise watcher.give_up()
+
+
+class _Watcher:
+    """Looks at a rebooting node again and again, and reports each step once."""
+
+    def __init__(self, shell: Shell, old_boot: str) -> None:
+        self._shell = shell
+        self._trialboot = Trialboot(shell)
+        self._old_boot = self._boot = old_boot
+        self._seen_at = time.monotonic()
+        self._error = ""
+        self._reported: set[str] = set()
+
+    def look(self) -> NodeState | None:
+        """Return the node's state if a new boot has its verdict, and no rollback follows."""
+        try:
+            self._boot, self._error = self._shell.check(_READ_BOOT), ""
+            self._seen_at = time.monotonic()
+            return None if self._boot == self._old_boot else self._look_at_new_boot()
+        except StopError as error:
+            self._error = str(error)
+        if time.monotonic() - self._seen_at > _LONG_SILENCE:
+            self._report(
+                "has not answered for ten minutes. Look at its console, and reset it if it "
+                "hangs. The play goes on waiting"
+            )
+        return None
+
+    def give_up(self) -> StopError:
+        """Return the error for a node that has not come to rest."""
+        if self._error:
+            return UnreachableError(f"It has not come back from its reboot. {self._error}")
+        if self._boot == self._old_boot:
+            return StopError("It has not rebooted. A program may be blocking the shutdown.")
+        return StopError("Its new boot has had no verdict for an hour.")
+
+    def _look_at_new_boot(self) -> NodeState | None:
+        if state := self._trialboot.read_state():
+            self._report(describe_step(state))
+        state = self._trialboot.watch_for_verdict()
+        return state if state and not state.is_in_trial else None
+
+    def _report(self, step: str) -> None:
+        if step and step not in self._reported:
+            self._reported.add(step)
+            self._shell.say(step)
+
+
+def describe_step(state: NodeState) -> str:
+    """Return where a trial stands; empty outside a trial."""
+    if state.phase == "trial":
+        return f"is up, and {state.candidate or 'its update'} is on trial"
+    if state.phase == "condemned" and not state.runs_known_good:
+        return f"{state.candidate} has failed its trial, and the node rolls back"
+    if state.phase in {"condemned", "recovered"} and state.candidate:
+        return f"has rolled back from {state.candidate} to {state.kernel}"
+    return ""

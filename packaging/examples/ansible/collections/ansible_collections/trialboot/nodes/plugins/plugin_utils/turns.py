@@ -1,0 +1,91 @@
+"""Waits for a node's turn to upgrade or to reboot, and says what it waits for."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from .errors import OtherNodeStoppedError, StopError
+from .progress import Records
+from .settings import Settings
+from .shell import poll
+from .trialboot_command import UPGRADE_QUESTION_MINUTES, Answer, Reply, Trialboot
+
+
+@dataclass
+class Turns:
+    """One node's questions. Each method raises `StopError` if the play has to stop."""
+
+    trialboot: Trialboot
+    settings: Settings
+    records: Records
+    outwaits_servers: bool
+    """Whether the node waits for `servers_wait` now, instead of letting the others go first."""
+    _last_reason: str = ""
+
+    def wait_to_upgrade(self) -> None:
+        """Return when the node has its turn to upgrade."""
+        self._ask_for_upgrade(max(self.settings.turn_minutes // UPGRADE_QUESTION_MINUTES, 1))
+
+    def confirm_upgrade(self) -> None:
+        """Return if the node still has its turn, or gets it again within some minutes."""
+        self._ask_for_upgrade(2)
+
+    def wait_until_reboot_is_safe(self) -> Reply:
+        """Return the first answer that does not depend on the node itself."""
+        why = ""
+        for _ in self.trialboot.shell.poll():
+            answer, why = reply = self.trialboot.ask_for_reboot(reserves=False)
+            if answer is not Answer.NOT_SAFE:
+                return reply
+        raise StopError(f"A reboot would not be safe: {why}")
+
+    def is_final(self, reply: Reply) -> bool:
+        """Return whether the play acts on an answer, instead of waiting for another."""
+        if reply.answer is Answer.SERVERS_WAIT:
+            return not self.outwaits_servers
+        return reply.answer not in {Answer.WAIT, Answer.NOT_SAFE}
+
+    def wait_to_reboot(
+        self, *, reserves: bool, if_long: Callable[[], None] | None = None
+    ) -> Reply:
+        """Return the final answer on a reboot. `if_long` is called after the first minutes."""
+        settings = self.settings
+        reply = self._ask_for_reboot(settings.patience, settings.short_pause, reserves=reserves)
+        if reply is None:
+            if if_long:
+                if_long()
+            minutes = settings.turn_minutes
+            reply = self._ask_for_reboot(minutes, settings.long_pause, reserves=reserves)
+        if reply is None:
+            raise StopError(f"It has not got its turn to reboot in time: {self._last_reason}")
+        return reply
+
+    def _ask_for_upgrade(self, repeats: int) -> None:
+        for number in self.trialboot.shell.poll(repeats):
+            self._follow_other_nodes()
+            reply = self.trialboot.ask_for_upgrade(waits=number > 0)
+            if reply.answer is Answer.STOPPED:
+                raise StopError(f"It must not upgrade: {reply.why}")
+            if reply.answer is Answer.YES:
+                self._follow_other_nodes()
+                return
+            self._report("waits with its upgrade", reply.why)
+        raise StopError(f"It has not got its turn to upgrade in time: {self._last_reason}")
+
+    def _ask_for_reboot(self, repeats: int, pause: float, *, reserves: bool) -> Reply | None:
+        for _ in poll(repeats, pause):
+            self._follow_other_nodes()
+            reply = self.trialboot.ask_for_reboot(reserves=reserves)
+            if self.is_final(reply):
+                return reply
+            self._report("waits with its reboot", reply.why)
+        return None
+
+    def _follow_other_nodes(self) -> None:
+        """Stop with another node of the batch. The board may not know of its failure."""
+        if stopped := self.records.list_stopped():
+            raise OtherNodeStoppedError(f"It does not go on after the stop at {stopped[0]}.")
+
+    def _report(self, what: str, reason: str) -> None:
+        if reason != self._last_reason:
+            self.trialboot.shell.say(f"{what}: {reason}")
+        self._last_reason = reason
