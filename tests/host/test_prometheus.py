@@ -221,22 +221,34 @@ def test_every_dashboard_query_returns_data(
         assert prometheus.ask(selector), selector
 
 
-def test_dashboard_lists_exactly_the_nodes_needing_attention(
+def test_dashboard_lists_exactly_the_alerts_that_fire(prometheus: Prometheus) -> None:
+    query, _ = QUERIES[0]
+
+    def firing() -> set[tuple[str, str | None]]:
+        alerts = (x for rule in prometheus.rules() for x in rule["alerts"])
+        labels = (x["labels"] for x in alerts if x["state"] == "firing")
+        return {(x["alertname"], x.get("instance")) for x in labels}
+
+    def listed() -> set[tuple[str, str | None]]:
+        rows = (row["metric"] for row in prometheus.ask(query))
+        return {(x["alertname"], x.get("instance")) for x in rows}
+
+    wanted = {("TrialbootStranded", "stranded"), ("TrialbootFleetStopped", None)}
+    assert eventually(lambda: wanted <= listed() == firing()), (listed(), firing())
+
+
+def test_dashboard_shows_packages_and_applications_before_their_alerts(
     prometheus: Prometheus,
 ) -> None:
-    query, _ = QUERIES[0]
-    fine = {"healthy", "trial", "upgraded", "unkept", "failed-run", "unprotected", *UNIFORM}
-    fine |= {"stopped", "silent", "untried", "in-doubt", "observing", "no-budget", "small-boot"}
-    fine |= {"held", *WAITING}  # They are healthy. The table lists a node for which they wait.
-    fine |= {"failing-applications", "application-fails"}  # The node itself is sound.
-    fine |= {"cordon-left"}  # For its first hours, that is a drain.
-    wanted = {*NODES} - fine
+    (packages, _), (faults, _) = QUERIES[2:4]
 
-    def named() -> set[str]:
+    def named(query: str) -> set[str]:
         return {row["metric"]["instance"] for row in prometheus.ask(query)}
 
-    eventually(lambda: named() == wanted)
-    assert named() == wanted
+    waiting = {"package-stopped", "package-waits", "skipped", "left-out"}
+    assert eventually(lambda: named(packages) == waiting), named(packages)
+    failing = {"failing-applications", "application-fails", "returning", "bad-soak", "old-kured"}
+    assert eventually(lambda: named(faults) == failing), named(faults)
 
 
 def test_dashboard_node_table_has_one_row_per_node(prometheus: Prometheus) -> None:
