@@ -24,6 +24,9 @@ from trialboot.core.trial.desired_node_state import DesiredNodeState, cordon_sta
 OWNERSHIP: Final = "trialboot.io/cordoned"
 REPAIRS: Final = 2
 """How often a cordon that others remove is set again in one boot."""
+KURED: Final = "kured"
+_PLAY: Final = "upgrade.yml"
+"""The field managers of kured's cordon, and of that of our Ansible play."""
 
 
 def decide_cordon_patch(
@@ -81,6 +84,16 @@ def describe_foreign_cordon(node: Body) -> str:
         return ""
     others = " and ".join(sorted(_cordon_field_managers(node) - {MANAGER}))
     return f"by {others}" if others else f"for whoever drained it or took {OWNERSHIP} off"
+
+
+def advise_on_foreign_cordon(node: Body, name: str) -> str:
+    """Return what ends somebody else's cordon. A tool that may still be at work ends its own."""
+    managers = _cordon_field_managers(node)
+    if managers == {_PLAY}:
+        return "if that play has stopped, run it again: it uncordons the node once that is sound"
+    if managers == {KURED}:
+        return "kured ends that after its reboot, or when it gives up the drain"
+    return f"«kubectl uncordon {name}» ends that"
 
 
 def _cordon_field_managers(node: Body) -> set[str]:

@@ -5,13 +5,10 @@ Node's field managers show whose it is: cordoning a node that is cordoned alread
 and so changes no manager.
 """
 
-from typing import Final
-
 from trialboot.cluster.api import MERGE, ApiClient, Body
+from trialboot.cluster.cordon import KURED
 from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
-
-_MANAGER: Final = "kured"
 
 
 def remove_kured_cordon(api: ApiClient, name: str) -> bool:
@@ -28,7 +25,7 @@ def remove_kured_cordon(api: ApiClient, name: str) -> bool:
 
 def find_start_of_kured_cordon(node: Body) -> Timestamp:
     """Return when kured cordoned a Node; empty unless that cordon is its alone."""
-    is_kureds = [entry.get("manager") for entry in _list_cordon_managers(node)] == [_MANAGER]
+    is_kureds = [entry.get("manager") for entry in _list_cordon_managers(node)] == [KURED]
     return find_start_of_cordon(node) if is_kureds else NEVER
 
 

@@ -118,9 +118,13 @@ def reconcile_node(
         desired = replace(desired, notices=(*desired.notices, cordon_notice))
     awaits_drain = cordon.is_cordoned_by_us(node) and not desired.cordoned
     who = _FOR_A_DRAIN if awaits_drain else cordon.describe_foreign_cordon(node)
-    whose = f"cordoned {who}; «kubectl uncordon {name}» ends that" if who else ""
+    advice = "" if awaits_drain else f"; {cordon.advise_on_foreign_cordon(node, name)}"
+    whose = f"cordoned {who}{advice}" if who else ""
     if whose and not desired.cordoned:
-        desired = with_message_suffix(desired, f"; the node stays {whose}")
+        is_sound = desired.condition == "True"
+        desired = with_message_suffix(
+            desired, f"; the node stays cordoned {who}{advice * is_sound}"
+        )
     trouble: list[ClusterError] = []
     try:
         _write_condition(api, name, node, None if has_left else desired)

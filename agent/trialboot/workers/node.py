@@ -240,7 +240,8 @@ def remove_node_labels_and_condition(host: Host) -> None:
         with ApiClient(host, config.kubeconfig or None, timeout=_LEAVING_SECONDS) as api:
             name = resolve_node_name(api, config.name or None)
             if remove_condition_and_labels(api, name, partial(decide_labels_patch, summary=None)):
-                print_error(f"the node stays cordoned; «kubectl uncordon {name}» ends that")
+                advice = f"once it works, «kubectl uncordon {name}» ends that"
+                print_error(f"the node stays cordoned; {advice}")
     except TrialbootError as error:
         print_error(f"the Node may keep trialboot's labels and its condition BootProven: {error}")
 

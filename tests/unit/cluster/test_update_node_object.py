@@ -223,6 +223,25 @@ def test_cordon_set_by_someone_else_is_kept(api: ApiClient, server: ApiServer) -
     assert _node(server) == (True, None)
 
 
+@pytest.mark.parametrize(
+    ("manager", "advice"),
+    [
+        ("kubectl-cordon", "«kubectl uncordon node-a» ends that"),
+        ("upgrade.yml", "if that play has stopped, run it again"),
+        ("kured", "kured ends that"),
+    ],
+)
+def test_advice_on_a_cordon_fits_its_owner_and_is_not_published_for_a_faulty_node(
+    api: ApiClient, server: ApiServer, manager: str, advice: str
+) -> None:
+    server.cordon_as(manager)
+    whose = _send(api, PROVEN).whose
+    assert whose.startswith(f"cordoned by {manager}; {advice}")
+    assert condition_of(server)["message"].endswith(whose)
+    _send(api, replace(PROVEN, reason="NetworkWorse", condition="False"))
+    assert condition_of(server)["message"].endswith(f"the node stays cordoned by {manager}")
+
+
 def test_trialboot_cordon_is_removed_after_sound_verdict(
     api: ApiClient, server: ApiServer
 ) -> None:

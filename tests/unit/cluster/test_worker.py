@@ -225,6 +225,7 @@ def test_drain_blocked_by_disruption_budget_keeps_the_cordon(
     is_cordoned, told = _prove(host, server)
     assert is_cordoned
     assert "the node stays cordoned for a drain that has begun" in told
+    assert "uncordon" not in told
     node.work(host)
     cordoned.evict("protected")
     node.work(host)
