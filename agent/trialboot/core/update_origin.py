@@ -173,7 +173,8 @@ def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) 
 
 def _apt_undo_command(rows: Sequence[PackageChange]) -> str:
     if not rows[0].before:
-        return f"apt-get remove {' '.join(row.name for row in rows)}"
+        # apt would also remove what needs them by now: Ubuntu's kernel metapackages need firmware.
+        return f"dpkg --remove {' '.join(row.name for row in rows)}"
     # Without --no-remove, apt would offer to remove a later kernel that needs the new versions.
     versions = " ".join(f"{row.name}={row.before}" for row in rows)
     return f"apt-get install --allow-downgrades --no-remove {versions}"

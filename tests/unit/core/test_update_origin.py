@@ -134,7 +134,7 @@ def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageC
             "apt-get install --allow-downgrades --no-remove kmod-a=1 kmod-b=1 kmod-c=1 kmod-d=1",
             "apt-mark hold kmod-a kmod-b kmod-c kmod-d",
         ),
-        ([row("zfs-dkms", "", "2")], "apt-get remove zfs-dkms", ""),
+        ([row("zfs-dkms", "", "2")], "dpkg --remove zfs-dkms", ""),
         (
             [row("linux-firmware", "1-1", "2-1", "noarch"), GRUB_GONE],
             "dnf install linux-firmware-1-1",
