@@ -236,7 +236,7 @@ GROUPS: Final = {
         Subcommand(
             "cli.rehearse.rehearse_command",
             "test the next kernel without a reboot; exits with 0 accepted, 1 refused, 2 not known",
-            "trialboot rehearse && systemctl reboot",
+            "trialboot rehearse",
             JSON,
         ),
         Subcommand(
@@ -298,7 +298,7 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.operator_requests.retry_command",
-            "let updates that have failed here be tried again",
+            "let all updates and packages that have failed here be tried again",
             "trialboot retry",
         ),
         Subcommand(
@@ -315,8 +315,9 @@ GROUPS: Final = {
         ),
         Subcommand(
             "cli.operator_requests.roll_back_command",
-            "declare this boot bad, and reboot into the known-good",
-            "trialboot roll-back packet loss on eth0",
+            "declare this boot bad, and reboot at once, without a drain; it boots the known-good, "
+            "and takes no turn, so drain the node first",
+            "trialboot may-reboot && trialboot roll-back packet loss on eth0",
             REASON,
             YES,
         ),

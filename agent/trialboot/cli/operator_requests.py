@@ -5,6 +5,7 @@ daemon would refuse is refused before that.
 """
 
 import json
+from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta, timezone
 
 from trialboot.cli.daemon_client import call_daemon, raise_if_daemon_refuses
@@ -17,8 +18,9 @@ from trialboot.host.host import Host
 from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.trial_records import read_trial
 from trialboot.report import state_file
+from trialboot.report.common_screen_rows import text_if_in_cluster
 from trialboot.report.older_state_files import add_missing_state_keys
-from trialboot.report.state_json_types import BootSetJson
+from trialboot.report.state_json_types import BootSetJson, StateJson
 from trialboot.report.why_boot_failed import failure_reasons, is_change_to_blame
 
 
@@ -106,7 +108,7 @@ def go_alone_command(host: Host, *, reason: str, yes: bool) -> int:
     although = f", although {held_back}" if held_back else ""
     announcement = f"The next reboot will try {new} on this host{although}."
     _confirm_and_send_request(host, "go-alone", reason, announcement=announcement, yes=yes)
-    print_message_to_stderr(f"the next reboot tries {new}; «trialboot why» shows how it went")
+    print_message_to_stderr(f"the next reboot tries {new}; «trialboot status» says how to go on")
     return 0
 
 
@@ -117,11 +119,30 @@ def roll_back_command(host: Host, *, reason: str, yes: bool) -> int:
     before = state["known_good"] if state["phase"] == Phase.TRIAL else state["previous"]
     target = _kernel_release(before) if before else "the boot set before it"
     announcement = f"{running} will count as failed, and this host reboots into {target} now."
-    _confirm_and_send_request(host, "roll-back", reason, announcement=announcement, yes=yes)
+    warnings = _list_risks_of_rollback(state)
+    _confirm_and_send_request(
+        host, "roll-back", reason, announcement=announcement, warnings=warnings, yes=yes
+    )
     print_message_to_stderr(
         f"rolling back to {target}; «trialboot why» shows the timeline after the reboot"
     )
     return 0
+
+
+def _list_risks_of_rollback(state: StateJson) -> Iterator[str]:
+    """Yield what the reboot does not wait for."""
+    if text := text_if_in_cluster(
+        state, "its pods stop with the reboot, unless you drain it first"
+    ):
+        yield f"WARNING: trialboot does not drain this node: {text}."
+    # A server on trial has its turn already, and `may-reboot` says no until the verdict.
+    if (fleet := state["fleet"]) and fleet["control_plane"] and state["phase"] != Phase.TRIAL:
+        yield (
+            "WARNING: a rollback takes no turn. If another control plane node is away, etcd can "
+            "lose its quorum: ask «trialboot may-reboot» first."
+        )
+    holds = state["may_reboot"]["holds"]
+    yield from (f"WARNING: {holds[x]}." for x in ("control_plane", "storage") if x in holds)
 
 
 def bless_command(host: Host, *, reason: str, yes: bool) -> int:
@@ -138,11 +159,17 @@ def bless_command(host: Host, *, reason: str, yes: bool) -> int:
 
 
 def _confirm_and_send_request(
-    host: Host, command: str, *arguments: str, announcement: str, yes: bool
+    host: Host,
+    command: str,
+    *arguments: str,
+    announcement: str,
+    warnings: Iterable[str] = (),
+    yes: bool,
 ) -> None:
     """Ask the daemon to carry out a command, once the operator agrees to what it will do."""
     raise_if_daemon_refuses(host, command, *arguments)
-    print_message_to_stderr(announcement)
+    for line in (announcement, *warnings):
+        print_message_to_stderr(line)
     require_confirmation(yes=yes)
     call_daemon(host, command.title().replace("-", ""), *arguments)  # «go-alone» becomes GoAlone
 

@@ -27,7 +27,8 @@ _FOR_ROOT: Final = re.compile(
     r"hold|install|observe|release|report|retry|roll-back|uninstall|verify)\b"
     r"|trialboot may-reboot &&"
     r"|systemctl (?:reboot|reset-failed|restart|start|stop)\b|journalctl\b"
-    r")|(?<=«)(?=(?:apt-get|apt-mark|dnf|dpkg) )|(?<=&& )(?=systemctl |trialboot may-reboot )"
+    r")|(?<=«)(?=(?:apt-get|apt-mark|dnf|dpkg) )"
+    r"|(?<=&& )(?=systemctl |trialboot (?:may-reboot|roll-back) )"
 )
 """Matches the position before a command in a message, if only root can use that command."""
 

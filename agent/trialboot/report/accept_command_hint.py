@@ -1,13 +1,11 @@
 """Builds the command with which a reader accepts what a boot has lost."""
 
 import shlex
-from typing import Final
 
 from trialboot.core.status_enums import Phase
+from trialboot.report.advice import REBOOT_IN_TURN
 from trialboot.report.screen_layout import SuggestedCommand
 from trialboot.report.state_json_types import StateJson
-
-REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
 
 
 def build_accept_command(state: StateJson) -> SuggestedCommand | None:

@@ -30,6 +30,9 @@ WATCH: Final = "trialboot status --watch"
 NEXT, FLEET, RETRY = "trialboot next", "trialboot fleet", "trialboot retry"
 VERIFY, BLESS = "trialboot verify", "trialboot bless REASON"
 ROLL_BACK: Final = "trialboot roll-back REASON"
+ROLL_BACK_IN_TURN: Final = f"trialboot may-reboot && {ROLL_BACK}"
+REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
+"""The only reboot that screens advise: a drain takes minutes, in which another node may fail."""
 _SHOWING: Final = frozenset({WHY, WATCH, NEXT, FLEET, VERIFY})
 """The commands that only show more."""
 
@@ -56,6 +59,8 @@ class StatusWithAdvice(NamedTuple):
     todo: str | NothingToDo = ""
     command: str = ""
     accept: SuggestedCommand | None = None
+    label: str = ""
+    """What stands before the command, if it has a condition."""
 
     @property
     def headline(self) -> Headline:
@@ -76,4 +81,5 @@ class StatusWithAdvice(NamedTuple):
         if self.accept:
             yield self.accept
         if self.command and self.command != screen:
-            yield SuggestedCommand(self.command, "More:" if self.command in _SHOWING else "Run:")
+            usual = "More:" if self.command in _SHOWING else "Run:"
+            yield SuggestedCommand(self.command, self.label or usual)

@@ -8,11 +8,11 @@ from typing import Final, NamedTuple
 
 from trialboot.core.drain_blockers import DrainBlocker
 from trialboot.core.safe_text import shorten_text
+from trialboot.report.advice import REBOOT_IN_TURN
 
 _LONGEST_EVENT: Final = 1000
 _ALWAYS_ALLOW: Final = """'{"spec":{"unhealthyPodEvictionPolicy":"AlwaysAllow"}}'"""
 _LONGHORN: Final = "longhorn.io"
-_REBOOT: Final = "trialboot may-reboot && systemctl reboot"
 
 
 class DrainRemedy(NamedTuple):
@@ -55,7 +55,7 @@ def choose_drain_remedy(blockers: Sequence[DrainBlocker]) -> DrainRemedy:
         return DrainRemedy(f"find out what holds that pod{hint}", f"{kubectl} pod {first.pod}")
     if first.is_among_broken:
         todo = "reboot without a drain: only broken pods are left, and they keep their data"
-        return DrainRemedy(todo, _REBOOT, is_for_node=True)
+        return DrainRemedy(todo, REBOOT_IN_TURN, is_for_node=True)
     todo = (
         "give that application another healthy replica, or follow its own steps for a drain"
         if first.is_ready

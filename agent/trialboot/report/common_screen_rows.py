@@ -4,9 +4,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
 from trialboot.core.failure_cause import strip_count_of_other_findings
-from trialboot.core.status_enums import Phase
+from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
-from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.next_boot import (
     describe_wait_for_baseline,
     is_delayed_by_foreign_one_shot,
@@ -190,13 +189,25 @@ def text_if_in_cluster(state: StateJson, text: str) -> str:
     return text if cluster["waiting"] or cluster["cordoned"] is not None else ""
 
 
+def label_after_drain(state: StateJson) -> str:
+    """Return the label of a command that reboots; empty on a host without Kubernetes."""
+    return text_if_in_cluster(state, "After the drain, run:")
+
+
+def is_fit_for_pods(state: StateJson) -> bool:
+    """Return whether the node is known to work, and has nothing to finish before an uncordon."""
+    is_sound = state["verdict"] and state["verdict"]["outcome"] == Outcome.SOUND
+    against = ("due_verdict", "broken", "wants_reboot", "half_installed")
+    return state["phase"] in AT_REST and bool(is_sound) and not any(map(state.get, against))
+
+
 def describe_cordon(state: StateJson) -> Cell:
     """Return who has cordoned the node, or that nobody has."""
     cluster = state["cluster"]
     if cluster["foreign_cordon"]:
         whose = cluster["whose_cordon"] or "cordoned by somebody else; left alone"
-        if state["phase"] not in AT_REST or is_verdict_worse(state):
-            whose = whose.partition("; «kubectl uncordon ")[0]  # the node is not fit for pods
+        if not is_fit_for_pods(state):
+            whose = whose.partition("; «kubectl uncordon ")[0]
         word, blank, rest = whose.partition(" ")
         return warning_text(word, blank + rest)
     return warning_text("cordoned", " by trialboot") if cluster["cordoned"] else "not cordoned"

@@ -5,6 +5,7 @@ from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.update.change_summary import format_truncated_name_list
 from trialboot.host.host import Host
 from trialboot.records import trial_records
+from trialboot.report.failure_advice import describe_undo_unless_kernel
 from trialboot.report.next_boot import failure_of_host_default_entry
 from trialboot.report.state_file import read_state
 from trialboot.report.state_json import StateFileInputs, build_state_json
@@ -24,11 +25,13 @@ def read_warning_before_disarm(host: Host) -> list[str]:
     if not (why := _why_own_default_is_bad(state)):
         return []
     good = state["known_good"]["release"] if state["known_good"] else "a kernel that works"
+    wanted = state["next"] and state["next"]["wanted"]
+    undo = describe_undo_unless_kernel(state, wanted["release"]) if wanted else ""
     return [
         f"WARNING: {why}",
         (
-            "Nothing will roll that boot back. Before you reboot, undo that update, install a "
-            f"fixed one, or make {good} the boot loader's default."
+            f"Nothing will roll that boot back. Before you reboot, {undo}install a fix, or make "
+            f"{good} the boot loader's default until a fix is out."
         ),
     ]
 

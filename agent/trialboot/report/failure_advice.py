@@ -42,6 +42,15 @@ def advise_on_failed_update(state: StateJson) -> FailureAdvice:
     return FailureAdvice(todo if removes else f"{todo}{hint}", undo, removes_kernel=removes)
 
 
+def describe_undo_unless_kernel(state: StateJson, release: str) -> str:
+    """Return the first of several ways out; empty for another kernel than the one that works.
+
+    Removing a kernel removes its metapackage too, which ends all kernel updates.
+    """
+    good = state["known_good"] or state["observed"]["good"]
+    return "undo that update, " if good and good["release"] == release else ""
+
+
 def advise_cni_upgrade(cni: str, release: str) -> str:
     """Return the advice for a kernel whose verifier refuses a CNI; `cni` may be empty."""
     return f"upgrade {cni or 'the CNI'} to a version that supports {release}"

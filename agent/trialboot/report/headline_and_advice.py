@@ -15,7 +15,7 @@ from trialboot.core.status_enums import (
     Outcome,
     Phase,
 )
-from trialboot.report.accept_command_hint import REBOOT_IN_TURN, build_accept_command
+from trialboot.report.accept_command_hint import build_accept_command
 from trialboot.report.advice import (
     ATTENTION,
     BLESS,
@@ -27,9 +27,9 @@ from trialboot.report.advice import (
     OBSERVING,
     OK,
     READY,
+    REBOOT_IN_TURN,
     RECOVERED,
     RETRY,
-    ROLL_BACK,
     ROLLING_BACK,
     VERIFY,
     WAITING,
@@ -46,13 +46,11 @@ from trialboot.report.common_screen_rows import (
     REST_IS_TRIED,
     boot_set_display_name,
     format_month_day_time,
+    label_after_drain,
+    text_if_in_cluster,
 )
-from trialboot.report.failure_advice import advise_on_failed_update
-from trialboot.report.monitoring_summary import (
-    has_excess_crashes_on_probation,
-    is_rolled_back,
-    is_verdict_worse,
-)
+from trialboot.report.failure_advice import advise_on_failed_update, describe_undo_unless_kernel
+from trialboot.report.monitoring_summary import is_rolled_back, is_verdict_worse
 from trialboot.report.next_boot import (
     describe_wait_for_baseline,
     failure_that_boots_next,
@@ -65,6 +63,7 @@ from trialboot.report.next_boot import (
     needs_reboot_to_identify_boot_set,
 )
 from trialboot.report.observe_mode import describe_observed_boot, find_running_update_never_sound
+from trialboot.report.probation_advice import advise_on_probation
 from trialboot.report.state_json_types import (
     FleetJson,
     ObservedBootJson,
@@ -80,9 +79,6 @@ from trialboot.report.verification_progress import VerifyProgress
 from trialboot.report.why_boot_failed import (
     shared_fault_status_of_last_failure,
 )
-
-_RESET_LOOP: Final = 3
-"""So many ends without a shutdown get advice, before more of them roll the node back."""
 
 
 def choose_most_urgent_status(
@@ -135,9 +131,10 @@ def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
         yield StatusWithAdvice(WAITING, "the boot loader is being given back to this host")
     if failed := failure_that_boots_next(state):
         text = f"the next boot loads {boot_set_display_name(state, failed)}, which has failed here"
-        todo = "before any reboot, undo that update, install a fix, or arm this host"
+        undo = describe_undo_unless_kernel(state, failed["release"])
+        todo = f"before any reboot, {undo}install a fix, or arm this host"
         yield StatusWithAdvice(NEEDS_YOU, text, todo, "trialboot arm")
-    yield from _probation_situations(state)
+    yield from advise_on_probation(state)
     if state["refused"]:
         yield _refused_change_situation(state)
     if state["verdict"] and state["verdict"]["outcome"] == Outcome.UNSURE:
@@ -170,8 +167,12 @@ def _missed_upgrade_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
 
 def _broken_node_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
     if state["report_only"]:
-        todo = "look at the record that was set aside, then start afresh"
-        yield StatusWithAdvice(NEEDS_YOU, "trialboot only reports, and tries nothing", todo, RETRY)
+        todo = (
+            "if you have downgraded trialboot, install the newer release again. Otherwise start "
+            "afresh; an update that has failed may then boot again"
+        )
+        text = "trialboot only reports, and tries nothing"
+        yield StatusWithAdvice(NEEDS_YOU, text, todo, RETRY, label="To start afresh:")
     if state["next"] and state["next"]["damage"]:
         todo = "install the known-good's packages again, unless trialboot repairs it soon"
         yield StatusWithAdvice(NEEDS_YOU, "the known-good is damaged", todo)
@@ -223,25 +224,6 @@ def _look_elsewhere_advice(state: StateJson) -> str:
     )
 
 
-def _probation_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
-    back = boot_set_display_name(state, state["known_good"])
-    if state["wants_reboot"]:
-        todo = f"drain this node and reboot into {back}, unless a reboot daemon does that"
-        if state["phase"] == Phase.ARMED:
-            new = boot_set_display_name(state, state["candidate"])
-            todo += f"; if it is this node's turn, that reboot tries {new} first"
-        yield StatusWithAdvice(ATTENTION, state["wants_reboot"], todo, REBOOT_IN_TURN)
-    if (fleet := state["fleet"]) and (why := fleet["soak_trouble"]):
-        todo = "look at this node's pods, and at what «kubectl trialboot status» advises"
-        yield StatusWithAdvice(ATTENTION, f"unhealthy since an update: {why}", todo, FLEET)
-    crashed, probation = has_excess_crashes_on_probation(state), state["probation"]
-    is_looping = probation and probation["abrupt_ends"] >= _RESET_LOOP
-    if (crashed or is_looping) and state["phase"] == Phase.STEADY:
-        how = "has crashed" if crashed else "keeps ending without a shutdown"
-        todo = f"roll back if the update caused it. If not, run «{RETRY}»"
-        yield StatusWithAdvice(ATTENTION, f"{back} {how} on probation", todo, ROLL_BACK)
-
-
 def _refused_change_situation(state: StateJson) -> StatusWithAdvice:
     new = boot_set_display_name(state, state["refused"])
     if is_delayed_by_foreign_one_shot(state):
@@ -264,8 +246,10 @@ def _refused_change_situation(state: StateJson) -> StatusWithAdvice:
         todo = "install what is missing before the next reboot"
         return StatusWithAdvice(NEEDS_YOU, f"{text}, and nothing holds it back", todo, NEXT)
     if is_same_boot_set(state["running"], state["refused"]):
-        todo = "reboot into the known-good, or keep what runs now"
-        return StatusWithAdvice(ATTENTION, f"{text}, and was booted by hand", todo, BLESS)
+        drain = text_if_in_cluster(state, "drain this node and ")
+        todo = f"{drain}reboot into the known-good, or keep what runs now"
+        text = f"{text}, and was booted by hand"
+        return StatusWithAdvice(ATTENTION, text, todo, BLESS, label="To keep it:")
     todo = "install what is missing; «trialboot allow» tries the update without it"
     return StatusWithAdvice(ATTENTION, f"{text}, and is not tried", todo, NEXT)
 
@@ -277,7 +261,8 @@ def _steady_situation(state: StateJson) -> StatusWithAdvice:
     if drill := state["drill"]:
         return StatusWithAdvice(WAITING, f"a drill is under way: {drill['text']}")
     if needs_reboot_to_identify_boot_set(state):
-        return StatusWithAdvice(ATTENTION, "what runs now is not known", FIRST_REBOOT)
+        drain = text_if_in_cluster(state, "drain this node and ")
+        return StatusWithAdvice(ATTENTION, "what runs now is not known", f"{drain}{FIRST_REBOOT}")
     if state["next"] and state["next"]["changes"] is None:
         todo = "repair what cannot be read"
         return StatusWithAdvice(ATTENTION, "what the next boot changes is not known", todo, NEXT)
@@ -354,10 +339,7 @@ def _armed_situation(state: StateJson) -> StatusWithAdvice:
         return _waiting_for_fleet_situation(fleet if is_current else None, new)
     for why in state["may_reboot"]["reasons"]:
         return StatusWithAdvice(WAITING, f"{new} is to be tried", f"no reboot yet: {why}", WATCH)
-    must_reserve = fleet and fleet["must_reserve"] and not fleet["reserved_at"]
-    # Another server may be down.
-    must_reserve = must_reserve or (fleet and fleet["control_plane"])
-    drain = "" if state["cluster"]["cordoned"] is None else "drain this node and "
+    drain = text_if_in_cluster(state, "drain this node and ")
     word, text = READY, f"the next reboot tries {new}"
     if is_rolled_back(state):
         word = RECOVERED
@@ -370,7 +352,8 @@ def _armed_situation(state: StateJson) -> StatusWithAdvice:
         word,
         text,
         f"{check}{drain}reboot when it suits you; a failed trial rolls back",
-        REBOOT_IN_TURN if must_reserve else "systemctl reboot",
+        REBOOT_IN_TURN,
+        label=label_after_drain(state),
     )
 
 
@@ -389,7 +372,7 @@ def _waiting_for_fleet_situation(fleet: FleetJson | None, new: str) -> StatusWit
             todo = f"repair {failures[0]['node']}, then run «{RETRY}» there"
             return StatusWithAdvice(ATTENTION, text, todo, FLEET)
         case BoardAnswer.FAILED:
-            todo = "wait for a newer update, or remove this one"
+            todo = "wait for a newer update, and do not remove or hold kernel packages"
             return StatusWithAdvice(ATTENTION, f"{new} failed on another node", todo, FLEET)
         case BoardAnswer.AWAY:
             text = f"{new} waits, because the rollout board is not reached"
@@ -409,7 +392,7 @@ def _stalled_rollout_advice(fleet: FleetJson) -> str:
         if entry["soaking"] and entry["why"]:
             return f"see what the soak of {entry['node']} waits for"
     if fleet["has_given_up"]:
-        return "remove the cause, then «trialboot go-alone REASON» and reboot"
+        return "remove the cause, then run «trialboot go-alone REASON», drain and reboot"
     return ""
 
 

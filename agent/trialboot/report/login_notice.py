@@ -165,7 +165,8 @@ def _notices_when_steady_or_armed(state: StateJson) -> Iterator[str]:
 def _notices_during_or_after_trial(state: StateJson) -> Iterator[str]:
     yield f"{phase_display_name(state['phase'])}: {state['meaning']}"
     if state["phase"] == Phase.TRIAL:
-        yield (f"a reboot now rolls back to the known-good {format_boot_set(state['known_good'])}")
+        good = format_boot_set(state["known_good"])
+        yield f"wait for the verdict: a reboot before it would load the known-good {good}"
     elif state["condemned"]:
         yield _describe_last_failure(state)
 

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from trialboot.core.status_enums import KNOWN_GOOD, ChangeArea, ChangeRisk, Exposure, Phase
 from trialboot.core.update.next_boot_change import ChangeKind
-from trialboot.report.advice import NEEDS_YOU
+from trialboot.report.advice import NEEDS_YOU, ON_TRIAL
 from trialboot.report.board_news import find_failed_versions, warning_rows
 from trialboot.report.common_screen_rows import (
     AT_REST,
@@ -115,6 +115,9 @@ def _summarize_if_known_good_boots_next(state: StateJson) -> NextBootHeadline | 
         return NextBootHeadline(TextColor.BAD, "DANGER", f"{boots}, which is damaged")
     leaves = state["running"] and not is_same_boot_set(good, state["running"])
     word = "ROLLS BACK" if leaves else "HELD BACK"
+    if state["phase"] == Phase.TRIAL and not is_same_boot_set(good, next_boot["wanted"]):
+        word = ON_TRIAL
+        boots += f", unless {boot_set_display_name(state, state['candidate'])} passes its trial"
     if is_board_not_asked_yet(state):
         new = boot_set_display_name(state, state["candidate"])
         why = f"the rollout board has not been asked yet; without its consent {boots}, boots"

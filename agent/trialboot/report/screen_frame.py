@@ -47,7 +47,7 @@ def format_may_reboot_answer(state: StateJson) -> list[str]:
     todo = [f"to do: {situation.todo or NothingToDo()}{command}"]
     if is_reboot_safe_but_not_a_trial(state):
         return [
-            "no: a reboot is safe, but tries no update",
+            "no: a reboot would try no update",
             f"  {describe_next_boot(state)}",
             *todo,
         ]

@@ -76,8 +76,10 @@ def _unsure_trial_situation(state: StateJson) -> StatusWithAdvice:
         f"the trial of {boot_set_display_name(state, state['candidate'])} is undecided, and does "
         "not roll back",
         f"{_advise_on_undecided_checks(state)}. Or decide now: "
-        f"keep it with «{BLESS}», or roll back",
+        f"keep it with «{BLESS}», or roll back, which reboots at once"
+        f"{text_if_in_cluster(state, ' and drains nothing')}",
         ROLL_BACK,
+        label="To roll back:",
     )
 
 
@@ -99,10 +101,8 @@ def _failed_trial_situation(state: StateJson) -> StatusWithAdvice:
         todo = NothingToDo("this node reboots by itself")
         return StatusWithAdvice(ROLLING_BACK, f"{ended}; {back} boots next", todo, WHY)
     if not state["verdict"]:
-        todo = NothingToDo(
-            text_if_in_cluster(state, "the node is uncordoned when its checks pass")
-            or "the rollback ends when its checks pass"
-        )
+        what = "the node is uncordoned" if _has_own_cordon(state) else "the rollback ends"
+        todo = NothingToDo(f"{what} when its checks pass")
         return StatusWithAdvice(
             WAITING, f"{ended}; back on {back}, which is being checked", todo, WATCH
         )
@@ -111,7 +111,13 @@ def _failed_trial_situation(state: StateJson) -> StatusWithAdvice:
         f"back on {back}, but its checks are undecided",
         f"{_advise_on_undecided_checks(state)}. Or accept this boot",
         BLESS,
+        label="To accept it:",
     )
+
+
+def _has_own_cordon(state: StateJson) -> bool:
+    """Return whether the node has a cordon that trialboot will remove."""
+    return bool(state["cluster"]["cordoned"]) and not state["cluster"]["foreign_cordon"]
 
 
 def describe_as_failed_or_inconclusive(state: StateJson) -> str:
@@ -128,7 +134,7 @@ def describe_as_failed_or_inconclusive(state: StateJson) -> str:
 
 def _stranded_situation(state: StateJson) -> StatusWithAdvice:
     stays = describe_whether_cordoned(state)
-    ends = ". Passing checks uncordon the node" if state["cluster"]["cordoned"] else ""
+    ends = ". Passing checks uncordon the node" if _has_own_cordon(state) else ""
     if shared_fault_status_of_last_failure(state) == KnownGoodComparison.NODE:
         text = f"the known-good has the same fault{stays}"
         todo = (

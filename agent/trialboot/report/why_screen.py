@@ -278,7 +278,7 @@ def _failed_trial_rows(
     if state["rest_waits"]:
         yield "next", REST_IS_TRIED
     elif not is_removed and (ends := describe_what_ends_failure(failed)):
-        yield "retried", ends
+        yield "new trial", ends
     if compared := _COMPARED.get(failed["control"]):
         yield "compared", compared
     if _is_known_good_running(state):

@@ -60,7 +60,7 @@ def test_wait_option_returns_last_answer_on_timeout(says: str, code: int) -> Non
     daemon = Daemon(yes_after=3600, says=says)
     assert daemon.run("may-reboot", "--wait", "1m") == code
     assert daemon.clock.seconds == 60
-    assert daemon.out.startswith("no: a reboot is safe" if code == 3 else "")
+    assert daemon.out.startswith("no: a reboot would try no update" if code == 3 else "")
 
 
 def test_without_wait_option_daemon_is_queried_once() -> None:

@@ -8,17 +8,19 @@ import pytest
 
 from tests.unit.cli.shell import Shell
 from tests.unit.core.trial.samples import GOOD, NEW, OTHER, SOUND, UNSURE
-from tests.unit.report.states import state, trial
+from tests.unit.report.states import WISH, state, trial
 from trialboot.cli.arguments import parse_hold_end as parse_end
 from trialboot.cli.operator_requests import hold_end_timestamp
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import HostError
-from trialboot.core.status_enums import Phase
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.events import Held
 from trialboot.core.trial.state_types import Hold
 from trialboot.core.verdict import Verdict
 from trialboot.daemon.operator_requests import convert_request_to_event
 from trialboot.host.host import Host
+from trialboot.records.node_object_records import DeliveredNodeState
 
 NOW = datetime(2026, 12, 21, 13, 0, 0, tzinfo=timezone.utc)
 HOST = Host(root=Path("/nowhere"), now=lambda: NOW)
@@ -71,7 +73,29 @@ def test_roll_back_prompt_names_target_kernel(shell: Shell, phase: Phase, said: 
     known = trial(phase, running=NEW, known_good=GOOD.boot_set, previous=OTHER.boot_set)
     shell.knows(state(known))
     assert shell.run("roll-back", "slow") == 74
-    assert shell.err.startswith(f"{said}\n")
+    assert shell.err.startswith(f"{said}\ntrialboot: nothing was done")
+
+
+@pytest.mark.parametrize(("phase", "has_turn"), [(Phase.STEADY, False), (Phase.TRIAL, True)])
+@pytest.mark.parametrize(("options", "code"), [([], 74), (["--yes"], 0)])
+def test_roll_back_warns_of_pods_and_quorum_and_stops_no_program(
+    shell: Shell, phase: Phase, options: list[str], code: int, *, has_turn: bool
+) -> None:
+    asked = LastBoardAnswer(
+        at="",
+        permission=Permission(answer=BoardAnswer.GO, why=""),
+        control_plane=True,
+        quorum_waits="the control plane node cp2 is not Ready",
+        storage_waits="volume pvc-1 needs this node's replica",
+    )
+    known = trial(phase, running=NEW, known_good=GOOD.boot_set, previous=OTHER.boot_set)
+    node = DeliveredNodeState(desired=WISH, cordoned=False, foreign=False)
+    shell.knows(state(known, delivered=node, is_member=True, asked=asked))
+    assert shell.run("roll-back", *options, "slow") == code
+    assert [words[3] for words in shell.calls] == ["RollBack"] * len(options)
+    assert "WARNING: trialboot does not drain this node" in shell.err
+    assert ("WARNING: a rollback takes no turn" in shell.err) != has_turn
+    assert f"WARNING: {asked.quorum_waits}.\nWARNING: {asked.storage_waits}.\n" in shell.err
 
 
 @pytest.mark.parametrize(

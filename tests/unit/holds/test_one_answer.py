@@ -137,6 +137,7 @@ def test_command_sentinel_metrics_and_screens_agree(trial, facts):
     assert sorted(lines) == sorted(f'trialboot_reboot_hold{{hold="{x}"}} 1.0' for x in holds)
 
     advice = choose_most_urgent_status(made)
-    assert is_yes or (advice.word != READY and advice.command != "systemctl reboot")
+    assert is_yes or advice.word != READY
+    assert not advice.command.startswith("systemctl reboot")
     of_cluster = ("broken_nodes", "control_plane", "board_away", "storage", "packages")
     assert all(holds.get(name, "") in screen for name in of_cluster)

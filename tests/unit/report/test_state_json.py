@@ -220,7 +220,7 @@ def test_may_reboot_command_shows_how_long_change_will_wait_for_baseline() -> No
     assert screen_frame.format_may_reboot_answer(
         awaiting_baseline(against_reboot=(held_back,))
     ) == [
-        "no: a reboot is safe, but tries no update",
+        "no: a reboot would try no update",
         f"  {HELD}",
         "to do: nothing («trialboot status --watch»)",
     ]

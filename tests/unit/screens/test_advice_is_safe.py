@@ -132,7 +132,9 @@ def read_advice(node: Life) -> str:
     """Return the advice that all three screens give, and assert that none contradicts itself."""
     screens = [run(node, x, io.StringIO()) for x in ("why", "why --verbose", "status", "next")]
     for screen in screens:
-        is_expected = re.search(r"gets a (new )?trial|once more|tried again|\n  retried ", screen)
+        is_expected = re.search(
+            r"gets a (new )?trial|once more|tried again|\n  new trial ", screen
+        )
         assert not (is_expected and "dpkg --remove" in screen), screen
     found = {re.findall(r"(?m)^(?:Nothing to do|To do).*(?:\nRun: .*)?", x)[0] for x in screens}
     (advice,) = found

@@ -66,6 +66,7 @@ from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
+from trialboot.report.advice import ROLL_BACK_IN_TURN
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80
@@ -707,7 +708,8 @@ def narrow_screens_of(node: Life) -> str:
 def assert_fits(said: str, width: int = WIDTH) -> None:
     """Hold that nothing is wider than the terminal, but for a name or a command to paste."""
     for line in said.splitlines():
-        is_whole = len(line.split("  ")[-1].split()) == 1 or line.startswith("  apt-get install ")
+        is_command = line.startswith(("  apt-get install ", f"  {ROLL_BACK_IN_TURN}"))
+        is_whole = len(line.split("  ")[-1].split()) == 1 or is_command
         assert len(line) <= width or is_whole, line
         assert not re.search(rf"'(sudo )?({PROGRAMS})( [^']*)?$", line), (
             f"a command is broken: {line}"
@@ -849,7 +851,7 @@ def _is_switched(node: Life, load: Load, found: re.Match[str]) -> bool:
 
 
 CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
-    r"(\S+), the known-good$": _is_known_good,
+    r"(\S+), the known-good(?:, unless .* passes its trial)?$": _is_known_good,
     r"(?:the changed )?(\S+), (once, as|without) a trial$": _is_switched,
     r"the same as this boot": lambda node, load, _: (
         node.release_of(load) == node.running_release()
@@ -888,6 +890,7 @@ def test_no_screen_blames_kernel_for_possibly_shared_fault(make: Story, root: Pa
     for blame in (
         "apt-mark",
         "apt-get remove",
+        "dpkg --remove",
         "has failed",
         f"{NEW} failed",
         "FAILED",

@@ -93,7 +93,9 @@ def _describe_next_boot(state: StateJson) -> str:
 
 def _render_suggested_command(state: StateJson, fleet: FleetJson) -> Block:
     if is_waiting_for_fleet(state):
-        return SuggestedCommand("trialboot go-alone REASON", "To try it here anyway:")
+        if fleet["answer"] == BoardAnswer.FAILED:  # it would break this node too
+            return ""
+        return SuggestedCommand("trialboot go-alone REASON", "To try it here, beyond the budget:")
     if fleet["must_reserve"] and not fleet["reserved_at"]:
         return SuggestedCommand("trialboot may-reboot", "Reserve the turn before the reboot:")
     return ""

@@ -2,13 +2,13 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Final
 
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import PackagesFailed
 from trialboot.core.rollout.package_results import get_source
-from trialboot.core.timestamp import Timestamp, add_seconds
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
 from trialboot.core.waiting_packages import choose_step
 from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.package_reports import (
@@ -17,18 +17,23 @@ from trialboot.features.fleet.rules.package_reports import (
     is_version_stopped,
     list_package_failures,
 )
-from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
+from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus, RolloutStage
 from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
 from trialboot.report.waiting_package_rows import describe_waiting_packages, join_names
 
 _SHOWN_FOR: Final = 7 * DAY
 """Seconds for which a failure is shown although no node is known to wait because of it."""
 _GOES_ON: Final = (
-    "if a setting was the repair, give it to the other nodes first. "
+    "nothing, unless a setting was the repair: give that to the other nodes first. "
     "Those that lack the suspects may try them, and a second failure stops them"
 )
 _WAIT: Final = "wait for a newer version; packages.md has the other ways out"
-_SOURCE: Final = re.compile(r"[a-z0-9][-a-z0-9+.]+")
+_PLAY: Final = (
+    "cannot leave suspects out: {}hold the stopped ones before you run it again, "
+    "unless a newer version is out"
+)
+_HOLDABLE: Final = re.compile(r"(?!linux(?:-|$))[a-z0-9][-a-z0-9+.]+")
+"""A source package, but none of the kernel: holding Ubuntu's linux-meta ends kernel updates."""
 
 
 def _list_current_failures(
@@ -38,6 +43,28 @@ def _list_current_failures(
     failures = sorted(list_package_failures(board), key=lambda x: (x.unwell, x.at), reverse=True)
     since = add_seconds(now, -_SHOWN_FOR)
     return [each for each in failures if each.at > since or any(_find_nodes(found, each.suspects))]
+
+
+def with_package_failures(
+    found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
+) -> list[NodeRolloutStatus]:
+    """Return the standings, with a stage of its own for an idle node on which a package failed."""
+    failures = {each.node: each for each in reversed(_list_current_failures(found, board, now))}
+    return [_with_failure(each, failures.get(each.node.name)) for each in found]
+
+
+def _with_failure(
+    standing: NodeRolloutStatus, failure: PackagesFailed | None
+) -> NodeRolloutStatus:
+    if not failure:
+        return standing
+    if failure.unwell and standing.stage in {RolloutStage.STEADY, RolloutStage.UPGRADING}:
+        stage, why = RolloutStage.PACKAGE_FAILED, failure.why
+    elif standing.stage is RolloutStage.STEADY:
+        stage, why = RolloutStage.REPAIRED, f"it had failed with {join_names(failure.suspects, 2)}"
+    else:
+        return standing
+    return replace(standing, stage=stage, why=why, parts=(), since=NEVER)
 
 
 def find_package_headlines(
@@ -70,22 +97,34 @@ def render_package_failures(
         them = "some" if each.suspects[1:] else "them"
         held = _find_waits_of_other_updates(found, lacking)
         free = [name for name in lacking if name not in held]
+        is_repaired = not any(x.unwell for x in same)
+        is_final = len(stopped) == len(each.suspects)
         rows = (
             ("suspects", join_names(each.suspects, 16)),
-            *(("inconclusive" if x.doubts else "failed", f"on {x.node}: {x.why}") for x in same),
+            *(("failed" if is_final else "inconclusive", f"on {x.node}: {x.why}") for x in same),
             (f"have {them}", having and f"{join_names(having)}: not rebooted since"),
             (f"lack {them}", free and f"{join_names(free)}: other updates go on"),
             *((f"lack {them}", f"{x}: other updates wait too: {why}") for x, why in held.items()),
             ("waiting", skipping and f"{join_names(skipping)}: the whole upgrade waits"),
+            ("the play", stopped and _PLAY.format("" if is_repaired else "after the repair, ")),
             ("to do", "" if steps else _WAIT if stopped else _GOES_ON),
         )
         yield ""
         yield Table([(label, text) for label, text in rows if text], most=4)
         yield from (SuggestedCommand(step.command, step.text) for step in steps)
-        if skipping and len(stopped) == 1 and _SOURCE.fullmatch(source := get_source(stopped[0])):
-            name = re.sub(r"[+.]", r"[\g<0>]", source)
+        if skipping:
             label = f"To let other updates go on, with apt on {join_names(skipping)}:"
-            yield SuggestedCommand(f"apt-mark hold '?installed?source-package(^{name}$)'", label)
+            yield from _suggest_hold(stopped, label)
+        elif is_repaired and not (lacking or steps):
+            yield from _suggest_hold(stopped, "For the play, with apt on each node that lacks it:")
+
+
+def _suggest_hold(stopped: Sequence[str], label: str) -> Iterator[Block]:
+    """Yield the command that holds the only stopped version, and say when to end that hold."""
+    if len(stopped) == 1 and _HOLDABLE.fullmatch(source := get_source(stopped[0])):
+        name = re.sub(r"[+.]", r"[\g<0>]", source)
+        yield SuggestedCommand(f"apt-mark hold '?installed?source-package(^{name}$)'", label)
+        yield "A held package gets no security fixes: unhold it when a newer version is out."
 
 
 def _list_stopped(board: Board, failure: PackagesFailed) -> list[str]:

@@ -105,7 +105,7 @@ def headlines_by_urgency(
     if checking := fleet.nodes_in_stages(RolloutStage.CHECKING):
         text = f"no verdict yet on the reboot or package run of {_format_names(checking)}"
         yield Headline(TextColor.WARNING, "CHECKING", text), ""
-    if steady := fleet.nodes_in_stages(RolloutStage.STEADY):
+    if steady := fleet.nodes_in_stages(RolloutStage.STEADY, RolloutStage.REPAIRED):
         text = f"no update is under way on {format_count(len(steady), 'armed node')}"
         yield Headline(TextColor.GOOD, "STEADY", text), ""
     text = "trialboot is armed on no node of this cluster"
@@ -159,6 +159,9 @@ def _recall_and_failure_headlines(fleet: _NodesByStage, rules: BoardSettings) ->
         text = f"{count} still to roll back: {_format_names(recalled)}"
         yield Headline(TextColor.WARNING, "RECALLING", text), ""
     yield from _failure_headlines(fleet, rules)
+    if failed := fleet.nodes_in_stages(RolloutStage.PACKAGE_FAILED):
+        text = f"a package has failed on {_format_names(failed)}"
+        yield Headline(TextColor.BAD, "FAILED", text), _format_kubectl_why_command(failed[0])
     if worse := fleet.nodes_in_stages(RolloutStage.WORSE):
         text = f"{_format_names(worse)} got worse, with no update to blame"
         yield Headline(TextColor.BAD, "WORSE", text), _format_kubectl_why_command(worse[0])

@@ -19,6 +19,7 @@ from trialboot.features.fleet.kubectl.budget_rows import (
     warn_of_missing_budget,
 )
 from trialboot.features.fleet.kubectl.package_rows import render_package_failures
+from trialboot.features.fleet.kubectl.second_trial_rows import advise_on_inconclusive_trials
 from trialboot.features.fleet.kubectl.status_headline import (
     NEEDS_PERSON,
     format_count,
@@ -53,12 +54,17 @@ TONES: Final[Mapping[RolloutStage, TextColor]] = MappingProxyType(
     {
         **dict.fromkeys(RolloutStage, TextColor.WARNING),
         **dict.fromkeys((*NEEDS_PERSON, RolloutStage.FAILED, RolloutStage.WORSE), TextColor.BAD),
+        RolloutStage.PACKAGE_FAILED: TextColor.BAD,
         RolloutStage.UNHEALTHY: TextColor.BAD,
         RolloutStage.ROLLING_BACK: TextColor.BAD,
         RolloutStage.STEADY: TextColor.GOOD,
         RolloutStage.UNARMED: TextColor.FAINT,
     }
 )
+_CALM: Final = frozenset(
+    {RolloutStage.STEADY, RolloutStage.REPAIRED, RolloutStage.PACKAGE_FAILED, *WAITING_STAGES}
+)
+"""The stages that do not tell whether a node is cordoned or being checked."""
 _OLDER: Final = "  * trialboot 0.3.0 or older: an update that waits there is not shown"
 
 
@@ -89,6 +95,7 @@ def render_status_screen(
             most=4,
         ),
         *(render_package_failures(found, board, now) if board else ()),
+        *advise_on_inconclusive_trials(found),
         *advise_on_blocked_drain(found),
         *advise_on_cni_upgrade(found, board),
         dimmed_text(_OLDER) if has_older else "",
@@ -115,7 +122,7 @@ def advise_on_cni_upgrade(
     stages = {RolloutStage.FAILED, RolloutStage.BLOCKED}
     stopped = dict.fromkeys(each.parts for each in found if each.stage in stages and each.parts)
     rows = [
-        ("retried", f"{format_change(parts)}: {retry}")
+        ("new trial", f"{format_change(parts)}: {retry}")
         for parts in stopped
         if board and (retry := _describe_retry(board, parts))
     ]
@@ -147,7 +154,7 @@ def format_stage_details(standing: NodeRolloutStatus, now: Timestamp) -> str:
     until = standing.until and f"until {_format_deadline(standing.until, now)}"
     if until and standing.stage is RolloutStage.WAITING:
         until = f"not before {_format_deadline(standing.until, now)}"
-    is_calm = standing.stage in {RolloutStage.STEADY, *WAITING_STAGES}
+    is_calm = standing.stage in _CALM
     facts = (
         standing.why,
         "being checked" if is_calm and node.summary and node.summary.checking else "",

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from trialboot.core.rollout.board import Board, Gate, LastBoardAnswer, Permission
+from trialboot.core.rollout.board_entries import Failed, Undecided
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import Timestamp, format_short_time
 from trialboot.core.update_on_board import BoardUpdate
@@ -12,6 +13,7 @@ from trialboot.features.fleet.format_board_reports import (
     render_board_error_rows,
     render_reports_table,
 )
+from trialboot.features.fleet.kubectl.second_trial_rows import advise_on_inconclusive_trials
 from trialboot.features.fleet.kubectl.status_screen import (
     TONES,
     advise_on_blocked_drain,
@@ -30,6 +32,7 @@ _ON_THE_NODE: Final = (
     RolloutStage.BROKEN,
     RolloutStage.UNSURE,
     RolloutStage.WORSE,
+    RolloutStage.PACKAGE_FAILED,
     RolloutStage.HELD,
     RolloutStage.UNHEALTHY,
     RolloutStage.ROLLING_BACK,
@@ -64,6 +67,7 @@ def render_why_screen(
         "",
         Table(render_board_error_rows(board.unread if board else ())),
         "",
+        *advise_on_inconclusive_trials([standing]),
         *([*advise_on_blocked_drain([standing])] or [_suggested_command(standing, board)]),
     ]
 
@@ -111,6 +115,8 @@ def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Bloc
         return SuggestedCommand(retry, "If the update was not to blame:")
     if stage is RolloutStage.FAILED and not node.is_retry_requested:
         label = "If the update was not to blame"
+        if any(isinstance(each, Failed | Undecided) and each.shared for each in reports):
+            label = "No further trial follows by itself. Once the fault is repaired"
         if node.summary:
             return SuggestedCommand(retry, f"{label}:")
         return SuggestedCommand("sudo trialboot retry", f"{label}, on {node.name}:")
@@ -118,5 +124,9 @@ def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Bloc
         return SuggestedCommand("trialboot why", f"On {node.name}, run:")
     if stage is RolloutStage.WAITING and board and board.rules.gate is Gate.CLOSED:
         return SuggestedCommand("kubectl trialboot resume")
-    is_hidden = stage in {RolloutStage.SILENT, RolloutStage.STALLED}
-    return SuggestedCommand(f"kubectl describe node {node.name}") if is_hidden else ""
+    showing = {
+        RolloutStage.SILENT: f"kubectl describe node {node.name}",
+        RolloutStage.STALLED: f"kubectl describe node {node.name}",
+        RolloutStage.REPAIRED: "kubectl trialboot status",
+    }
+    return SuggestedCommand(showing[stage]) if stage in showing else ""

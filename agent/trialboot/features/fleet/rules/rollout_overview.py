@@ -77,6 +77,8 @@ class RolloutStage(TextEnum):
     FAILED = "failed"
     WORSE = "worse"
     """Its last verdict is worse, with no change to blame."""
+    PACKAGE_FAILED = "package failed"
+    """It still lacks what it has lost with a package run."""
     IN_DOUBT = "inconclusive"
     """Its trial has failed without proof, and will be repeated."""
     TRYING = "trying"
@@ -92,6 +94,8 @@ class RolloutStage(TextEnum):
     WAITING = "waiting"
     HELD = "held"
     """Its change is not armed, for a reason on the node."""
+    REPAIRED = "repaired"
+    """It has recovered from a package run whose failure still stands."""
     STEADY = "steady"
     UNARMED = "not armed"
 
@@ -120,7 +124,7 @@ _BY_REASON: Final = {
     AHEAD: RolloutStage.TRYING,
 }
 """The reasons of the Node's condition that name a stage. All releases write them."""
-_WORSE: Final = frozenset({"NetworkWorse", "FaultElsewhere", "RecoveredUnsure"})
+WORSE_REASONS: Final = frozenset({"NetworkWorse", "FaultElsewhere", "RecoveredUnsure"})
 WAITING_STAGES: Final = (
     RolloutStage.CLEARED,
     RolloutStage.WAITING,
@@ -263,7 +267,7 @@ def _status_if_upgrading(
         found = NodeRolloutStatus(node=node, stage=RolloutStage.UPGRADING, since=report.at)
         if not node.is_ready and is_reboot_overdue(report, now):
             yield replace(found, stage=RolloutStage.SILENT, why="it is not back from its upgrade")
-        elif node.reason not in _WORSE:
+        elif node.reason not in WORSE_REASONS:
             yield found
 
 
@@ -367,7 +371,7 @@ def _status_from_summary(
         return replace(found, stage=stage, why=summary.failure)
     if recalled:
         return replace(found, stage=RolloutStage.RECALLED, parts=(recalled,), why=_NOT_BACK)
-    if node.reason in _WORSE:
+    if node.reason in WORSE_REASONS:
         return replace(found, stage=RolloutStage.WORSE, why=node.message)
     return replace(found, stage=RolloutStage.WAITING) if summary.waits else found
 
@@ -459,7 +463,7 @@ def _status_from_reports(
     found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY)
     if node.reason in {"", OBSERVING}:
         return replace(found, stage=RolloutStage.UNARMED)
-    if node.reason in _WORSE:
+    if node.reason in WORSE_REASONS:
         return replace(found, stage=RolloutStage.WORSE, why=node.message)
     for last in reports[:1]:
         about = replace(found, parts=last.candidate.parts)

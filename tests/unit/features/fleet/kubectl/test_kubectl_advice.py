@@ -1,0 +1,106 @@
+"""The plugin says what follows a failure, and advises nothing that would do harm."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.features.fleet.kubectl.laptop import Laptop
+from tests.unit.features.fleet.rules.clusters import (
+    FAILURE,
+    PACKAGE_FAILURE,
+    RECOVERED,
+    STEADY,
+    TWO_SUSPECTS,
+    data,
+    node,
+    upgrading,
+)
+from trialboot.core.rollout.board_entries import Undecided
+from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
+
+UNWELL = replace(PACKAGE_FAILURE, unwell=True)
+
+
+def ask(line, *entries, first=None, **settings):
+    """Return the answer of the plugin in one line, for a cluster of w1 and w2."""
+    laptop = Laptop("steady")
+    laptop.nodes = [first or node("w1", STEADY), node("w2", STEADY)]
+    laptop.board = data(*entries, **SHIPPED | settings)
+    assert laptop.type(line) == 0
+    return " ".join(laptop.text.split())
+
+
+@pytest.mark.parametrize(
+    ("entry", "headline", "command"),
+    [
+        (UNWELL, "PACKAGE FAILED: w1: forwarding is off", "On w1, run: trialboot why"),
+        (
+            merge_reports_into_entry(upgrading("w1"), UNWELL),
+            "PACKAGE FAILED: w1: forwarding is off",
+            "On w1, run: trialboot why",
+        ),
+        (PACKAGE_FAILURE, "REPAIRED: w1: it had failed with systemd@", "kubectl trialboot status"),
+    ],
+)
+def test_node_on_which_a_package_has_failed_is_not_steady(entry, headline, command):
+    said = ask("why w1", entry)
+    assert said.startswith(headline)
+    assert said.endswith(command)
+
+
+def test_new_turn_of_a_repaired_node_is_shown():
+    entry = merge_reports_into_entry(upgrading("w1"), PACKAGE_FAILURE)
+    assert ask("why w1", entry).startswith("UPGRADING: w1")
+
+
+def test_lasting_loss_has_a_headline_even_if_it_stops_no_version():
+    assert ask("status", replace(UNWELL, doubts=1)).startswith(
+        "FAILED: a package has failed on w1"
+    )
+
+
+@pytest.mark.parametrize(
+    ("failure", "is_told", "has_command"),
+    [
+        (PACKAGE_FAILURE, True, True),
+        (UNWELL, True, False),  # the repair may still free it
+        (TWO_SUSPECTS, True, False),
+        (replace(PACKAGE_FAILURE, suspects=("linux-meta@5.15.0.130.128",)), True, False),
+        (replace(PACKAGE_FAILURE, suspects=("linux@5.15.0-130.140",)), True, False),
+        (replace(PACKAGE_FAILURE, doubts=1), False, False),
+    ],
+)
+def test_users_of_the_play_are_told_to_hold_a_stopped_version(failure, is_told, has_command):
+    said = ask("status", failure)
+    assert ("hold the stopped ones before you run it again" in said) == is_told
+    assert ("apt-mark hold '?installed?source-package(^" in said) == has_command
+    assert ("unhold it when a newer version is out" in said) == has_command
+
+
+@pytest.mark.parametrize("line", ["status", "why w1"])
+@pytest.mark.parametrize(
+    ("reason", "todo"),
+    [
+        ("Recovered", "to do nothing, if kured or a timer reboots your nodes"),
+        ("FaultElsewhere", "to do repair the fault, or accept the loss"),
+    ],
+)
+def test_inconclusive_trial_says_what_follows_and_who_is_needed(line, reason, todo):
+    first = node("w1", replace(RECOVERED, in_doubt=True), reason)
+    said = ask(line, replace(FAILURE, doubts=1, retries=True), first=first)
+    assert "follows a second trial on w1" in said
+    assert (todo in said, said.count("to do")) == (True, 1)
+
+
+@pytest.mark.parametrize("entry", [FAILURE.as_kind(Undecided), replace(FAILURE, shared=True)])
+def test_update_that_is_not_to_blame_and_gets_no_second_trial_needs_a_retry(entry):
+    assert ask("why w1", entry, first=node("w1", RECOVERED)).endswith(
+        "No further trial follows by itself. Once the fault is repaired: "
+        "kubectl trialboot retry w1"
+    )
+
+
+@pytest.mark.parametrize(("budget", "is_slow"), [("1", True), ("2", False), ("10%", False)])
+def test_budget_of_one_is_called_slow(budget, is_slow):
+    assert ("slow if you drain nodes" in ask("status", budget=budget)) == is_slow
