@@ -8,6 +8,7 @@ import shlex
 import tempfile
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -28,6 +29,8 @@ from tests.vm import command
 from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.packages.package_changes import diff_packages, group_by_source
 from trialboot.core.packages.package_commands import build_hold_command, build_undo_command
+from trialboot.core.packages.repair_progress import RepairProgress
+from trialboot.core.packages.repair_step import Downgrade, Reinstall, choose_repair_step
 from trialboot.core.packages.suspect_packages import ChangedPackages
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.update_origin import BootSetOrigin, find_boot_set_origin
@@ -302,6 +305,18 @@ def test_following_dnf_undo_advice_does_not_block_kernel_updates(dnf_host: RpmHo
     assert [(x.name, x.after) for x in changed.sources] == [("kernel", "6.4-1.fc42")]
     host.dnf(*shlex.split(build_undo_command(changed))[1:])
     assert versions(host, "linux-firmware") == ["6.3"]
+    # The repair of one suspect: its downgrade, and the way back if that was in vain.
+    host.dnf("upgrade", "linux-firmware")
+    progress = RepairProgress(changed=changed)
+    for version in ("6.3", "6.4"):
+        step, _ = choose_repair_step(progress, None)
+        assert isinstance(step, Downgrade | Reinstall)
+        done = changes_by(
+            lambda: read_rpm_packages(folder_host(host.place)),
+            partial(host.dnf, *shlex.split(step.command)[1:]),
+        )
+        assert versions(host, "linux-firmware") == [version]
+        progress = replace(progress, downgraded=done.sources)
     undo("install", "kmod-zfs")
     assert versions(host, "kmod-zfs") == []
 

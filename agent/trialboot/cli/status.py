@@ -151,8 +151,11 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
         print_json({**state, "failure": boot_set_if_last_trial_failed(state)})
     else:
         stale = _explain_why_state_is_stale(host, state)
+        from trialboot.cli import package_repair  # noqa: PLC0415  no other screen pays for it
+
         progress = None if stale else read_verification_progress(host, state)
-        print_screen(build_why_screen(state, progress, verbose=verbose).to_blocks(stale))
+        repair = None if stale else package_repair.find_repair_advice(host, state, verbose=verbose)
+        print_screen(build_why_screen(state, progress, repair, verbose=verbose).to_blocks(stale))
     return 0
 
 

@@ -119,14 +119,22 @@ def mark_freed_packages(
 
 
 def choose_step(
-    failure: PackagesFailed, waiting: Collection[str], newer: Iterable[str], *, is_gone: bool
+    failure: PackagesFailed,
+    waiting: Collection[str],
+    newer: Iterable[str],
+    *,
+    is_gone: bool,
+    is_here: bool = False,
 ) -> Step | None:
     """Return the one step that fits a failure; None if only a newer version can help.
 
     `waiting` are the versions that nodes would install or boot. A retry frees all suspects, so it
-    fits only once no node would still take the one that has been replaced.
+    fits only once no node would still take the one that has been replaced. `is_here` says that
+    the reader is on the failed node.
     """
     node = failure.node
+    if failure.unwell and is_here:
+        return Step("Packages have failed on this node. The next step:", "trialboot why")
     if failure.unwell and not is_gone:
         if not failure.serves:
             return Step(f"Repair {node}. Begin there with:", "trialboot why")

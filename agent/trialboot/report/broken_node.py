@@ -4,12 +4,12 @@ from typing import Final
 
 from trialboot.core.failure_cause import NETWORKD
 from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, WHY, StatusWithAdvice
-from trialboot.report.changed_package_rows import may_undo_help
 from trialboot.report.common_screen_rows import text_if_in_cluster
 from trialboot.report.state_json_types import StateJson
 
 _SYSCTL_FILE: Final = "/etc/sysctl.d/99-node.conf"
-_CHECKED_AGAIN: Final = "This node is checked again within ten minutes"
+DOWNGRADE_SUSPECTS: Final = "downgrade one suspect package at a time, as «trialboot why» says"
+"""The advice that `why` replaces by the next step of that repair."""
 
 
 def advise_on_broken_node(state: StateJson) -> StatusWithAdvice:
@@ -19,14 +19,14 @@ def advise_on_broken_node(state: StateJson) -> StatusWithAdvice:
         return StatusWithAdvice(WAITING, text, command=WATCH)
     cause = "an upgrade" if state["broken_by_upgrade"] else "this boot"
     text = f"{cause} has broken the node{describe_whether_cordoned(state, 'it')}"
-    todo = f"repair the fault. {_advise_reboot(state)}"
+    has_suspects = state["other_packages"] and state["other_packages"]["sources"]
+    todo = DOWNGRADE_SUSPECTS if has_suspects else f"repair the fault. {_advise_reboot(state)}"
     return with_known_remedy(state, StatusWithAdvice(NEEDS_YOU, text, todo, WHY))
 
 
 def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWithAdvice:
     """Return a situation with the advice that fits its fault; unchanged if none does."""
-    others, steps, command = state["other_packages"], [], WHY
-    peers = text_if_in_cluster(state, ", also on the other nodes that have this update")
+    others = state["other_packages"]
     for lost in others["settings"][:1] if others else ():
         kind, _, name = lost["subject"].partition(" ")
         others_too = text_if_in_cluster(state, " on all nodes that have or will get this update")
@@ -34,18 +34,16 @@ def with_known_remedy(state: StateJson, situation: StatusWithAdvice) -> StatusWi
         if kind == "sysctl":
             line, load = f"{name} = {lost['before']}", f"sysctl -p {_SYSCTL_FILE}"
             todo += f": add «{line}» to {_SYSCTL_FILE}, and run «{load}»"
-        return situation._replace(todo=f"{todo}. {_CHECKED_AGAIN}", command=WHY)
+        when = "every two minutes" if state["broken"] else "within ten minutes"
+        return situation._replace(todo=f"{todo}. This node is checked again {when}", command=WHY)
     is_by_networkd = others and NETWORKD in others["restarted"]
     if is_by_networkd or (state["verdict"] and state["verdict"]["only_cni"]):
-        steps.append("restart the CNI's agent on this node")
-    if others and may_undo_help(others):
-        how = "put the previous versions back" if others["undo"] else "undo the changes by hand"
-        steps.append(f"install fixed packages or {how}{peers}")
-        command = others["undo"] or WHY
-    if not steps:
-        return situation
-    todo = ". If the fault stays, ".join(steps)
-    return situation._replace(todo=f"{todo}. {_advise_reboot(state)}", command=command)
+        todo = f"restart the CNI's agent on this node. {_advise_reboot(state)}"
+        return situation._replace(todo=todo, command=WHY)
+    if others and others["sources"]:
+        fits = others["restarted"] or any(source["likely"] for source in others["sources"])
+        return situation._replace(todo=DOWNGRADE_SUSPECTS if fits else situation.todo, command=WHY)
+    return situation
 
 
 def _advise_reboot(state: StateJson) -> str:

@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.core.failure_cause import NETWORKD
 from trialboot.core.packages.package_changes import describe_versions
-from trialboot.report.common_screen_rows import Row, labeled_rows, text_if_in_cluster
+from trialboot.report.common_screen_rows import Row, labeled_rows
 from trialboot.report.monitoring_summary import is_verdict_worse
 from trialboot.report.state_json_types import OtherPackagesJson, StateJson
 
@@ -20,18 +20,17 @@ _RESTART_OF_RUNTIME: Final = (
 )
 
 
-def may_undo_help(others: OtherPackagesJson) -> bool:
-    """Return whether a package fits the fault. No downgrade restores what networkd has deleted."""
-    has_runtime_restarted = any(unit != NETWORKD for unit in others["restarted"])
-    return has_runtime_restarted or any(source["likely"] for source in others["sources"])
+def has_cure_without_downgrade(others: OtherPackagesJson) -> bool:
+    """Return whether a lost setting explains the fault, or a restart that no downgrade undoes."""
+    return bool(others["settings"]) or others["restarted"] == [NETWORKD]
 
 
 def changed_package_rows(
-    state: StateJson, command: str, *, verbose: bool, is_beside_update: bool
+    state: StateJson, *, verbose: bool, is_beside_update: bool, has_repair: bool = False
 ) -> Iterator[Row]:
-    """Yield what has changed since the node was last sound, and how to undo and hold it.
+    """Yield what has changed since the node was last sound.
 
-    `command` is the one that the screen's advice ends with.
+    With `has_repair`, the screen names suspects by itself, so it must not say that there is none.
     """
     others = state["other_packages"]
     if not others or not (is_beside_update or is_verdict_worse(state)):
@@ -45,20 +44,13 @@ def changed_package_rows(
         harm, cure = _RESTART_OF_NETWORKD if unit == NETWORKD else _RESTART_OF_RUNTIME
         yield "restart", f"a package run has restarted {unit}, which {harm}"
         yield "cure", cure
-    fits = may_undo_help(others)
+    if has_repair and others["count"] == 0:
+        return
+    fits = any(source["likely"] for source in others["sources"])
     is_explained = fits or others["restarted"] or not is_verdict_worse(state)
     remark = "" if is_explained else "; none is known to cause such a fault"
     lines = _list_sources(others, remark, verbose=verbose, is_beside_update=is_beside_update)
     yield from labeled_rows("packages", lines)
-    is_blamed = fits and not others["settings"]
-    if others["why_no_undo"] and is_blamed:
-        yield "undo", f"no command is safe, because {others['why_no_undo']}"
-    elif others["undo"] not in {"", command} and (verbose or is_blamed):
-        yield "undo", f"«{others['undo']}»"
-    if others["hold"] and is_blamed:
-        peers = text_if_in_cluster(state, ", and on nodes that do not have these versions yet")
-        yield "hold", f"«{others['hold']}»"
-        yield "", f"run that here after the downgrade{peers}; end the hold when a fix is out"
 
 
 def _list_sources(

@@ -53,6 +53,7 @@ from trialboot.report.observe_mode import (
     last_observed_boot,
     observed_boot_failure_reasons,
 )
+from trialboot.report.repair_advice import RepairAdvice, list_advice_with_repair
 from trialboot.report.screen_frame import Screen
 from trialboot.report.screen_layout import (
     Block,
@@ -121,7 +122,11 @@ _COMPARED: Final[Mapping[str | None, str]] = {
 
 
 def build_why_screen(
-    state: StateJson, progress: VerifyProgress | None = None, *, verbose: bool = False
+    state: StateJson,
+    progress: VerifyProgress | None = None,
+    repair: RepairAdvice | None = None,
+    *,
+    verbose: bool = False,
 ) -> Screen:
     """Return the result of the last trial, its cause and what to do, and then its timeline."""
     situation, failed, turn = (
@@ -134,12 +139,12 @@ def build_why_screen(
     if _is_fault_newer_than_last_trial(state):
         failed = observed = None
     if observed and (not turn or turn["at"] <= observed["at"]):
-        return _build_observed_boot_screen(state, observed, situation, verbose=verbose)
+        return _build_observed_boot_screen(state, observed, situation, repair, verbose=verbose)
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
         rows += _failure_and_origin_rows(state, failed, situation, verbose=verbose)
         rows += changed_package_rows(
-            state, situation.command, verbose=verbose, is_beside_update=True
+            state, verbose=verbose, is_beside_update=True, has_repair=bool(repair)
         )
     elif turn and (tag := turn["tag"]) in BLESSINGS and _is_calm(state, situation):
         how = "was blessed by hand" if tag == TimelineTag.BLESSED_BY_HAND else "passed its trial"
@@ -153,9 +158,10 @@ def build_why_screen(
             verdict_reasons_and_evidence(state["verdict"]), verbose=verbose
         )
         rows += changed_package_rows(
-            state, situation.command, verbose=verbose, is_beside_update=False
+            state, verbose=verbose, is_beside_update=False, has_repair=bool(repair)
         )
     rows += [
+        *(repair.rows if repair else ()),
         *_crash_rows(state, verbose=verbose),
         *second_trial_rows(state, verbose=verbose),
         *rehearsal_warning_rows(state),
@@ -176,7 +182,7 @@ def build_why_screen(
         *rows_on_why_change_is_not_tried(state, verbose=verbose),
         *trouble_rows(state, verbose=verbose),
     ]
-    advice = [*situation.advice_blocks("trialboot why")]
+    advice = [*list_advice_with_repair(situation, repair)]
     if not state["story"]:
         return Screen(situation.headline, [_NO_TRIAL, "", Table(rows)], advice)
     lines = 0 if verbose else 1 if rows else 2
@@ -199,7 +205,12 @@ def _is_calm(state: StateJson, situation: StatusWithAdvice) -> bool:
 
 
 def _build_observed_boot_screen(
-    state: StateJson, boot: ObservedBootJson, situation: StatusWithAdvice, *, verbose: bool
+    state: StateJson,
+    boot: ObservedBootJson,
+    situation: StatusWithAdvice,
+    repair: RepairAdvice | None,
+    *,
+    verbose: bool,
 ) -> Screen:
     """Return what an armed node would have done with the last changed boot, and why."""
     is_broken = find_running_update_never_sound(state)
@@ -218,11 +229,12 @@ def _build_observed_boot_screen(
         ),
         *_package_change_rows(boot, situation, verbose=verbose),
         *(manual_rollback_rows(state, boot) if is_broken else ()),
+        *(repair.rows if repair else ()),
         *_crash_rows(state, verbose=verbose),
         *rows_on_why_change_is_not_tried(state, verbose=verbose),
         *trouble_rows(state, verbose=verbose),
     ]
-    return Screen(situation.headline, [Table(rows)], [*situation.advice_blocks("trialboot why")])
+    return Screen(situation.headline, [Table(rows)], [*list_advice_with_repair(situation, repair)])
 
 
 def _with_failure_as_headline(

@@ -111,6 +111,7 @@ class _PollOutcome:
     firmware: tuple[FirmwareFailure, ...] = ()
     stops: UpgradeStops | None = None
     board: Board | None = None
+    node: str = ""
 
 
 def work(host: Host) -> None:
@@ -158,7 +159,7 @@ def _poll_board(host: Host, config: Config) -> None:
     finally:
         _store_fleet_answer(host, result.asked)
     LOOKED.save(host, result.looked)
-    store_package_waits(host, result.board, result.asked)
+    store_package_waits(host, result.node, result.board, result.asked)
     save_fleet_firmware_failures(host, result.firmware)
     _update_fleet_membership_record(
         host, seen=seen, at=result.asked.at, policies=result.has_policies
@@ -180,7 +181,7 @@ def _act_on_board(
     found = _update_entry_and_reservation(host, api, board, member, empty, received=received)
     if found:
         create_event_for_failing_soak(api, member, found.asked)
-    return found
+    return found and replace(found, node=member.node)
 
 
 def _without_answer(host: Host, asked: LastBoardAnswer, error: ClusterError) -> LastBoardAnswer:

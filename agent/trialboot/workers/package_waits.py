@@ -10,7 +10,9 @@ from trialboot.records.package_result_records import RESULTS, STOPS
 from trialboot.records.waiting_package_records import LEFT_OUT, POLLED, load_part, save_part
 
 
-def store_package_waits(host: Host, board: Board | None, asked: LastBoardAnswer) -> None:
+def store_package_waits(
+    host: Host, node: str, board: Board | None, asked: LastBoardAnswer
+) -> None:
     """Store that from the board, its answer and the stored stops. Raises `StoreError`."""
     stops, results, left_out = STOPS.load(host), RESULTS.load(host), load_part(host, LEFT_OUT)
     if board is None or not isinstance(stops, UpgradeStops):
@@ -20,7 +22,13 @@ def store_package_waits(host: Host, board: Board | None, asked: LastBoardAnswer)
     unbooted = results.unbooted if is_held and isinstance(results, PackageResults) else ()
     waiting = {*unbooted, *(x.version for x in left_out.packages)}.intersection(stops.versions)
     steps = (
-        choose_step(each, waiting, left_out.newer, is_gone=each.node in board.nodes.gone)
+        choose_step(
+            each,
+            waiting,
+            left_out.newer,
+            is_gone=each.node in board.nodes.gone,
+            is_here=each.node == node,
+        )
         for each in list_package_failures(board)
         if waiting.intersection(each.suspects)
     )

@@ -96,6 +96,14 @@ def test_one_step_fits_a_failure(facts, waiting, newer, expected):
     assert expected in f"{step.text} {step.command}" if expected else step is None
 
 
+@pytest.mark.parametrize("facts", [{}, {"serves": True}, {"serves": True, "applications": True}])
+def test_failed_node_is_not_told_of_itself_as_of_another_node(facts):
+    failure = replace(FAILED, unwell=True, **facts)
+    step = choose_step(failure, ["b@2"], [], is_gone=False, is_here=True)
+    assert ("w1" in step.text, "this node" in step.text) == (False, True)
+    assert step.command == "trialboot why"
+
+
 def test_nothing_is_to_be_typed_on_a_deleted_node():
     broken = replace(FAILED, unwell=True, serves=True)
     assert choose_step(broken, ["b@2"], [], is_gone=True) is None

@@ -17,6 +17,7 @@ from trialboot.report.why_screen import build_why_screen
 
 FREE = DeliveredNodeState(desired=replace(WISH, boot="boot-1"), cordoned=False, foreign=False)
 RESTART = "restart the CNI's agent"
+DOWNGRADE = "downgrade one suspect package at a time"
 FORWARDING = "sysctl net.ipv4.ip_forward"
 
 
@@ -33,25 +34,16 @@ def why(failed: str, *rows: Any, broken: str = "b", verbose: bool = False, **oth
 
 
 @pytest.mark.parametrize("broken", ["at the boot", ""])
-def test_likely_package_gets_its_undo_and_hold_with_or_without_a_reboot(broken: str) -> None:
+def test_likely_package_is_named_and_the_state_alone_gives_no_downgrade(broken: str) -> None:
     rows = (row("curl"), row("libudev1", source="systemd"), row("udev", source="systemd"))
     said = why("gateway", *rows, broken=broken)
-    assert "sound: systemd 1 → 2, likely curl 1 → 2 hold 'apt-mark hold libudev1 udev'" in said
-    assert "Run: apt-get install --allow-downgrades --no-remove libudev1=1 udev=1 curl=1" in said
-    assert RESTART not in said
+    assert f"sound: systemd 1 → 2, likely curl 1 → 2 To do: {DOWNGRADE}" in said
+    assert not any(word in said for word in ("apt", RESTART))
 
 
-def test_fault_that_may_lie_elsewhere_still_shows_how_to_undo_a_likely_package() -> None:
+def test_fault_that_may_lie_elsewhere_still_points_to_a_likely_package() -> None:
     said = why("resources", row("nvidia-container-toolkit"), broken="")
-    assert "undo 'apt-get install" in said
     assert "To do: look for the cause in the cluster, or in the other packages" in said
-
-
-def test_screen_says_why_no_command_is_safe() -> None:
-    said = why("gateway", row("firewalld", ""), row("iproute2"))
-    assert "no command is safe, because firewalld was newly installed" in said
-    assert "or undo the changes by hand" in said
-    assert "Run:" not in said
 
 
 def test_incomplete_list_says_so_and_gives_no_command() -> None:
@@ -61,11 +53,10 @@ def test_incomplete_list_says_so_and_gives_no_command() -> None:
     assert "apt-get" not in said
 
 
-def test_package_that_does_not_fit_the_fault_is_listed_but_not_blamed() -> None:
-    said = why("gateway", row("libc6"))
-    assert "none is known to cause such a fault: libc6 1 → 2 To do: repair the fault" in said
-    assert "apt" not in said
-    assert "undo 'apt-get install" in why("gateway", row("libc6"), verbose=True)
+@pytest.mark.parametrize(("broken", "todo"), [("b", DOWNGRADE), ("", "repair it")])
+def test_package_that_does_not_fit_the_fault_is_listed_as_such(broken: str, todo: str) -> None:
+    said = why("gateway", row("libc6"), broken=broken)
+    assert f"none is known to cause such a fault: libc6 1 → 2 To do: {todo}" in said
 
 
 def test_restart_is_advised_if_only_the_cnis_work_is_missing() -> None:
@@ -83,16 +74,10 @@ def test_restart_of_networkd_comes_with_its_cure_and_blames_no_package() -> None
 
 
 @pytest.mark.parametrize("failed", ["node", "resources"])
-def test_restart_of_the_runtime_advises_a_reboot_and_still_offers_the_undo(failed: str) -> None:
+def test_restart_of_the_runtime_advises_a_reboot_and_calls_no_package_likely(failed: str) -> None:
     said = why(failed, row("libc6"), row("runc"), broken="", restarted=("containerd",))
     assert said.index("restarted containerd") < said.index("a reboot") < said.index("runc 1 → 2")
-    assert "--no-remove runc=1 libc6=1" in said
     assert not any(word in said for word in ("likely", "apt-mark", RESTART))
-
-
-def test_restart_comes_before_a_downgrade() -> None:
-    said = why("roles", row("systemd"))
-    assert f"{RESTART} on this node. If the fault stays, install fixed packages" in said
 
 
 def test_foreseen_loss_of_a_setting_is_advised_instead_of_a_downgrade() -> None:
@@ -123,7 +108,7 @@ def test_headline_says_whether_the_node_is_cordoned(other: dict[str, Any], words
 
 
 def test_node_in_service_is_drained_before_its_reboot() -> None:
-    said = why("node", row("runc"), broken="", delivered=FREE)
+    said = why("roles", row("runc"), broken="", delivered=FREE)
     assert "cluster not cordoned" in said
     assert "drain this node, and reboot when 'trialboot may-reboot' agrees" in said
 

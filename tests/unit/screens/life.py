@@ -14,6 +14,7 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any, Final
 
+from tests.fakes.apt import FakeApt
 from tests.unit.features.fleet.rules.samples import altered, make_entry
 from tests.unit.loaders.host_folder import Mkconfig
 from tests.unit.scenarios.node import NEW, OLD, Node, furnish
@@ -149,6 +150,7 @@ class Life(Node):
         default_factory=lambda: {f"linux-image-{OLD}": OLD, "linux-image-amd64": OLD}
     )
     """What apt has installed, and in which version."""
+    apt: FakeApt = field(default_factory=FakeApt)
     journal: Journal = ()
     desired: DesiredNodeState | None = None
     board: Board | None = None
@@ -158,7 +160,8 @@ class Life(Node):
 
     @property
     def host(self) -> Host:
-        return replace(super().host, now=lambda: BEGIN + timedelta(seconds=self.clock))
+        now, simulate = lambda: BEGIN + timedelta(seconds=self.clock), self.apt.run_check
+        return replace(super().host, now=now, run_check=simulate)
 
     def _run(self, argv: Sequence[str], **options: object) -> str:
         if argv[0] == "systemctl" and argv[-1] == "shutdown.target":
@@ -167,6 +170,8 @@ class Life(Node):
             return "4712\n" if self.starts_daemon else "\n"
         if argv[0] == "systemctl" and argv[1] in {"reset-failed", "start"}:
             return ""
+        if argv[0] in FakeApt.PROGRAMS:
+            return self.apt.run(argv)
         return self.grub(argv, **options)
 
     def _call(self, *words: Any, **options: Any) -> Any:

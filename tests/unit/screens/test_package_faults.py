@@ -34,6 +34,22 @@ def test_package_is_named_again_when_it_comes_back_after_a_repair(root: Path) ->
         node.judge(SOUND)
 
 
+def test_node_that_records_no_failure_gets_the_hold_with_the_downgrade(root: Path) -> None:
+    node = steady_after_the_readme(root)
+    for version, verdict in (("1", SOUND), ("2", NO_ROUTES)):
+        node.apt.listed.append(("iproute2", version))
+        install(node, version)
+        node.restart()
+        node.judge(verdict)
+    said = run(node, "why", io.StringIO())
+    assert "if the downgrade helps, and until a fix is out: 'apt-mark hold iproute2'" in said
+    assert "Run: apt-get install --allow-downgrades --no-remove iproute2=1\n" in said
+    node.apt.asked.clear()
+    assert "More: trialboot why" in run(node, "status", io.StringIO())
+    node.observe_changes()
+    assert node.apt.asked == []
+
+
 def test_setting_whose_loss_next_has_shown_is_named_after_the_reboot(root: Path) -> None:
     node = steady_after_the_readme(root)
     node.write("/etc/sysctl.d/a.conf", "net.ipv6.conf.all.forwarding = 1\n")

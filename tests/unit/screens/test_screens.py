@@ -51,11 +51,13 @@ from trialboot.cli import (  # noqa: F401  nobody may not load them
     fleet,
     history,
     may_reboot,
+    package_repair,
 )
 from trialboot.cli import commands as cli
 from trialboot.cli.kured import decide_if_kured_should_reboot
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_screen import render_verdict_screen
+from trialboot.core.rollout.package_results import PackageFailure, PackageResults
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
 from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import Held, Recalled, Retried
@@ -65,6 +67,7 @@ from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
+from trialboot.records.package_result_records import RESULTS
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
 
 HERE: Final = Path(__file__).parent
@@ -398,10 +401,19 @@ def broken_by_a_package(root: Path) -> Life:
     node = steady_after_the_readme(root)
     for libc, runc in (("2.36-9", "1.1.5-1"), ("2.36-10", "1.3.2-1")):
         node.packages |= {"libc6": libc, "runc": runc}
+        node.apt.listed += [("libc6", libc), ("runc", runc)]
         node.write_packages()
         node.observe_changes()
         node.restart()
         node.judge(SOUND if runc == "1.1.5-1" else NO_CONTAINERS)
+    failure = PackageFailure(
+        at=node.host.timestamp(),
+        why="no container starts",
+        suspects=("runc@1.3.2-1", "libc6@2.36-10"),
+        losses=("containers start",),
+        followed_boot=True,
+    )
+    RESULTS.save(node.host, PackageResults(failures=(failure,)))
     return node
 
 

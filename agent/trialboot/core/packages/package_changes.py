@@ -178,6 +178,10 @@ BOOT_PACKAGES: Final = (
 firmware, microcode, builders of initrds, boot loaders, DKMS. They are extended regular expressions
 with the same meaning in Python and POSIX awk: `make renew` copies them to the hook of dpkg."""
 _BOOT_PACKAGES: Final = re.compile(f"^({'|'.join(BOOT_PACKAGES)})$")
+_KERNEL_PACKAGES: Final = re.compile(
+    r"linux-(image|modules|main-modules|binary|nvidia)(-.*)?|(proxmox|pve)-kernel-.*"
+    r"|kernel[\d.]*(-(core|modules|uki).*)?"
+)
 
 
 def has_boot_package(names: Iterable[str]) -> bool:
@@ -186,6 +190,11 @@ def has_boot_package(names: Iterable[str]) -> bool:
     An architecture after a name (`linux-image-amd64:amd64`) is ignored.
     """
     return any(_BOOT_PACKAGES.match(name.partition(":")[0]) for name in names)
+
+
+def is_kernel_package(name: str) -> bool:
+    """Return whether a package has a kernel or its modules, or is the metapackage for one."""
+    return bool(_KERNEL_PACKAGES.fullmatch(name))
 
 
 def select_most_relevant_changes(

@@ -1,15 +1,21 @@
 """Builds the commands that put changed packages back, and that hold them.
 
-trialboot only prints them. tests/system/test_undo_advice.py runs them. Nothing but plain
-downgrades is advised: if apt removes a package that has replaced another one, the files of both
-are lost, although its simulation succeeds.
+trialboot only prints them. tests/system/test_undo_advice.py and test_package_repair.py run them.
+Nothing but plain downgrades is advised: if apt removes a package that has replaced another one,
+the files of both are lost, although its simulation succeeds.
 """
 
+import re
 import shlex
 from collections.abc import Sequence
 from typing import Final
 
-from trialboot.core.packages.package_changes import RPM_ARCHITECTURES, PackageChange
+from trialboot.core.packages.package_changes import (
+    RPM_ARCHITECTURES,
+    PackageChange,
+    SourceChange,
+    is_kernel_package,
+)
 from trialboot.core.packages.suspect_packages import ChangedPackages
 
 MAX_UNDONE: Final = 50
@@ -19,13 +25,26 @@ _NATIVE: Final = ({"amd64"}, {"arm64"})
 
 def why_no_undo_command(changed: ChangedPackages) -> str:
     """Return why no command safely puts all packages back; empty if one does."""
-    rows = changed.rows
+    return why_not_downgraded(changed.rows, changed)
+
+
+def why_not_downgraded(rows: Sequence[PackageChange], changed: ChangedPackages) -> str:
+    """Return why no command may put these of all changed packages back; empty if one may."""
     if changed.why_incomplete:
         return "the list of changes is incomplete"
+    if why := why_not_only_upgraded(rows):
+        return why
+    if kernel := next((row.name for row in rows if is_kernel_package(row.name)), ""):
+        return f"{kernel} belongs to a kernel"
+    return f"more than {MAX_UNDONE} packages have changed" if len(rows) > MAX_UNDONE else ""
+
+
+def why_not_only_upgraded(rows: Sequence[PackageChange]) -> str:
+    """Return which package was removed or newly installed; empty if none was."""
     for row in rows:
         if not (row.before and row.after):
             return f"{row.name} was {'removed' if row.before else 'newly installed'}"
-    return f"more than {MAX_UNDONE} packages have changed" if len(rows) > MAX_UNDONE else ""
+    return ""
 
 
 def build_undo_command(changed: ChangedPackages) -> str:
@@ -33,12 +52,37 @@ def build_undo_command(changed: ChangedPackages) -> str:
     rows = changed.rows
     if not rows or why_no_undo_command(changed):
         return ""
-    if _is_rpm(rows):  # «install» goes to an older version as well as to a newer one
-        names = (f"{row.name}-{row.before}.{row.architecture}" for row in rows)
-        return shlex.join(["dnf", "install", *names])
+    if is_rpm(rows):
+        return build_dnf_command(rows)
+    return build_apt_command([name_previous_version(row, rows) for row in rows])
+
+
+def build_dnf_command(rows: Sequence[PackageChange]) -> str:
+    """Return dnf's command that installs the previous versions, be they older or newer."""
+    names = (f"{row.name}-{row.before}.{row.architecture}" for row in rows)
+    return shlex.join(["dnf", "install", *names])
+
+
+def build_apt_command(arguments: Sequence[str], *, may_downgrade: bool = True) -> str:
+    """Return apt's command that installs these versions and files."""
     # Without --no-remove, apt would offer to remove whatever needs the new versions.
-    versions = (f"{_name_for_apt(row, rows)}={row.before}" for row in rows)
-    return shlex.join(["apt-get", "install", "--allow-downgrades", "--no-remove", *versions])
+    options = (*["--allow-downgrades"] * may_downgrade, "--no-remove")
+    return shlex.join(["apt-get", "install", *options, *arguments])
+
+
+def name_previous_version(row: PackageChange, rows: Sequence[PackageChange]) -> str:
+    """Return apt's word for a package's previous version, in a command for all `rows`."""
+    return f"{_name_for_apt(row, rows)}={row.before}"
+
+
+def build_source_hold_command(sources: Sequence[SourceChange]) -> str:
+    """Return the command that holds all packages of these sources, on any node."""
+    changed = ChangedPackages(likely=tuple(sources))
+    if is_rpm(changed.rows):
+        return build_hold_command(changed)
+    escaped = (re.sub(r"[+.]", r"[\g<0>]", source.name) for source in sources)
+    patterns = (f"?installed?source-package(^{name}$)" for name in escaped)
+    return shlex.join(["apt-mark", "hold", *patterns])
 
 
 def build_hold_command(changed: ChangedPackages) -> str:
@@ -46,12 +90,13 @@ def build_hold_command(changed: ChangedPackages) -> str:
     rows = [row for each in changed.likely for row in each.packages if row.before and row.after]
     if not rows:
         return ""
-    if _is_rpm(rows):
+    if is_rpm(rows):
         return shlex.join(["dnf", "versionlock", "add", *dict.fromkeys(row.name for row in rows)])
     return shlex.join(["apt-mark", "hold", *(_name_for_apt(row, rows) for row in rows)])
 
 
-def _is_rpm(rows: Sequence[PackageChange]) -> bool:
+def is_rpm(rows: Sequence[PackageChange]) -> bool:
+    """Return whether these are packages of rpm, and not of dpkg."""
     return any(row.architecture in RPM_ARCHITECTURES for row in rows)
 
 

@@ -25,6 +25,9 @@ _NO_CAUSE: Final = re.compile(
     r"|linux-(generic|virtual|lowlatency|oem|kvm|aws|azure|gcp|gke|ibm|oracle|raspi)(-.*)?"
 )
 """Packages that follow the kernel's version and that a node does not run, and trialboot itself."""
+_USED_BY_ALL: Final = re.compile(r"glibc|libc6|openssl|dbus|pam|bash|dash|coreutils|chrony")
+"""Sources that are not vital by their name, but on which most services depend."""
+_ONLY_DATA: Final = re.compile(r"tzdata|distro-info-data|manpages|publicsuffix|fonts-.*|.*-docs?")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -70,7 +73,7 @@ def rank_changed_packages(
     failed = [x for x in (verdict.checks if verdict else ()) if x.answer is CheckAnswer.FAIL]
     ranked = sorted(
         ((_rate_fit(x, failed), x) for x in group_by_source(_drop_boot_packages(rows))),
-        key=lambda pair: (-pair[0], not _is_vital(pair[1]), pair[1].name.startswith("lib")),
+        key=lambda pair: (-pair[0], _rate_distance(pair[1])),
     )
     # Any library's upgrade can restart a service, so then the names only order the list.
     fitting = 0 if verdict and verdict.restarted else sum(fit > 0 for fit, _ in ranked)
@@ -107,6 +110,16 @@ def _list_names(source: SourceChange) -> set[str]:
 
 def _is_vital(source: SourceChange) -> bool:
     return any(map(is_vital_package, _list_names(source)))
+
+
+def _rate_distance(source: SourceChange) -> tuple[bool, ...]:
+    """Return a key that sorts sources by how much a node's work depends on them, most first."""
+    return (
+        not _is_vital(source),
+        not _USED_BY_ALL.fullmatch(source.name),
+        bool(_ONLY_DATA.fullmatch(source.name)),
+        source.name.startswith("lib"),
+    )
 
 
 def _rate_fit(source: SourceChange, failed: Sequence[Check]) -> int:

@@ -148,6 +148,12 @@ def get_source(version: str) -> str:
     return version.partition("@")[0]
 
 
+def split_version(name: str) -> tuple[str, str]:
+    """Return the source and the version of a name from `name_version`."""
+    source, _, version = name.partition("@")
+    return source, "" if version == "removed" else version
+
+
 def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
     """Return the versions that changes have brought, in their order."""
     return tuple(name_version(source.name, source.after) for source in group_by_source(changes))

@@ -7,6 +7,7 @@ from trialboot.core.packages.package_changes import group_by_source
 from trialboot.core.packages.package_commands import (
     MAX_UNDONE,
     build_hold_command,
+    build_source_hold_command,
     build_undo_command,
     why_no_undo_command,
 )
@@ -62,6 +63,7 @@ def test_all_packages_are_put_back_but_only_likely_ones_are_held():
     [
         ([row("systemd-dev", "")], "", "systemd-dev was newly installed"),
         ([row("libssl3", "1", ""), row("libssl3t64", "")], "", "libssl3 was removed"),
+        ([row("linux-image-nvidia")], "", "linux-image-nvidia belongs to a kernel"),
         ([], "unread", "the list of changes is incomplete"),
         ([row(f"p{n}") for n in range(MAX_UNDONE)], "", "more than 50 packages have changed"),
     ],
@@ -73,3 +75,15 @@ def test_there_is_no_command_unless_plain_downgrades_restore_everything(others, 
 
 def test_new_and_removed_packages_are_not_held():
     assert not build_hold_command(changed([row("firewalld", ""), row("ufw", "1", "")]))
+
+
+@pytest.mark.parametrize(
+    ("architecture", "hold"),
+    [
+        ("amd64", "apt-mark hold '?installed?source-package(^a[.]io$)'"),
+        ("x86_64", "dnf versionlock add liba"),
+    ],
+)
+def test_hold_for_all_nodes_names_the_source_where_it_can(architecture, hold):
+    sources = group_by_source([row("liba", architecture=architecture, source="a.io")])
+    assert build_source_hold_command(sources) == hold

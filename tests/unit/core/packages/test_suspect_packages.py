@@ -46,6 +46,12 @@ def test_packages_that_fit_the_fault_come_first(reasons, likely):
     assert not changed.why_incomplete
 
 
+def test_without_a_likely_package_the_vital_ones_come_first_and_mere_data_last():
+    names = ["iproute2", "glibc", "vim", "libxml2", "tzdata"]
+    changed = list_changed_packages((run(*map(row, sorted(names))),), "1", "9")
+    assert [source.name for source in changed.others] == names
+
+
 def test_source_fits_by_the_name_of_any_of_its_packages():
     rows = (row("libmount1", source="a"), row("bsdutils", source="a"), row("b"))
     changed = list_changed_packages((run(*rows),), "1", "9", failing(mounts=""))

@@ -24,6 +24,7 @@ from trialboot.core.rollout.package_results import (
     UpgradeTurn,
     find_open_turn,
     name_version,
+    split_version,
     with_accepted_losses,
     with_retry,
     without_failures,
@@ -779,3 +780,8 @@ def test_withdrawn_application_is_no_loss_of_the_node_even_without_a_watch():
     results = replace(node.results, watch=None)
     assert results.failures
     assert without_failures(results, results.failures) == replace(results, failures=())
+
+
+@pytest.mark.parametrize("version", ["1:2-3", ""])
+def test_name_of_a_version_is_split_into_its_parts(version):
+    assert split_version(name_version("a", version)) == ("a", version)

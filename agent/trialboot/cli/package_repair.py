@@ -1,0 +1,148 @@
+"""Finds the next step of the repair after a bad package, for `trialboot why`.
+
+It reads the node's private records and asks apt, so neither the daemon nor `status` does this.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import HostError
+from trialboot.core.packages.package_commands import is_rpm
+from trialboot.core.packages.repair_progress import (
+    RepairProgress,
+    find_repair_progress,
+    find_start_of_suspects,
+    list_downgrades_in_effect,
+)
+from trialboot.core.packages.repair_step import Downgrade, choose_repair_step
+from trialboot.core.packages.snapshot_archive import SOURCES_FILE
+from trialboot.core.packages.transaction import Journal
+from trialboot.core.rollout.package_results import PackageFailure, PackageResults, split_version
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.timestamp import NEVER
+from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
+from trialboot.host.host import Host
+from trialboot.readers.apt_versions import InstalledApt, read_held_packages
+from trialboot.records.package_records import JOURNAL
+from trialboot.records.package_result_records import RESULTS
+from trialboot.records.trial_records import read_trial
+from trialboot.report.advice import WHY
+from trialboot.report.changed_package_rows import has_cure_without_downgrade
+from trialboot.report.monitoring_summary import is_verdict_worse
+from trialboot.report.repair_advice import RepairAdvice
+from trialboot.report.repair_step_text import (
+    describe_end_of_repair,
+    describe_hold_in_advance,
+    describe_repair_step,
+)
+from trialboot.report.state_json_types import StateJson, require_present
+
+
+def find_repair_advice(host: Host, state: StateJson, *, verbose: bool) -> RepairAdvice | None:
+    """Return the next step of a repair, or what is left to do after one; None if nothing is."""
+    is_busy = state["phase"] in {Phase.TRIAL, Phase.CONDEMNED} or state["half_installed"]
+    if is_busy or not state["verdict"]:
+        return None
+    others = state["other_packages"] if is_verdict_worse(state) else None
+    journal, results = JOURNAL.load(host) or (), RESULTS.load(host)
+    if isinstance(journal, Unknown):
+        todo = f"run «{WHY}» in a shell of root, which it needs to find the next step"
+        return RepairAdvice(todo, ["sudo -i"]) if others and others["sources"] else None
+    failures = results.failures if isinstance(results, PackageResults) else ()
+    return _advise_by_records(host, state, journal, failures, verbose=verbose)
+
+
+def _advise_by_records(
+    host: Host,
+    state: StateJson,
+    journal: Journal,
+    failures: Sequence[PackageFailure],
+    *,
+    verbose: bool,
+) -> RepairAdvice | None:
+    is_sound = require_present(state["verdict"])["outcome"] == Outcome.SOUND
+    # The record follows a sound verdict only a moment later.
+    lasting = [
+        each for each in failures if each.losses and (each.is_of_applications or not is_sound)
+    ]
+    ended = (each for each in failures if not (each.losses or each.in_doubt))
+    blamed = list_downgrades_in_effect(journal, _split(x for each in ended for x in each.suspects))
+    is_repaired = is_sound
+    if lasting or (state["other_packages"] and is_verdict_worse(state)):
+        names = frozenset(source.name for source in blamed)
+        progress = replace(_read_progress(host, journal, lasting), blamed=names)
+        # A loss that the node had before may keep the verdict worse.
+        is_repaired = not (lasting or names.isdisjoint(progress.tried))
+        if (progress.tried or progress.untried) and not is_repaired:
+            return _advise_on_fault(host, state, progress, lasting, verbose=verbose)
+    if not is_repaired:
+        return None
+    held = read_held_packages(host) if blamed else ()
+    return describe_end_of_repair(state, blamed, held, has_snapshots=host.exists(SOURCES_FILE))
+
+
+def _read_progress(
+    host: Host, journal: Journal, lasting: Sequence[PackageFailure]
+) -> RepairProgress:
+    """Return the progress with the suspects that the node has reported, if it has any.
+
+    The runs since the node was last sound become more with the reboot in a repair, so they count
+    only for a fault that came with a boot, or that no failure records.
+    """
+    trial = read_trial(host)
+    starts = [find_start_of_suspects(journal, _split(x.suspects), x.at) for x in lasting]
+    if not any(starts) or any(each.followed_boot for each in lasting):
+        starts.append(read_last_sound_boot_time_if_needed(host, trial, journal))
+    since = min(filter(None, starts), default=NEVER)
+    return find_repair_progress(journal, since, trial.boot, trial.judged)
+
+
+def _advise_on_fault(
+    host: Host,
+    state: StateJson,
+    progress: RepairProgress,
+    lasting: Sequence[PackageFailure],
+    *,
+    verbose: bool,
+) -> RepairAdvice:
+    if not (verbose or progress.tried) and _is_downgrade_far_fetched(state, progress, lasting):
+        return RepairAdvice(f"«{WHY} --verbose» says which package to downgrade first")
+    rows = [row for x in (*progress.changed.sources, *progress.downgraded) for row in x.packages]
+    is_of_application = bool(lasting) and all(each.is_of_applications for each in lasting)
+    try:
+        step, skipped = choose_repair_step(
+            progress,
+            None if is_rpm(rows) else InstalledApt(host),
+            is_verdict_due=state["due_verdict"] is not None,
+            needs_reboot=not is_of_application,
+        )
+    except HostError as error:
+        return RepairAdvice(f"repair apt, which cannot say whether a downgrade is safe: {error}")
+    advice = describe_repair_step(
+        state,
+        progress,
+        step,
+        skipped,
+        has_snapshots=host.exists(SOURCES_FILE),
+        is_of_application=is_of_application,
+        verbose=verbose,
+    )
+    if isinstance(step, Downgrade) and not lasting:
+        return advice._replace(rows=[*advice.rows, *describe_hold_in_advance(step)])
+    return advice
+
+
+def _is_downgrade_far_fetched(
+    state: StateJson, progress: RepairProgress, lasting: Sequence[PackageFailure]
+) -> bool:
+    """Return whether the fault has another cure, or nothing ties an outage to a package."""
+    others, verdict = state["other_packages"], state["verdict"]
+    if others and has_cure_without_downgrade(others):
+        return True
+    is_tied = progress.changed.likely or state["broken"] or any(x.is_certain for x in lasting)
+    return bool(verdict and verdict["elsewhere"] and not is_tied)
+
+
+def _split(versions: Iterable[str]) -> set[tuple[str, str]]:
+    return set(map(split_version, versions))

@@ -1,0 +1,217 @@
+"""Chooses the next step of the repair of a node after a bad package.
+
+The operator downgrades one suspect, waits for the verdict, and reboots. If the fault is still
+there, the suspect is innocent: it is installed again, which frees it, and the next one follows.
+"""
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from typing import TypeAlias
+
+from trialboot.core.packages.apt_answers import (
+    AptQuestions,
+    SimulatedInstall,
+    list_replaced_packages,
+)
+from trialboot.core.packages.package_changes import PackageChange, SourceChange
+from trialboot.core.packages.package_commands import (
+    build_apt_command,
+    build_dnf_command,
+    name_previous_version,
+    why_not_downgraded,
+    why_not_only_upgraded,
+)
+from trialboot.core.packages.repair_progress import RepairProgress
+from trialboot.core.packages.snapshot_archive import (
+    Snapshot,
+    build_commands_to_add,
+    list_snapshots,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Downgrade:
+    """Downgrade a suspect, with the other suspects that it cannot be parted from."""
+
+    sources: tuple[SourceChange, ...]
+    command: str
+
+
+@dataclass(frozen=True, slots=True)
+class AddSnapshot:
+    """Add a snapshot archive, because apt cannot get a suspect's previous version."""
+
+    source: SourceChange
+    snapshot: Snapshot
+    commands: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class FetchSnapshot:
+    """Let apt read a snapshot archive that was added."""
+
+    source: SourceChange
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitVerdict:
+    """Wait until trialboot has seen and judged the last package run."""
+
+
+@dataclass(frozen=True, slots=True)
+class Reboot:
+    """Reboot, because what runs may still be of the suspect version."""
+
+    downgraded: tuple[SourceChange, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Reinstall:
+    """Install the suspects again whose downgrade has not helped."""
+
+    downgraded: tuple[SourceChange, ...]
+    command: str
+    following: SourceChange | None
+
+
+@dataclass(frozen=True, slots=True)
+class NoSuspectLeft:
+    """No downgrade is left that has a safe command."""
+
+
+Step: TypeAlias = (
+    Downgrade | AddSnapshot | FetchSnapshot | AwaitVerdict | Reboot | Reinstall | NoSuspectLeft
+)
+Skipped: TypeAlias = list[tuple[str, str]]
+"""The suspects that get no command, each with the reason."""
+
+
+def choose_repair_step(
+    progress: RepairProgress,
+    apt: AptQuestions | None,
+    *,
+    is_verdict_due: bool = False,
+    needs_reboot: bool = True,
+) -> tuple[Step, Skipped]:
+    """Return the next step, and the likelier suspects that it skips. `apt` is None with dnf."""
+    if progress.downgraded and is_verdict_due:
+        return AwaitVerdict(), []
+    if needs_reboot and not progress.has_rebooted:
+        return Reboot(progress.downgraded), []
+    in_vain = tuple(each for each in progress.downgraded if each.name not in progress.blamed)
+    if in_vain and (again := _plan_reinstall(in_vain, progress, apt)):
+        return again, []
+    skipped: Skipped = []
+    for source in progress.untried:
+        found = _plan_downgrade((source,), progress, apt)
+        if not isinstance(found, str):
+            return found, skipped
+        skipped.append((source.name, found))
+    return NoSuspectLeft(), skipped
+
+
+def _plan_reinstall(
+    in_vain: tuple[SourceChange, ...], progress: RepairProgress, apt: AptQuestions | None
+) -> Step | None:
+    """Return the step that undoes the downgrades; None if they have to stay."""
+    rows = _list_rows(in_vain)
+    safe = (x for x in progress.untried if not why_not_downgraded(x.packages, progress.changed))
+    following = next(safe, None)
+    if why_not_only_upgraded(rows):
+        return None
+    if apt is None:
+        return Reinstall(in_vain, build_dnf_command(rows), following)
+    arguments = [_find_argument(row, rows, apt) for row in rows]
+    if not all(arguments):
+        return None
+    plan = apt.simulate_install(arguments)
+    if _why_refused(plan, rows):
+        return None
+    command = build_apt_command(arguments, may_downgrade=False)
+    return Reinstall(in_vain, command, following) if plan.installed else AwaitVerdict()
+
+
+def _plan_downgrade(
+    sources: tuple[SourceChange, ...], progress: RepairProgress, apt: AptQuestions | None
+) -> Step | str:
+    """Return the step that leads to the downgrade of these suspects, or why there is none."""
+    rows = _list_rows(sources)
+    if why := why_not_downgraded(rows, progress.changed):
+        return why
+    if apt is None:  # nothing simulates dnf, so no package may have replaced another one
+        why = why_not_only_upgraded(progress.changed.rows)
+        return why or Downgrade(sources, build_dnf_command(rows))
+    others = [each for each in progress.changed.sources if each not in sources]
+    replaced = list_replaced_packages(apt.read_replaces(rows), _list_rows(others))
+    if tied := _select_sources(others, replaced):
+        return _plan_downgrade((*sources, *tied), progress, apt)
+    for source in sources:
+        for row in source.packages:
+            if not _find_argument(row, rows, apt):
+                return _plan_snapshot(source, row, apt)
+    return _plan_apt_downgrade(sources, others, progress, apt)
+
+
+def _plan_apt_downgrade(
+    sources: tuple[SourceChange, ...],
+    others: Sequence[SourceChange],
+    progress: RepairProgress,
+    apt: AptQuestions,
+) -> Step | str:
+    rows = _list_rows(sources)
+    arguments = [_find_argument(row, rows, apt) for row in rows]
+    plan = apt.simulate_install(arguments)
+    upgraded = [each for each in others if not why_not_only_upgraded(each.packages)]
+    if tied := _select_sources(upgraded, plan.installed | plan.removed | plan.unmet):
+        return _plan_downgrade((*sources, *tied), progress, apt)
+    if why := _why_refused(plan, rows):
+        return why
+    # If apt has nothing to do, the operator has just run this command.
+    return Downgrade(sources, build_apt_command(arguments)) if plan.installed else AwaitVerdict()
+
+
+def _plan_snapshot(source: SourceChange, row: PackageChange, apt: AptQuestions) -> Step | str:
+    indexes, added = apt.list_indexes(), apt.read_snapshot_sources()
+    times = apt.list_times_when_listed(row)
+    snapshots = list_snapshots(row, apt.list_versions(row), indexes, times)
+    for each in snapshots:
+        if not all(line in added for line in each.lines):
+            return AddSnapshot(source, each, build_commands_to_add(each, added, indexes))
+        if not each.is_fetched(indexes):
+            return FetchSnapshot(source)
+    why = "the snapshots lack it too" if snapshots else "no snapshot archive is known for it"
+    return (
+        f"apt cannot get {row.name} {row.before}, and {why}. "
+        "If you have its .deb, put that into /var/cache/apt/archives"
+    )
+
+
+def _find_argument(row: PackageChange, rows: Sequence[PackageChange], apt: AptQuestions) -> str:
+    """Return the word for apt that means a package's previous version; empty if there is none."""
+    is_listed = any(each.version == row.before for each in apt.list_versions(row))
+    return name_previous_version(row, rows) if is_listed else apt.find_cached_file(row)
+
+
+def _why_refused(plan: SimulatedInstall, rows: Sequence[PackageChange]) -> str:
+    """Return why apt would do anything but replace these packages; empty if it would not."""
+    names = {row.name for row in rows}
+    if plan.error:
+        unmet = _join_names(plan.unmet - names)
+        return f"it does not fit the installed {unmet}" if unmet else f"apt says: {plan.error}"
+    if plan.removed:
+        return f"apt would remove {_join_names(plan.removed)}"
+    more = _join_names(plan.installed - names)
+    return more and f"apt would also install {more}"
+
+
+def _join_names(names: Collection[str], most: int = 3) -> str:
+    more = f" and {len(names) - most} more" if len(names) > most else ""
+    return ", ".join(sorted(names)[:most]) + more
+
+
+def _list_rows(sources: Sequence[SourceChange]) -> list[PackageChange]:
+    return [row for source in sources for row in source.packages]
+
+
+def _select_sources(sources: Sequence[SourceChange], names: Collection[str]) -> list[SourceChange]:
+    return [each for each in sources if any(row.name in names for row in each.packages)]

@@ -1,0 +1,190 @@
+"""The walk of an operator who follows only `trialboot why` after a bad package."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from tests.fakes.apt import FakeApt
+from tests.fakes.folder import folder_host, write
+from tests.unit.cli.node_in_repair import NO_CONTAINERS, NodeInRepair, list_commands
+from tests.unit.core.packages.changed_packages import row
+from tests.unit.report.states import PROVEN, WISH, change
+from trialboot.cli.package_repair import find_repair_advice
+from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, SOURCES_FILE
+from trialboot.core.rollout.package_results import PackageFailure
+from trialboot.core.status_enums import ChangeArea, Outcome
+from trialboot.core.timestamp import add_seconds
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
+from trialboot.records.node_object_records import DeliveredNodeState
+from trialboot.records.package_records import JOURNAL
+
+APT: Final = "apt-get install --allow-downgrades --no-remove"
+REBOOT: Final = "trialboot may-reboot && systemctl reboot"
+HOLD: Final = "apt-mark hold '?installed?source-package(^{}$)'"
+IN_SERVICE: Final = DeliveredNodeState(
+    desired=replace(WISH, boot="boot-1"), cordoned=False, foreign=False
+)
+
+
+def worse(check: str, **other: Any) -> Verdict:
+    failed = Check(name=check, answer=CheckAnswer.FAIL, broken=(f"{check[:-1]}: a",))
+    return Verdict(
+        outcome=Outcome.WORSE, reasons=("sysctl a is 0, was 1",), checks=(failed,), **other
+    )
+
+
+def upgraded(
+    root: Path, *names: str, verdict: Verdict = NO_CONTAINERS, versions: str = "12"
+) -> NodeInRepair:
+    apt = FakeApt(listed=[(name, version) for name in names for version in versions])
+    node = NodeInRepair(folder_host(root, run=apt.run, run_check=apt.run_check))
+    node.judge(PROVEN)
+    node.record_run(*map(row, names))
+    node.judge(verdict)
+    return node
+
+
+def commands(node: NodeInRepair, **inputs: Any) -> list[str]:
+    return list_commands(node.why(**inputs))
+
+
+def test_walk_through_a_wrong_guess_to_a_culprit_that_needs_a_reboot(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "tzdata", "libc6", "runc")
+    assert commands(node) == [f"{APT} runc=1"]
+    node.record_run(row("runc", "2", "1"))
+    assert commands(node) == ["trialboot status --watch"]
+    node.judge(NO_CONTAINERS)
+    assert commands(node) == [REBOOT]
+    node.reboot(NO_CONTAINERS)
+    assert "for the next suspect, libc6" in node.why()
+    assert commands(node) == ["apt-get install --no-remove runc=2"]
+    node.record_run(row("runc"))
+    assert commands(node) == [f"{APT} libc6=1"]
+    node.record_run(row("libc6", "2", "1"))
+    node.judge(NO_CONTAINERS)
+    assert commands(node) == [REBOOT]
+    node.reboot(PROVEN)
+    assert (commands(node), node.stopped) == ([HOLD.format("libc6")], ["libc6@2"])
+    node.record_run(row("libc6", "1", "3"))
+    node.judge(PROVEN)
+    assert "libc6" not in node.why()
+
+
+def test_last_suspect_in_vain_ends_the_walk_and_the_snapshot(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc")
+    write(tmp_path, SOURCES_FILE)
+    node.record_run(row("runc", "2", "1"))
+    node.judge(NO_CONTAINERS)
+    assert "no package has changed" not in node.why()
+    node.reboot(NO_CONTAINERS)
+    node.record_run(row("runc"))
+    assert "To do: no suspect is left" in node.why()
+    assert commands(node) == [REMOVE_SNAPSHOTS]
+
+
+def test_suspect_is_downgraded_although_none_is_likely(tmp_path: Path) -> None:
+    screen = upgraded(tmp_path, "tzdata", "sed").why()
+    assert ("likely" in screen, list_commands(screen)) == (False, [f"{APT} sed=1"])
+
+
+def test_older_upgrade_is_not_undone_with_the_failed_one(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc", verdict=PROVEN)
+    node.now = add_seconds(node.now, 4 * 86400)
+    node.record_run(row("runc", "2", "3"))
+    node.judge(NO_CONTAINERS)
+    assert commands(node) == [f"{APT} runc=2"]
+
+
+def test_culprit_is_not_installed_again_because_of_an_older_loss(tmp_path: Path) -> None:
+    node, old = upgraded(tmp_path, "runc", verdict=PROVEN), worse("routes")
+    node.results = replace(node.results, old_losses=old.checks[0].broken, first_verdict=node.now)
+    node.judge(replace(NO_CONTAINERS, checks=(*NO_CONTAINERS.checks, *old.checks)))
+    node.record_run(row("runc", "2", "1"))
+    node.reboot(old)
+    assert commands(node) == [HOLD.format("runc")]
+    assert "look for another cause of what still fails" in node.why()
+
+
+def test_node_in_service_is_drained_before_the_reboot(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "iproute2", verdict=worse("mounts"))
+    node.record_run(row("iproute2", "2", "1"))
+    node.judge(worse("mounts"))
+    assert "To do: drain this node and reboot" in node.why(delivered=IN_SERVICE)
+
+
+def test_repaired_node_says_what_all_nodes_need(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc")
+    node.record_run(row("runc", "2", "1"))
+    node.judge(PROVEN)
+    assert "on all nodes, after the same downgrade" in node.why(delivered=IN_SERVICE)
+    node.host = replace(node.host, run=FakeApt(held=["runc"]).run)
+    assert (commands(node), "apt-mark unhold" in node.why()) == ([], True)
+
+
+def test_snapshot_that_apt_has_not_read_can_be_fetched_or_removed(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc", versions="2")
+    _pin, source, _update = commands(node)
+    write(tmp_path, SOURCES_FILE, source.split("'")[1])
+    assert (commands(node), REMOVE_SNAPSHOTS in node.why()) == (["apt-get update"], True)
+
+
+def test_restart_of_the_cni_comes_before_a_downgrade(tmp_path: Path) -> None:
+    screen = upgraded(tmp_path, "systemd", verdict=worse("roles")).why()
+    assert screen.index("To do: restart the CNI") < screen.index("If the fault stays: downgrade")
+
+
+@pytest.mark.parametrize(
+    ("verdict", "inputs"),
+    [
+        (worse("rules", restarted=("systemd-networkd",)), {}),
+        (
+            worse("sysctls"),
+            {"foreseen_settings": (change(ChangeArea.SETTINGS, "sysctl a", "1", "0"),)},
+        ),
+        (worse("cluster", elsewhere=True), {}),
+    ],
+    ids=["networkd", "setting", "outage"],
+)
+def test_downgrade_that_hardly_helps_needs_verbose(
+    tmp_path: Path, verdict: Verdict, inputs: dict[str, Any]
+) -> None:
+    node = upgraded(tmp_path, "sed", verdict=verdict)
+    assert "If the fault stays: 'trialboot why --verbose'" in node.why(**inputs)
+    assert commands(node, **inputs) == []
+    assert commands(node, verbose=True, **inputs) == [f"{APT} sed=1"]
+
+
+def test_failed_application_gets_the_same_repair_without_a_reboot(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc", verdict=PROVEN)
+    failure = PackageFailure(
+        at=node.now, why="w", suspects=("runc@2",), losses=("a",), is_of_applications=True
+    )
+    node.results = replace(node.results, failures=(failure,))
+    assert commands(node) == [f"{APT} runc=1"]
+    node.record_run(row("runc", "2", "1"))
+    node.judge(PROVEN)
+    assert "restart the application's pods" in node.why()
+
+
+def test_no_command_is_printed_if_apt_does_not_answer(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc")
+    node.host = folder_host(tmp_path)
+    assert ("To do: repair apt" in node.why(), commands(node)) == (True, [])
+
+
+def test_no_downgrade_is_advised_while_packages_are_half_installed(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc")
+    assert commands(node)
+    assert not find_repair_advice(
+        node.host, {**node.state(), "half_installed": [{}]}, verbose=False
+    )
+
+
+def test_reader_who_cannot_read_the_records_is_sent_to_root(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc")
+    write(tmp_path, JOURNAL, "no record")
+    advice = find_repair_advice(node.host, node.state(), verbose=False)
+    assert advice
+    assert advice.commands == ["sudo -i"]

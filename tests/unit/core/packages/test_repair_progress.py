@@ -1,0 +1,67 @@
+"""What the journal of package runs tells of a repair."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.packages.changed_packages import row, run
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.repair_progress import (
+    find_repair_progress,
+    find_start_of_suspects,
+    list_downgrades_in_effect,
+)
+
+UPGRADE = run(row("runc"), row("tzdata"), time="3")
+DOWN, UP = run(row("runc", "2", "1"), time="4"), run(row("runc"), time="5")
+
+
+def names(sources):
+    return [source.name for source in sources]
+
+
+@pytest.mark.parametrize(
+    ("later", "untried", "downgraded"),
+    [
+        ((), "runc tzdata", ""),
+        ((DOWN,), "tzdata", "runc"),
+        ((DOWN, UP), "tzdata", ""),
+        ((run(row("runc", "2", "0"), time="4"),), "tzdata", "runc"),
+        ((run(row("runc", "2", "3"), time="4"),), "runc tzdata", ""),
+        ((run(row("runc", "2", ""), time="4"),), "runc tzdata", ""),
+        ((run(row("vim", "2", "1"), time="4"),), "runc vim tzdata", ""),
+        ((replace(DOWN, changes=Unknown("unread")),), "runc tzdata", ""),
+    ],
+)
+def test_suspect_is_tried_once_it_was_downgraded(later, untried, downgraded):
+    found = find_repair_progress((UPGRADE, *later), "3", "b", None)
+    assert (names(found.untried), names(found.downgraded)) == (untried.split(), downgraded.split())
+
+
+def test_downgrade_to_a_version_of_the_suspected_period_counts():
+    journal = (run(row("runc", "0", "1"), time="1"), UPGRADE, DOWN)
+    assert find_repair_progress(journal, "1", "b", None).tried == {"runc"}
+
+
+@pytest.mark.parametrize(("boot", "has_rebooted"), [("b", False), ("later", True)])
+def test_reboot_counts_only_after_the_downgrade(boot, has_rebooted):
+    assert find_repair_progress((UPGRADE, DOWN), "3", boot, None).has_rebooted is has_rebooted
+
+
+def test_downgrades_of_one_source_are_joined():
+    both = (row("a", source="s"), row("b", source="s"))
+    steps = (run(replace(x, before="2", after="1"), time="6") for x in both)
+    (found,) = find_repair_progress((run(*both), *steps), "1", "b", None).downgraded
+    assert sorted((x.name, x.before) for x in found.packages) == [("a", "2"), ("b", "2")]
+
+
+def test_suspects_begin_with_the_last_run_that_brought_them_before_the_failure():
+    journal = (run(row("runc"), time="1"), UPGRADE, DOWN, UP)
+    assert find_start_of_suspects(journal, {("runc", "2")}, "4") == "3"
+    assert find_start_of_suspects(journal, {("runc", "9")}, "4") == ""
+
+
+def test_downgrade_is_in_effect_until_another_version_comes():
+    assert names(list_downgrades_in_effect((UPGRADE, DOWN), {("runc", "2")})) == ["runc"]
+    assert list_downgrades_in_effect((UPGRADE, DOWN), {("runc", "9")}) == ()
+    assert list_downgrades_in_effect((UPGRADE, DOWN, UP), {("runc", "2"), ("runc", "1")}) == ()
