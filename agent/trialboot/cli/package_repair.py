@@ -88,14 +88,18 @@ def _read_progress(
     """Return the progress with the suspects that the node has reported, if it has any.
 
     The runs since the node was last sound become more with the reboot in a repair, so they count
-    only for a fault that came with a boot, or that no failure records.
+    only for a fault that came with a boot, or for which no reported suspect is left.
     """
     trial = read_trial(host)
     starts = [find_start_of_suspects(journal, _split(x.suspects), x.at) for x in lasting]
-    if not any(starts) or any(each.followed_boot for each in lasting):
-        starts.append(read_last_sound_boot_time_if_needed(host, trial, journal))
-    since = min(filter(None, starts), default=NEVER)
-    return find_repair_progress(journal, since, trial.boot, trial.judged)
+    last_sound = read_last_sound_boot_time_if_needed(host, trial, journal)
+    if any(each.followed_boot for each in lasting):
+        starts.append(last_sound)
+    if since := min(filter(None, starts), default=NEVER):
+        found = find_repair_progress(journal, since, trial.boot, trial.judged)
+        if found.tried or found.untried or not last_sound:
+            return found
+    return find_repair_progress(journal, last_sound, trial.boot, trial.judged)
 
 
 def _advise_on_fault(

@@ -12,10 +12,10 @@ from trialboot.core.packages.repair_step import (
     Downgrade,
     FetchSnapshot,
     NoSuspectLeft,
-    Reboot,
+    RebootAfterDowngrade,
     Reinstall,
+    RepairStep,
     Skipped,
-    Step,
 )
 from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, UPDATE_LISTS
 from trialboot.core.packages.suspect_packages import ChangedPackages
@@ -38,7 +38,7 @@ _REMOVE: Final = "remove the snapshot archive, which is no longer needed"
 def describe_repair_step(
     state: StateJson,
     progress: RepairProgress,
-    step: Step,
+    step: RepairStep,
     skipped: Skipped,
     *,
     has_snapshots: bool,
@@ -67,7 +67,7 @@ def describe_repair_step(
 
 
 def _describe_step(
-    state: StateJson, step: Step, *, is_of_application: bool
+    state: StateJson, step: RepairStep, *, is_of_application: bool
 ) -> tuple[str, Sequence[str]]:
     match step:
         case Downgrade(sources, command):
@@ -78,7 +78,7 @@ def _describe_step(
             return _describe_snapshot_step(step)
         case AwaitVerdict():
             return f"wait for the verdict on the last package run. {_AGAIN}", [WATCH]
-        case Reboot(downgraded):
+        case RebootAfterDowngrade(downgraded):
             drain = "drain this node and " if state["cluster"]["cordoned"] is False else ""
             why = f"the downgrade of {_name(downgraded)} has not helped yet, and may need a reboot"
             return f"{drain}reboot: {why}. {_AGAIN}", [REBOOT_IN_TURN]

@@ -8,6 +8,8 @@ from tests.unit.screens.life import Life
 from tests.unit.screens.steady_nodes import steady_after_the_readme
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
+from trialboot.core.rollout.package_results import PackageFailure, PackageResults
+from trialboot.records.package_result_records import RESULTS
 
 NO_ROUTES = worse_by("no route is left")
 
@@ -48,6 +50,22 @@ def test_node_that_records_no_failure_gets_the_hold_with_the_downgrade(root: Pat
     assert "More: trialboot why" in run(node, "status", io.StringIO())
     node.observe_changes()
     assert node.apt.asked == []
+
+
+def test_other_changes_are_suspected_once_the_reported_ones_are_gone(root: Path) -> None:
+    node = steady_after_the_readme(root)
+    install(node, "1")
+    node.packages["firewalld"] = "1"
+    install(node, "1")
+    failure = PackageFailure(
+        at=node.host.timestamp(), why="w", suspects=("firewalld@1",), losses=("a",)
+    )
+    RESULTS.save(node.host, PackageResults(failures=(failure,)))
+    del node.packages["firewalld"]
+    install(node, "1")
+    node.restart()
+    node.judge(NO_ROUTES)
+    assert "iproute2: iproute2 was newly installed" in run(node, "why", io.StringIO())
 
 
 def test_setting_whose_loss_next_has_shown_is_named_after_the_reboot(root: Path) -> None:

@@ -23,7 +23,7 @@ from trialboot.core.packages.package_commands import (
 )
 from trialboot.core.packages.repair_progress import RepairProgress
 from trialboot.core.packages.snapshot_archive import (
-    Snapshot,
+    ArchiveSnapshot,
     build_commands_to_add,
     list_snapshots,
 )
@@ -42,7 +42,7 @@ class AddSnapshot:
     """Add a snapshot archive, because apt cannot get a suspect's previous version."""
 
     source: SourceChange
-    snapshot: Snapshot
+    snapshot: ArchiveSnapshot
     commands: tuple[str, ...]
 
 
@@ -59,7 +59,7 @@ class AwaitVerdict:
 
 
 @dataclass(frozen=True, slots=True)
-class Reboot:
+class RebootAfterDowngrade:
     """Reboot, because what runs may still be of the suspect version."""
 
     downgraded: tuple[SourceChange, ...]
@@ -79,8 +79,14 @@ class NoSuspectLeft:
     """No downgrade is left that has a safe command."""
 
 
-Step: TypeAlias = (
-    Downgrade | AddSnapshot | FetchSnapshot | AwaitVerdict | Reboot | Reinstall | NoSuspectLeft
+RepairStep: TypeAlias = (
+    Downgrade
+    | AddSnapshot
+    | FetchSnapshot
+    | AwaitVerdict
+    | RebootAfterDowngrade
+    | Reinstall
+    | NoSuspectLeft
 )
 Skipped: TypeAlias = list[tuple[str, str]]
 """The suspects that get no command, each with the reason."""
@@ -92,12 +98,12 @@ def choose_repair_step(
     *,
     is_verdict_due: bool = False,
     needs_reboot: bool = True,
-) -> tuple[Step, Skipped]:
+) -> tuple[RepairStep, Skipped]:
     """Return the next step, and the likelier suspects that it skips. `apt` is None with dnf."""
     if progress.downgraded and is_verdict_due:
         return AwaitVerdict(), []
     if needs_reboot and not progress.has_rebooted:
-        return Reboot(progress.downgraded), []
+        return RebootAfterDowngrade(progress.downgraded), []
     in_vain = tuple(each for each in progress.downgraded if each.name not in progress.blamed)
     if in_vain and (again := _plan_reinstall(in_vain, progress, apt)):
         return again, []
@@ -112,7 +118,7 @@ def choose_repair_step(
 
 def _plan_reinstall(
     in_vain: tuple[SourceChange, ...], progress: RepairProgress, apt: AptQuestions | None
-) -> Step | None:
+) -> RepairStep | None:
     """Return the step that undoes the downgrades; None if they have to stay."""
     rows = _list_rows(in_vain)
     safe = (x for x in progress.untried if not why_not_downgraded(x.packages, progress.changed))
@@ -133,7 +139,7 @@ def _plan_reinstall(
 
 def _plan_downgrade(
     sources: tuple[SourceChange, ...], progress: RepairProgress, apt: AptQuestions | None
-) -> Step | str:
+) -> RepairStep | str:
     """Return the step that leads to the downgrade of these suspects, or why there is none."""
     rows = _list_rows(sources)
     if why := why_not_downgraded(rows, progress.changed):
@@ -157,7 +163,7 @@ def _plan_apt_downgrade(
     others: Sequence[SourceChange],
     progress: RepairProgress,
     apt: AptQuestions,
-) -> Step | str:
+) -> RepairStep | str:
     rows = _list_rows(sources)
     arguments = [_find_argument(row, rows, apt) for row in rows]
     plan = apt.simulate_install(arguments)
@@ -170,7 +176,9 @@ def _plan_apt_downgrade(
     return Downgrade(sources, build_apt_command(arguments)) if plan.installed else AwaitVerdict()
 
 
-def _plan_snapshot(source: SourceChange, row: PackageChange, apt: AptQuestions) -> Step | str:
+def _plan_snapshot(
+    source: SourceChange, row: PackageChange, apt: AptQuestions
+) -> RepairStep | str:
     indexes, added = apt.list_indexes(), apt.read_snapshot_sources()
     times = apt.list_times_when_listed(row)
     snapshots = list_snapshots(row, apt.list_versions(row), indexes, times)

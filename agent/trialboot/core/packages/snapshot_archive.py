@@ -55,7 +55,7 @@ _ARCHIVES: Final = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Snapshot:
+class ArchiveSnapshot:
     """A distribution's archive as it was at one time."""
 
     distribution: str
@@ -78,7 +78,7 @@ def list_snapshots(
     listed: Sequence[ListedVersion],
     indexes: Sequence[PackageIndex],
     times: Sequence[Timestamp],
-) -> list[Snapshot]:
+) -> list[ArchiveSnapshot]:
     """Return the snapshots that may have a package's previous version, one for each time.
 
     There is none unless the package comes from Debian or Ubuntu itself. Ubuntu's ESM, PPAs and
@@ -95,7 +95,7 @@ def list_snapshots(
         (home.suite, *(release + x for x in archive.pockets if release + x in followed))
     )
     return [
-        Snapshot(
+        ArchiveSnapshot(
             distribution=home.origin,
             at=at,
             sources=tuple((_build_address(archive, x, at), x, home.component) for x in suites),
@@ -114,7 +114,7 @@ def _is_snapshot(index: PackageIndex) -> bool:
 
 
 def build_commands_to_add(
-    snapshot: Snapshot, added: str, indexes: Sequence[PackageIndex]
+    snapshot: ArchiveSnapshot, added: str, indexes: Sequence[PackageIndex]
 ) -> tuple[str, ...]:
     """Return the commands that add a snapshot to the sources that were `added` before.
 

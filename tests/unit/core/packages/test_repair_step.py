@@ -13,7 +13,7 @@ from trialboot.core.packages.repair_step import (
     AwaitVerdict,
     FetchSnapshot,
     NoSuspectLeft,
-    Reboot,
+    RebootAfterDowngrade,
     choose_repair_step,
 )
 from trialboot.core.packages.suspect_packages import ChangedPackages
@@ -86,7 +86,7 @@ def test_file_in_apts_cache_stands_for_a_version_that_is_not_listed():
 def test_downgrade_is_judged_then_booted_then_undone():
     progress = after_downgrade(row("new", ""), row("tzdata"), has_rebooted=False)
     assert choose_repair_step(progress, Apt(), is_verdict_due=True)[0] == AwaitVerdict()
-    assert choose_repair_step(progress, Apt())[0] == Reboot(progress.downgraded)
+    assert choose_repair_step(progress, Apt())[0] == RebootAfterDowngrade(progress.downgraded)
     for step, _ in (
         choose_repair_step(replace(progress, has_rebooted=True), Apt()),
         choose_repair_step(progress, Apt(), needs_reboot=False),

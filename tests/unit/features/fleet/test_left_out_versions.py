@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from tests.fakes.folder import write
+from tests.unit.cli.node_in_repair import NO_CONTAINERS
 from tests.unit.core.trial.samples import SOUND
 from tests.unit.features.fleet.upgrading_node import FAILED, node
 from trialboot.config import PATH
@@ -286,3 +287,12 @@ def test_reboot_that_waits_for_a_stopped_version_is_listed_with_its_step(apt):
     assert "trialboot accept" in waiting.steps[0].text
     apt.hears({"node.b": None})
     assert not apt.host.exists(POLLED)
+
+
+def test_step_on_the_failed_node_does_not_name_it_as_another_node(apt):
+    apt.install("1", "2")
+    apt.judge(NO_CONTAINERS)
+    pass_night(apt, SYSTEMD)
+    poll_worker.work(apt.host)
+    steps = load_waiting_packages(apt.host).steps
+    assert [step.text for step in steps] == ["Packages have failed on this node. The next step:"]
