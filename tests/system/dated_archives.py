@@ -96,14 +96,21 @@ class DatedArchive:
         source = f"deb http://{MIRROR}/{distribution.suite} {distribution.suite} main\n"
         write(place, f"/etc/apt/sources.list.d/{distribution.suite}.list", source)
 
-    def publish(self, at: str, *packages: str) -> None:
+    def publish(self, at: str, *packages: str | Path) -> None:
         """Replace the suite at a time of the form 20250101T000000Z.
 
-        A package is «NAME VERSION», with more lines for the fields of its control file.
+        A package is a file, or «NAME VERSION» with more lines for the fields of its control file.
         """
         www, suite = self._place / "srv/www", self._distribution.suite
         snapshot, live = www / self._distribution.snapshots / at, www / MIRROR / suite
-        index = "".join(_pack(snapshot, package) for package in packages)
+        (snapshot / "pool").mkdir(parents=True, exist_ok=True)
+        files = (
+            _pack(snapshot, each)
+            if isinstance(each, str)
+            else shutil.copy(each, snapshot / "pool")
+            for each in packages
+        )
+        index = "".join(_describe(Path(file)) for file in files)
         shutil.rmtree(live, ignore_errors=True)
         shutil.copytree(snapshot, live)
         self._write_index(snapshot, index, "Valid-Until: Thu, 02 Jan 2025 00:00:00 UTC\n")
@@ -126,8 +133,8 @@ class DatedArchive:
         command.output("gpg", "--homedir", self._keys, "--batch", *signed)
 
 
-def _pack(folder: Path, package: str) -> str:
-    """Build a package into an archive's pool, and return its entry for the index."""
+def _pack(folder: Path, package: str) -> Path:
+    """Build a package into an archive's pool, and return its file."""
     name, version, fields = re.split(r"\s", f"{package}\n", maxsplit=2)
     control = (
         f"Package: {name}\nVersion: {version}\n{fields}Architecture: all\n"
@@ -135,10 +142,14 @@ def _pack(folder: Path, package: str) -> str:
     )
     tree, path = folder / "tree", f"pool/{name}_{version.rpartition(':')[2]}_all.deb"
     write(tree, "DEBIAN/control", control)
-    (folder / "pool").mkdir(exist_ok=True)
     build = ("dpkg-deb", "--root-owner-group", "-Znone", "--build", tree, folder / path)
     command.output("env", "SOURCE_DATE_EPOCH=1", *build)
     shutil.rmtree(tree)
-    deb = (folder / path).read_bytes()
+    return folder / path
+
+
+def _describe(file: Path) -> str:
+    """Return the index's entry for a file in the pool."""
+    control, deb = command.output("dpkg-deb", "--field", file), file.read_bytes()
     digest = hashlib.sha256(deb).hexdigest()
-    return f"{control}Filename: {path}\nSize: {len(deb)}\nSHA256: {digest}\n\n"
+    return f"{control}Filename: pool/{file.name}\nSize: {len(deb)}\nSHA256: {digest}\n\n"

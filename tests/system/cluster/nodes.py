@@ -102,7 +102,8 @@ def configure(
     kubelet.install(place, server.keys, server.url, name=name)
     write(place, "etc/hostname", f"{name}\n")
     write(place, "etc/default/uplink", f"ADDRESS={address_of(name)}\n")
-    write(place, "etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 {name}\n")
+    with (place / "etc/hosts").open("a") as hosts:
+        hosts.write(f"127.0.1.1 {name}\n")  # sudo looks its host up
     peers = " ".join(str(number_of(other)) for other in others)
     network = f'OWN={number}\nOTHERS="{peers}"\nTUNNEL={"yes" if tunnel else "no"}\n'
     write(place, "etc/default/pod-network", network)

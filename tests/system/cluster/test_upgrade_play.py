@@ -23,11 +23,15 @@ from tests.system.cluster.three_servers import (
     Output,
     cordoned,
     does_shop_answer,
+    hold_on_all_nodes,
     left_alone,
+    login_to,
+    offer_firewall,
     offer_kernel,
     play,
     shop_keeps_answering,
     three_servers,
+    type_on,
 )
 from tests.system.packages import Installed
 
@@ -95,7 +99,7 @@ def test_good_packages_and_a_kernel_reach_all_servers(cluster: Cluster) -> None:
 
 def test_workers_of_one_batch_go_first_and_one_keeps_an_old_fault(cluster: Cluster) -> None:
     worker = cluster.nodes[OTHERS[0]]
-    Installed(worker.place).add_check("required.d/backup", "exit 1")
+    Installed(worker.place).add_check("required.d/backup", "echo the backup host is gone; exit 2")
     cluster.set_servers(FIRST)
     try:
         worker.machine.run(("systemctl", "start", "--no-block", "trialboot-verify.service"))
@@ -127,44 +131,65 @@ def wait_until_sound(cluster: Cluster, name: str) -> None:
     cluster.wait(f"{name} is sound", lambda: cluster.outcome(name) == "sound", timeout=600)
 
 
-def undo_on_first_node(cluster: Cluster) -> None:
-    """Withdraw the updates, and give the first node its first firewall again."""
-    for node in cluster.nodes.values():
-        updates.withdraw_updates(node)
-    cluster.nodes[FIRST].install("--allow-downgrades", f"/srv/{FIREWALL}_1.0_all.deb")
+def paste_the_repair(cluster: Cluster, why: str) -> list[str]:
+    """Paste what the first node's 'why' prints until it advises the hold; return those lines."""
+    pasted: list[str] = []
+    while "apt-mark hold" not in " ".join(pasted):
+        print(why)
+        lines = re.findall(r"(?m)^Run: (.*)", why)
+        assert lines
+        assert len(pasted) < 20
+        for line in lines:
+            paste(cluster, line)
+        pasted += lines
+        why = type_on(cluster, FIRST, "trialboot why")
+    return pasted
+
+
+def paste(cluster: Cluster, line: str) -> None:
+    node = cluster.nodes[FIRST]
+    boots = node.boots
+    if "systemctl reboot" in line:
+        cluster.type(f"{login_to(FIRST, line)} || test $? = 255")  # the reboot may end the login
+        cluster.wait(f"{FIRST} is back", lambda: node.boots > boots and node.state())
+    else:
+        type_on(cluster, FIRST, line)
+
+
+def repair_and_play_again(cluster: Cluster, output: Output) -> str:
+    """Follow the screens and the manual after a bad firewall, and return what was pasted."""
+    assert f"{FIREWALL} 1.0" in why_of(output)
+    assert (cluster.outcome(FIRST), cordoned(cluster)) == ("worse", [FIRST])
+    pasted = paste_the_repair(cluster, why_of(output))
+    hold_on_all_nodes(cluster)
+    with left_alone(cluster, OTHERS):
+        play(cluster, 0)
+    assert (cluster.outcome(FIRST), cordoned(cluster)) == ("sound", [])
+    assert [*(cluster.nodes[FIRST].place / "etc/apt").glob("*/trialboot-snapshot*")] == []
+    return "\n".join(pasted)
 
 
 def test_play_stops_at_a_package_that_breaks_the_next_boot(cluster: Cluster) -> None:
-    for node in cluster.nodes.values():
-        updates.replace_toy(node, faults.userspace_with(faults.OTHER_NODES_DEAD), "2.0")
+    offer_firewall(cluster, faults.userspace_with(faults.OTHER_NODES_DEAD), "2.0")
     cluster.configure(FIRST, "")
     with shop_keeps_answering(cluster):
         output = play_until_it_stops_at_the_first_node(cluster)
-    cluster.configure(FIRST, SETTINGS)
-    assert f"{FIREWALL} 1.0" in why_of(output)
-    assert (cluster.outcome(FIRST), cordoned(cluster)) == ("worse", [FIRST])
     start = f"{FIRST}: {cluster.booted[FIRST][-1]} starts"
     seconds = cluster.seconds_between(start, f"{FIRST}: its verdict is worse")
     print(f"{seconds:.0f} s from the boot without a pod network to its verdict")
-    undo_on_first_node(cluster)
-    cluster.reboot(FIRST)
-    wait_until_sound(cluster, FIRST)
-    cluster.uncordon(FIRST)
+    cluster.configure(FIRST, SETTINGS)
+    assert "snapshot.ubuntu.com" in repair_and_play_again(cluster, output)
+    assert seconds < 180
 
 
 def test_play_stops_at_a_runtime_that_starts_no_pod(cluster: Cluster) -> None:
     fault = faults.NO_CONTAINER_STARTS
     at_once = replace(faults.userspace_with(fault), scripts={"postinst": fault.script})
-    for node in cluster.nodes.values():
-        updates.replace_toy(node, at_once, "3.0")
+    offer_firewall(cluster, at_once, "3.0")
+    hold_on_all_nodes(cluster, "unhold")
     with shop_keeps_answering(cluster):
         output = play_until_it_stops_at_the_first_node(cluster)
-    assert f"{FIREWALL} 1.0" in why_of(output)
-    assert (cluster.outcome(FIRST), cordoned(cluster)) == ("worse", [FIRST])
-    undo_on_first_node(cluster)
-    cluster.reboot(FIRST)
-    wait_until_sound(cluster, FIRST)
-    cluster.uncordon(FIRST)
+    assert "/var/cache/apt/archives/" in repair_and_play_again(cluster, output)
 
 
 # These come last: a node that has rolled back reboots again only for a newer kernel.

@@ -4,18 +4,21 @@ import json
 import re
 import shlex
 import shutil
+import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from tests.fakes.folder import write
-from tests.system import roots, toys
+from tests.system import dated_archives, roots, toys
 from tests.system.cluster import debian_updates as updates
 from tests.system.cluster import faults, running
-from tests.system.cluster.nodes import address_of
+from tests.system.cluster.nodes import USER, address_of
 from tests.system.cluster.running import QUICK, TRYING, Cluster
+from tests.system.dated_archives import SERVE, UBUNTU, DatedArchive
 from tests.system.packages import apt
 from tests.system.switch import SERVER
 from tests.system.toys import Toy
@@ -23,7 +26,7 @@ from tests.system.toys import Toy
 ALL: Final = TRYING
 FIRST, *OTHERS = ALL
 KERNEL, FIREWALL = "linux-image-toy", "toy-firewall"
-"""Each node begins with version 1.0 of these, which has no content, and which no archive lists."""
+"""Each node begins with version 1.0 of these, which has no content."""
 SETTINGS: Final = f"{QUICK}deadline_seconds = 130\n"
 _PORT: Final = 30080
 _PATIENCE: Final = 2400
@@ -33,6 +36,10 @@ _API_SERVICE: Final = (
     f"[Service]\nExecStart=/usr/lib/systemd/systemd-socket-proxyd {SERVER}:6443\n"
 )
 """The API server runs outside the nodes, and each server passes its port on."""
+_ARCHIVES_SERVICE: Final = (
+    f"[Service]\nType=forking\nExecStart=sh -c '{SERVE}'\n[Install]\nWantedBy=multi-user.target\n"
+)
+"""Each node serves Ubuntu's archive and its snapshots to itself."""
 
 
 class Output(NamedTuple):
@@ -46,7 +53,14 @@ class Output(NamedTuple):
 @contextmanager
 def three_servers(package: Path, folder: Path) -> Iterator[Cluster]:
     """Start the cluster, and set trialboot up by the manual."""
-    with running.cluster(package, folder, names=ALL, servers=ALL, prepare=_prepare) as made:
+    keys = folder / "archive-keys"
+    keys.mkdir()
+    prepare = partial(_prepare, keys=dated_archives.make_keys(keys))
+    with ExitStack() as stack:
+        stack.callback(dated_archives.stop_key_agent, keys)
+        made = stack.enter_context(
+            running.cluster(package, folder, names=ALL, servers=ALL, prepare=prepare)
+        )
         kubectl = made.server.kubectl
         kubectl("delete", "--force", "--ignore-not-found", "pod/steady", "service/steady")
         anywhere = json.dumps({"spec": {"template": {"spec": {"nodeSelector": None}}}})
@@ -61,16 +75,21 @@ def three_servers(package: Path, folder: Path) -> Iterator[Cluster]:
         yield made
 
 
-def _prepare(place: Path) -> None:
+def _prepare(place: Path, keys: Path) -> None:
     # With it each login is a session of logind's, as on an installed server.
     pam = updates.downloaded({"bookworm": ("libpam-systemd",)}) / "bookworm"
     files = [Path(shutil.copy(file, place / "srv")) for file in pam.glob("*.deb")]
-    files += [toys.pack(Toy(name), "1.0", place / "srv") for name in (KERNEL, FIREWALL)]
+    files.append(toys.pack(Toy(KERNEL), "1.0", place / "srv"))
     roots.chroot_run(place, apt("install", *(f"/srv/{file.name}" for file in files)))
     updates.prepare(place)
     write(place, "etc/systemd/system/api-server.socket", _API_SOCKET)
     write(place, "etc/systemd/system/api-server.service", _API_SERVICE)
-    roots.chroot_run(place, ("systemctl", "enable", "api-server.socket"))
+    write(place, "etc/systemd/system/archives.service", _ARCHIVES_SERVICE)
+    roots.chroot_run(place, ("systemctl", "enable", "api-server.socket", "archives.service"))
+    firewall = toys.pack(Toy(FIREWALL), "1.0", keys)
+    DatedArchive(place, keys, UBUNTU).publish("20250101T000000Z", firewall)
+    install = f"apt-get update && {shlex.join(apt('install', FIREWALL))} && apt-get clean"
+    roots.chroot_run(place, ("sh", "-c", f"{SERVE}; {install}"))
 
 
 def _point_kubeconfig_at(cluster: Cluster, name: str) -> None:
@@ -121,6 +140,30 @@ def offer_kernel(cluster: Cluster, fault: faults.Fault) -> str:
         updates.replace_toy(node, kernel, "1.0")
         updates.replace_toy(node, Toy(KERNEL, depends=kernel.name), release)
     return release
+
+
+def offer_firewall(cluster: Cluster, toy: Toy, version: str) -> None:
+    """Replace the firewall's version in Ubuntu's archive, which then lists no other."""
+    keys, now = cluster.folder / "archive-keys", time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    file = toys.pack(toy, version, keys)
+    for node in cluster.nodes.values():
+        DatedArchive(node.place, keys, UBUNTU).publish(now, file)
+
+
+def login_to(name: str, line: str) -> str:
+    """Return the command that logs in over SSH, and runs a line in a shell of root's."""
+    as_root = shlex.join(("sudo", "sh", "-c", line))
+    return f"ssh -F ~/.ssh/config {USER}@{address_of(name)} {shlex.quote(as_root)}"
+
+
+def type_on(cluster: Cluster, name: str, line: str) -> str:
+    return cluster.type(login_to(name, line))
+
+
+def hold_on_all_nodes(cluster: Cluster, deed: str = "hold") -> None:
+    """Type the manual's command that holds a package everywhere, for the firewall."""
+    line = _find_in_manual("packages.md", r"ansible --inventory .*")
+    cluster.type(line.replace("systemd", FIREWALL).replace(" hold ", f" {deed} "))
 
 
 def cordoned(cluster: Cluster) -> list[str]:
