@@ -41,10 +41,10 @@ VERSIONS: Final = [*RELEASES][[*RELEASES].index("0.8.0") :]
 LAST: Final = VERSIONS[-1]
 IN_CI: Final = {
     (("0.8.0",), "old-loss-after-packages"),
+    (("0.9.0",), "retried-packages"),
     ((LAST,), "old-loss-after-packages"),
     ((LAST,), "uncordoned"),
     ((LAST,), "in-turn-with-old-loss"),
-    ((LAST,), "retried-packages"),
 }
 THROUGH_EACH_RELEASE: Final = ("new-packages", "old-loss-after-packages", "cordoned", "soaking")
 Live = Callable[[tuple[str, ...], str], Path]

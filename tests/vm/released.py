@@ -265,6 +265,11 @@ _RELEASES: Final = (
         commit="8c3faa9438e443b79de18686fe869000f037b4d7",
         life=(_use_more, _bless, _hear, _condemn),
     ),
+    Release(
+        version="0.10.0",
+        commit="87c180a8929251ec232775f208294cf2c4a6a2c7",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

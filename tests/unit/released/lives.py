@@ -27,8 +27,9 @@ Of 0.8.0, `rolled-back`, `armed` and `probation` are from the same stories, and 
 later boot without the network card. `board`, `broken-member` (without a mount) and `drain` are
 from its workers, with the fake API server. `applications` is from its soak, with given pods.
 
-The parts of 0.9.0 are from its daemon, workers and commands on the node of
-`tests/bus/cluster_member.py`, without the folder's own path.
+The parts of 0.9.0 and 0.10.0 are from their daemons, workers and commands on the node of
+`tests/bus/cluster_member.py`, without the folder's own path. Most follow a story of
+`tests/bus/states_before_upgrade.py`. In `0.10.0/reserved` the node has a replica of Longhorn.
 """
 
 from pathlib import Path

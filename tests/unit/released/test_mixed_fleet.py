@@ -243,9 +243,9 @@ print(json.dumps({name: [*list_waits(parse_board(data, "1"))] for name, data in 
 """
 
 
-@pytest.mark.parametrize("version", ["0.8.0", "0.9.0"])
+@pytest.mark.parametrize("version", ["0.8.0", "0.9.0", "0.10.0"])
 def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, version: str) -> None:
-    """0.8.0 takes no turns for packages. 0.9.0 heeds a soak and a failing application."""
+    """0.8.0 takes no turns for packages. Later releases heed a soak and a failing application."""
     if why := RELEASES[version].why_missing():
         pytest.skip(why)
     RELEASES[version].unpack(tmp_path, "agent", "tests/unit")
@@ -266,7 +266,9 @@ def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, ver
         input=json.dumps([NOW, boards]).encode(),
     )
     expected: dict[str, list[str]] = {name: [] for name in entries}
-    if version == "0.9.0":
+    if version != "0.8.0":
         expected["soak"] = ["trial", "systemd@2", "curl@2"]
         expected["crash"] = expected["blamed crash"] = ["systemd@2 stopped"]
+    if version == "0.10.0":  # the node whose crash is blamed also fills the budget
+        expected["blamed crash"] = ["trial", "systemd@2 stopped", "curl@2"]
     assert json.loads(waits) == expected

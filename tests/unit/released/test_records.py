@@ -22,8 +22,11 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
+from trialboot.core.rollout.may_reboot_polls import MayRebootPolls
 from trialboot.core.rollout.package_results import PackageResults, UpgradeRequest, UpgradeTurn
+from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
 from trialboot.core.trial.desired_node_state import DesiredNodeState
@@ -39,8 +42,10 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_machine.drill import DrillOrder
 from trialboot.core.update.host_snapshot import BootedSet, StartedLoaderPrograms
 from trialboot.core.update.used_modules import UsedModule
+from trialboot.core.waiting_packages import WaitingPackages
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline
+from trialboot.features.fleet.rules.storage_reads import VolumeReading
 from trialboot.features.fleet.rules.turn_reservation import TurnReservation
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadTestResults
@@ -67,6 +72,7 @@ KINDS: Final[dict[str, Any]] = {
     "decision": Decision,
     "delivered": node_object_records.DeliveredNodeState,
     "drill": DrillOrder,
+    "due-verdict": tuple[str, ...],
     "ends": BootEnds,
     "fleet-firmware": tuple[FirmwareFailure, ...],
     "foretold": PredictedBoot,
@@ -84,10 +90,13 @@ KINDS: Final[dict[str, Any]] = {
     "observed": ObservedBoots,
     "outlook": NextBoot,
     "package-results": PackageResults,
+    "package-waits": WaitingPackages,
     "packages": tuple[Package, ...],
     "proof": ProofResult,
+    "questions": MayRebootPolls,
     "ran": BootedSet,
     "reached": tuple[str, ...],
+    "reboot-question": str,
     "rehearsal": RehearsalResult,
     "reservation": TurnReservation,
     "settled": float,
@@ -96,9 +105,14 @@ KINDS: Final[dict[str, Any]] = {
     "transactions": tuple[Transaction, ...],
     "unlearned": NoBaselineReason,
     "upgrade-done": str,
+    "upgrade-left-out": WaitingPackages,
+    "upgrade-plan": tuple[str, ...],
     "upgrade-request": UpgradeRequest,
+    "upgrade-skipped": SkippedUpgrade,
+    "upgrade-stops": UpgradeStops,
     "upgrade-turn": UpgradeTurn,
     "used-modules": tuple[UsedModule, ...],
+    "volumes": VolumeReading,
     "waiting": OneShotAwaitingTurn,
     "wish": DesiredNodeState,
     "work": KnownWorkloads,
