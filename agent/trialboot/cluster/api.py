@@ -10,6 +10,7 @@ connection.
 import http.client
 import json
 import os
+import re
 import ssl
 import zlib
 from collections.abc import Iterator
@@ -30,6 +31,7 @@ from trialboot.cluster.kubelet_credential import (
     read_credential,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
+from trialboot.core.secret_masking import mask_log_line
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.host import Host
 
@@ -54,6 +56,9 @@ _SERVER_TIMEOUT: Final = "5s"
 _BODY_CAP: Final = 16 * 1024 * 1024
 """The maximum bytes of an answer: enough for a large node's pods and a minute of their events."""
 _MESSAGE_CAP: Final = 300
+_MASKED_PART: Final = 4096
+"""How much of a message is masked before it is cut: a part of a secret may not be recognised."""
+_NODE_NAME: Final = r'(?:system:node:|nodes? ")([a-z\d.-]+)'
 
 
 class ConflictError(ClusterError):
@@ -76,8 +81,8 @@ class ApiResponse:
 
     @property
     def message(self) -> str:
-        """The server's own message, shortened."""
-        return str(self.body.get("message", ""))[:_MESSAGE_CAP]
+        """The server's own message, masked and shortened."""
+        return _quote_message(str(self.body.get("message", "")))
 
 
 class ApiClient:
@@ -292,7 +297,13 @@ def parse_body(raw: bytes) -> Body:
         body = None
     if isinstance(body, dict):
         return body
-    return {"message": raw[:_MESSAGE_CAP].decode("utf-8", "replace").strip()}
+    return {"message": _quote_message(raw[:_MASKED_PART].decode("utf-8", "replace").strip())}
+
+
+def _quote_message(text: str) -> str:
+    """Mask and shorten a message, which may come from a webhook or a proxy."""
+    text = text[:_MASKED_PART]
+    return mask_log_line(text, re.findall(_NODE_NAME, text))[:_MESSAGE_CAP]
 
 
 def create_tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:

@@ -22,6 +22,7 @@ from trialboot.cluster.kubelet_credential import KubeletCredential, require_writ
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.formats.environment_file import parse_environment_file
 from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.secret_masking import mask_log_line
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
 
@@ -211,7 +212,7 @@ def _format_exec_info(plugin: ExecPlugin, cluster: Mapping[str, Any]) -> str:
 
 def _last_stderr_line(stderr: str) -> str:
     *_, last = stderr.strip().splitlines() or ["it said nothing"]
-    return "".join(filter(str.isprintable, last))
+    return mask_log_line("".join(filter(str.isprintable, last)))
 
 
 def _find_executable(host: Host, command: str, search_path: str) -> PurePosixPath:

@@ -5,7 +5,7 @@ The first one of a boot sends three more, for the addresses of the Services.
 """
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from hashlib import sha256
@@ -30,6 +30,7 @@ from trialboot.core.sample.cluster_view import (
     Service,
     ServiceEndpoint,
 )
+from trialboot.core.secret_masking import mask_log_line
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
 from trialboot.core.trial.desired_node_state import CONTROL_PLANE_ROLES
 
@@ -160,8 +161,9 @@ def parse_node(node: Body, boot: str) -> ClusterView:
     """Return what a Node object says: whether it is Ready, and its extended resources."""
     status = dict_or_empty(node.get("status"))
     ready = _find_condition(status, "Ready")
-    unready = _to_short_line(ready.get("message") or ready.get("reason") or "no reason is given")
-    unready = "" if ready.get("status") == "True" else unready
+    why = ready.get("message") or ready.get("reason") or "no reason is given"
+    name = str(dict_or_empty(node.get("metadata")).get("name"))
+    unready = "" if ready.get("status") == "True" else _quote_message(why, [name])
     info = dict_or_empty(status.get("nodeInfo"))
     if info.get("bootID") != boot:
         return ClusterView(is_of_this_boot=False, unready=unready)
@@ -248,7 +250,7 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
     labels = dict_or_empty(metadata.get("labels"))
     workload = _workload_name(metadata, node)
     release = labels.get("app.kubernetes.io/instance")
-    containers = list(_parse_containers(spec, status))
+    containers = list(_parse_containers(spec, status, _list_public_names(metadata, spec, node)))
     exits = [end for one, end in containers if end and one.is_lasting]
     loops = (end.at for end in exits if end.after_seconds < _SHORT_RUN and end.restarts > 1)
     states = dicts_or_empty(status.get("containerStatuses"))
@@ -312,17 +314,25 @@ def _list_own_containers(metadata: Body, spec: Body) -> list[str]:
     return names or [str(dict_or_empty(metadata.get("annotations")).get(_MAIN_CONTAINER, first))]
 
 
+def _list_public_names(metadata: Body, spec: Body, node: str) -> list[str]:
+    """Return the names of a pod and of its node, containers and images: they are no secrets."""
+    containers = (one for key in _CONTAINER_LISTS for one in dicts_or_empty(spec.get(key)))
+    own = (f"{one.get('name')} {one.get('image')}" for one in containers)
+    return [node, f"{metadata.get('namespace')}/{metadata.get('name')}", *own]
+
+
 def _parse_containers(
-    spec: Body, status: Body
+    spec: Body, status: Body, names: Collection[str]
 ) -> Iterator[tuple[PodContainer, ContainerCrash | None]]:
     """Yield each container, init containers first, with the end of its last run if abnormal."""
     inits = {str(one.get("name")): one for one in dicts_or_empty(spec.get("initContainers"))}
     for one in dicts_or_empty(status.get("initContainerStatuses")):
         declared = inits.get(str(one.get("name")), {})
-        init = _parse_container_status(one, is_lasting=declared.get("restartPolicy") == "Always")
+        is_sidecar = declared.get("restartPolicy") == "Always"
+        init = _parse_container_status(one, names, is_lasting=is_sidecar)
         yield replace(init, is_gate=_container_waits_for_trialboot(declared)), _parse_crash(one)
     for one in dicts_or_empty(status.get("containerStatuses")):
-        yield _parse_container_status(one, is_lasting=True), _parse_crash(one)
+        yield _parse_container_status(one, names, is_lasting=True), _parse_crash(one)
 
 
 def _parse_last_run(status: Body) -> tuple[Body, Timestamp, float]:
@@ -381,7 +391,9 @@ def _workload_name(metadata: Body, node: str) -> str:
     return _to_short_line(f"daemonset {namespace}/{names[0]}") if names else ""
 
 
-def _parse_container_status(status: Body, *, is_lasting: bool) -> PodContainer:
+def _parse_container_status(
+    status: Body, names: Collection[str], *, is_lasting: bool
+) -> PodContainer:
     state = dict_or_empty(status.get("state"))
     ended = dict_or_empty(state.get("terminated"))
     down = dict_or_empty(state.get("waiting")) or (
@@ -394,9 +406,9 @@ def _parse_container_status(status: Body, *, is_lasting: bool) -> PodContainer:
         name=_to_short_line(status.get("name")),
         identity=_to_short_line(status.get("containerID")).rpartition("/")[2],
         is_lasting=is_lasting,
-        trouble=_to_short_line(down.get("reason")),
-        last_end=_to_short_line(last.get("reason")),
-        message=_to_short_line((last if is_backoff else down).get("message")),
+        trouble=_quote_message(down.get("reason"), names),
+        last_end=_quote_message(last.get("reason"), names),
+        message=_quote_message((last if is_backoff else down).get("message"), names),
     )
 
 
@@ -435,6 +447,11 @@ def _parse_ip_or_empty(value: object) -> str:
 def _find_condition(status: Body, kind: str) -> Body:
     conditions = dicts_or_empty(status.get("conditions"))
     return next((condition for condition in conditions if condition.get("type") == kind), {})
+
+
+def _quote_message(value: object, names: Collection[str]) -> str:
+    """Return the words of the kubelet, the runtime or a container as a short, masked line."""
+    return _to_short_line(mask_log_line(str(value), names)) if value else ""
 
 
 def _to_short_line(value: object) -> str:

@@ -6,6 +6,7 @@ nothing more.
 """
 
 import re
+from collections.abc import Collection
 from enum import IntEnum
 from typing import Any, Final
 
@@ -32,12 +33,18 @@ def mask_without_exceptions(text: str) -> str:
     return re.sub(_BASE64, _mask_if_random, text)
 
 
-def mask_log_line(text: str) -> str:
-    """Mask a line of another program's log, also its random tokens in only one case.
+def mask_log_line(text: str, names: Collection[str] = ()) -> str:
+    """Mask another program's log line or error, also its random tokens in only one case.
 
-    Elsewhere such a token may be the name of a node, which must stay whole.
+    Elsewhere such a token may be the name of a node, which must stay whole. So it also stays here
+    if it is a part of one of `names`.
     """
-    return re.sub(_ONE_CASE, _mask_if_random_in_one_case, mask_secrets(text))
+
+    def mask_unless_named(found: re.Match[str]) -> str:
+        is_named = any(found[0] in name for name in names)
+        return found[0] if is_named else _mask_if_random_in_one_case(found)
+
+    return re.sub(_ONE_CASE, mask_unless_named, mask_secrets(text))
 
 
 def mask_json(value: Any) -> Any:
@@ -54,6 +61,7 @@ def mask_json(value: Any) -> Any:
 _PACKAGE: Final = r"[a-z\d][a-z\d.+-]{0,127}"
 _VERSION: Final = r"\d[\w.+~^:-]{0,127}"
 _PINNED: Final = rf"'?{_PACKAGE}(?::\w+)?={_VERSION}'?"
+_IMAGE: Final = r"[a-z\d.:-]{1,255}/[a-z\d._/-]{1,255}(?::[\w.-]{1,128})?(?:@sha256:[\da-f]{64})?"
 _TAKES_NAMES: Final = (
     "apt-mark hold|apt-get remove|dpkg --remove|dnf (?:install|remove|versionlock)"
 )
@@ -64,6 +72,8 @@ _PUBLIC_FORMS: Final = (
     rf"{_PACKAGE} {_VERSION} (?:→ {_VERSION}|\((?:new|other packages of it)\))",
     # A logical volume, a set of Calico, and an image that is tagged with its commit.
     r"dm-uuid-LVM-[A-Za-z\d]{64}|cali[46]0\w:[\w-]{23}|(?<=/)[a-z-]{1,64}:[a-z]+-[\da-f]{7,12}",
+    # An image in the errors of the kubelet and the runtime, and their words for a missing Secret.
+    rf'(?:image|reference) "{_IMAGE}(?=")|secret "[a-z\d.-]{{1,253}}" not found',
 )
 _PUBLIC: Final = rf"""(?<![^\s«'"/])((?:{"|".join(_PUBLIC_FORMS)}))(?![^\s»'",;)])"""
 """Whole words that are never masked."""
@@ -79,6 +89,9 @@ _PLACES: Final = (
     r"(://)[^\s/]+(?=@(?!sha256:))",
     r"(://)[^\s/:@\[]*:(?!\d+/)(?:(?!://)[^\s@])+(?=@(?!sha256:))",
     r"(://)[^\s/:@\[]+:(?!\d{1,5}\b|PORT\b)[^\s/@]+$",
+    # Go ends a URL at a «#», «?» or «/» in its password, and quotes the start of that as a port.
+    r'(://)[^\s/:@\[]*:[^@]{1,256}?(?=\\*"?: invalid port \\*":)',
+    rf'(invalid port \\*":)(?:.{{1,256}}?(?=\\*" after host)|{_WORD})',
     r"((?:iscsi:|proxy=)(?!\w+://))\S{1,512}(?=@)",
     r"([?&;](?:key|signature|x-amz-signature)=)" + _WORD,
     # Connection strings of ODBC, and of Go's MySQL driver. A shell's PWD is a folder.
@@ -155,6 +168,7 @@ _GLANCE: Final = 80
 _HINTS: Final = (
     *("://", _TELLING_WORDS, "iscsi:", "proxy=", "bearer", "eyj", "k10", "gh[opsu]_", "glpat"),
     *("@tcp", "@unix", "curl", r"attach\b", "--user", " -t[ =]", "wireless_w", "aes", "license="),
+    "invalid port",
 )
 _HINT: Final = re.compile(f"(?:{'|'.join(_HINTS)})(?!ed |es |ed,|ned |ed$)")
 """Most commands print no text with one of these, and so compile none of the patterns."""

@@ -261,6 +261,12 @@ def test_failing_plugin_raises_retryable_error_with_last_stderr_line(
     )
 
 
+def test_token_in_a_plugins_error_is_masked(eks: Host) -> None:
+    install(eks, AWS, "#!/bin/sh\necho 'k3x9qm.0123456789abcdef has expired' >&2; exit 1\n")
+    with pytest.raises(ClusterAwayError, match=r"ended with 1: \*\*\* has expired$"):
+        get(eks)
+
+
 def test_server_address_is_available_even_if_plugin_fails(eks: Host, server: ApiServer) -> None:
     install(eks, AWS, "#!/bin/sh\nexit 1\n")
     with ApiClient(eks) as api:

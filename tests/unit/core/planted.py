@@ -41,5 +41,6 @@ PLANTED = tuple(
         "['tool', '--password', '§']",
         "pro attach --no-auto-enable §",
         "eyJ§.§.§",
+        'parse "postgres://me:§#§@db": invalid port ":§" after host',
     )
 )

@@ -41,6 +41,10 @@ def test_url_that_an_older_release_cut_short_is_masked() -> None:
         "docker-pullable://cni@sha256:0a1b",
         "docker://cni:v1@sha256:0a1b",
         'secret "tls" not found',
+        'secret "db1" not found',
+        'Back-off pulling image "ghcr.test/shop/auth:3f9a1c7d"',
+        'failed to resolve reference "registry.test:5000/token:3f9a1c7d2e4b": not found',
+        "no answer from https://10.0.0.1:6443; listen: invalid port 99999",
         "mount: /run/secret: tmpfs",
         "resource: example.test/token: 8",
         "/etc/passwd: Permission denied",
@@ -113,6 +117,16 @@ def test_value_of_a_secret_name_is_masked_with_any_separator(name: str, form: st
         (f"3+ rfc4106(gcm(aes)) {'0a' * 20} 128", "3+ rfc4106(gcm(aes)) *** 128"),
         (f"0 8 crypt aes-xts-plain64 {'0a' * 32} 0", "0 8 crypt aes-xts-plain64 *** 0"),
         (f"NRIA_LICENSE={'0a' * 18}NRAL", "NRIA_LICENSE=***"),
+        (
+            'parse "postgres://me:word": invalid port ":word" after host',
+            'parse "postgres://***": invalid port ":***" after host',
+        ),
+        (
+            r'error="parse \"redis://:two words\": invalid port \":two words\" after host"',
+            r'error="parse \"redis://***\": invalid port \":***\" after host"',
+        ),
+        ('invalid port ":wo', 'invalid port ":***'),
+        ('image "a.test/auth:3f9a1c7d" token=1', 'image "a.test/auth:3f9a1c7d" token=***'),
         ("password: word", "password: ***"),
         ("key=qWWxZpLKmR", "key=***"),
         (f"get /hooks/{SECRET}/send: EOF", "get /hooks/***/send: EOF"),
@@ -152,6 +166,8 @@ def test_nine_of_ten_random_tokens_are_masked_without_a_name(
 def test_random_token_in_one_case_is_masked_only_in_a_log(name: str) -> None:
     assert mask_secrets(name) == name
     assert mask_log_line(name).startswith("***")
+    assert mask_log_line(name, ["other"]).startswith("***")
+    assert mask_log_line(name, ["other", f"kube-system/etcd-{name}"]) == name
 
 
 def test_recordings_of_real_nodes_stay_whole() -> None:
@@ -170,6 +186,7 @@ def test_json_keeps_its_form() -> None:
     [
         *("://a:", "token", 'token="', "iscsi:", "eyJ", "a", "--", "curl ", "a:", "aB1", "a1"),
         *("token=a dnf install ", "token=a/a 1", "dnf install token=a", "k3s token "),
+        *('invalid port ":', 'token=a image "a/', "://a:\\"),
     ],
 )
 def test_long_text_is_masked_in_linear_time(part: str) -> None:

@@ -11,13 +11,16 @@ _LACKS_IMAGE: Final = frozenset(
     {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
 )
 """The kubelet's reasons for a container whose image cannot be pulled."""
-_LACKS_OBJECT: Final = re.compile(r'^(?:configmap|secret) ".*" not found| find key \S+ in ')
-"""The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
+_LACKS_OBJECT: Final = re.compile(r'^(?:configmap|secret) \S+ not found| find key \S+ in ')
+"""The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete.
+
+A mask may hide the quotes around its name.
+"""
 RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""
 _NOT_CREATABLE: Final = "CreateContainerError"
-_LACKS_PROGRAM: Final = re.compile(r'exec: ".*": |executable file .*not found')
-"""The words of runc and crun for an image whose program cannot be run."""
+_LACKS_PROGRAM: Final = re.compile(r'exec: "|executable file .*not found')
+"""The words of runc and crun for a program that cannot be run. A mask may hide the last quote."""
 _EXITED: Final = "Error"
 """The kubelet's reason for a program that has started, and has failed by itself."""
 _BACKS_OFF: Final = "CrashLoopBackOff"
