@@ -32,11 +32,16 @@ groups:
           ))
 
       # The nodes that kured would reboot now. Only its own metric shows a reboot for a new libc.
+      # Before 0.5.0 a node reports only its phase.
       - record: node:trialboot_reboot_due
         expr: |
           max by (cluster, node) (
             label_replace(
-              (trialboot_reboot_pending == 1 or trialboot_update_pending_info{reason="reboot"})
+              (
+                trialboot_reboot_pending == 1
+                or on (cluster, job, instance) trialboot_phase{phase="armed"} == 1
+                or trialboot_update_pending_info{reason="reboot"}
+              )
               unless on (cluster, job, instance) trialboot_may_reboot == 0
               unless on (cluster, job, instance) trialboot_reboot_offer_expiry_timestamp_seconds < time(),
               "node", "$1", "instance", "(.+)"
@@ -54,11 +59,13 @@ groups:
           unless on (cluster) changes(trialboot_boot_duration_seconds[1h]) > 0
 
       # While another node is down, only the rollout board protects the control plane's quorum.
+      # 0.1.0 knows no board, and does not say so.
       - record: cluster:trialboot_only_repairs_due_by_board
         expr: |
           cluster:trialboot_only_repairs_due
           and on (cluster) trialboot_fleet{answer="off"} == 0
           unless on (cluster) trialboot_fleet{answer="off"} == 1
+          unless on (cluster) trialboot_info{version="0.1.0"}
 
       - alert: RebootGateNodeNotReady
         expr: |

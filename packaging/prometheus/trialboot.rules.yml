@@ -60,11 +60,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The trial of kernel {{ $labels.release }} on {{ $labels.instance }} was inconclusive"
+          summary: "{{ $labels.instance }} rolled back, but kernel {{ $labels.release }} is not blamed"
           description: >-
             {{ $labels.instance }} rolled back to kernel {{ $labels.running }}, and had the same fault
             there. Kernel {{ $labels.release }} has neither passed nor failed. The node accepts pods,
-            and does not try the update again until somebody runs 'trialboot retry'.
+            and does not try the update again by itself. Fix the fault that 'trialboot why' names
+            there, and then run 'trialboot retry'.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootunproven
 
       - alert: TrialbootReleaseFails
@@ -82,7 +83,8 @@ groups:
           summary: "Kernel {{ $labels.release }} failed its trial on {{ $value }} nodes"
           description: >-
             {{ $value }} nodes failed their checks with kernel {{ $labels.release }}.
-            Stop its rollout: each further node that reboots into it is likely to fail as well.
+            If their reasons agree, take it back with 'kubectl trialboot recall'. Without a rollout
+            board, stop your reboots, because each further node would try it too.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootreleasefails
 
       - alert: TrialbootCrashOnProbation
@@ -96,7 +98,7 @@ groups:
           description: >-
             Kernel {{ $labels.known_good }} passed its trial on {{ $labels.instance }}, and has since
             panicked or been reset by the watchdog. If it keeps crashing, the node rolls back to its
-            previous known-good.
+            previous known-good, without a drain.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootcrashonprobation
 
       - alert: TrialbootStranded
@@ -147,10 +149,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The verdict on the network of {{ $labels.instance }} is inconclusive"
+          summary: "trialboot cannot tell whether {{ $labels.instance }} works"
           description: >-
             For 30 minutes the verdict on {{ $labels.instance }} with kernel {{ $labels.running }}
-            has been inconclusive. If this boot is a trial, the node stays up and cordoned.
+            has been 'unsure', and 'trialboot verify' there says why. If this boot is a trial, the
+            node stays up and cordoned.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootunsure
 
       - record: instance:trialboot_worse_at_rest
@@ -166,9 +169,9 @@ groups:
             instance:trialboot_return_overdue and on (cluster) cluster:trialboot_alerts_pause_kured
           )
 
-      # A node whose release is too old to say whether it works may be down.
+      # Before 0.10.0 a node does not say whether it works, so it may be down although it is not broken.
       - record: instance:trialboot_node_works
-        expr: trialboot_node_broken == 0 unless on (cluster, job, instance) trialboot_work_failing == 1
+        expr: trialboot_node_broken == 0 and on (cluster, job, instance) trialboot_work_failing == 0
 
       # The two forms have no `for`, so that one can replace the other without a gap.
       - alert: TrialbootNetworkWorse
@@ -176,10 +179,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is worse than on its last good boot, and cannot work"
+          summary: "{{ $labels.instance }} is worse than on its last good boot, and may be down"
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }} and is not in a trial, but has
-            lost something that its pods need. There is no update to roll back.
+            lost something that its pods need, or has a release of trialboot that is too old to tell.
             'trialboot why' there names the fault, and the packages that have changed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
 
@@ -237,8 +240,9 @@ groups:
           summary: "{{ $labels.instance }} has waited 30 minutes for the reboot that rolls it back"
           description: >-
             {{ $labels.instance }} still runs the failed or recalled update with kernel
-            {{ $labels.running }}. Drain and reboot the node. If a PodDisruptionBudget blocks the
-            drain, 'kubectl trialboot status' names it, with the command that frees it.
+            {{ $labels.running }}. Drain the node, and reboot it when 'trialboot may-reboot' there
+            agrees. If a PodDisruptionBudget blocks the drain, 'kubectl trialboot status' names it,
+            with the next step.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrollbackoverdue
 
       - alert: TrialbootFleetWaits
@@ -251,8 +255,9 @@ groups:
           summary: "{{ $labels.instance }} has waited 30 minutes for the reboot that rolls it back"
           description: >-
             {{ $labels.instance }} still runs the failed or recalled update with kernel
-            {{ $labels.running }}. Drain and reboot the node. If a PodDisruptionBudget blocks the
-            drain, 'kubectl trialboot status' names it, with the command that frees it.
+            {{ $labels.running }}. Drain the node, and reboot it when 'trialboot may-reboot' there
+            agrees. If a PodDisruptionBudget blocks the drain, 'kubectl trialboot status' names it,
+            with the next step.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
       # A node reads a cordon that is not its own once an hour, so this waits for the third reading.
@@ -277,7 +282,8 @@ groups:
           description: >-
             {{ $labels.instance }} (kernel {{ $labels.running }}) has been cordoned for two hours,
             although it is neither on trial nor broken. 'trialboot status' there says whose cordon
-            it is. If nobody needs it, end it with 'kubectl uncordon'.
+            it is. Find out why it was set before you run 'kubectl uncordon': the upgrade play also
+            leaves a node cordoned on purpose, for example if traffic no longer reaches it.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootcordonleft
 
   - name: trialboot-next-boot
@@ -581,7 +587,8 @@ groups:
             "trialboot_failing_application_info{cluster=%q,job=%q,instance=%q}"
             $labels.cluster $labels.job $labels.instance | query | sortByLabel "application"
             }}{{ if $i }}, {{ end }}{{ $one.Labels.application }}{{ else }}see 'trialboot status' on
-            that node{{ end }}. Repair or remove the application, or add 'application: NAMESPACE/NAME'
+            that node{{ end }}. Find out first whether the update is to blame, because each of these
+            steps lets it go on: repair or remove the application, add 'application: NAMESPACE/NAME'
             to 'ignore' in /etc/trialboot/contract.toml, or run 'trialboot retry' on that node.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootupdateheld
 
@@ -598,8 +605,9 @@ groups:
           summary: "{{ $labels.application }} fails on {{ $labels.instance }}"
           description: >-
             {{ $labels.application }} has worked before, and fails on {{ $labels.instance }} (kernel
-            {{ $labels.running }}). It holds no update, because it also fails without one. An update
-            may still be what keeps it from recovering. Repair it, or add
+            {{ $labels.running }}). It holds no update, because it also fails without one, or
+            because somebody has run 'trialboot retry'. An update may still be what keeps it from
+            recovering. Repair it. If nobody will, add
             'application: {{ $labels.application }}' to 'ignore' in /etc/trialboot/contract.toml.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootapplicationfails
 
@@ -616,7 +624,8 @@ groups:
           description: >-
             A node began to try an update with kernel {{ $labels.release }}
             {{ $value | humanizeDuration }} ago. It may have hung, or be gone. The other nodes wait
-            until it reports a result, or until its Node is deleted.
+            until it reports a result. Look at its console. Delete its Node only if the machine is
+            gone for good.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetsilent
 
       - alert: TrialbootRebootsHeld
@@ -652,7 +661,8 @@ groups:
             That version, or one that it needs, has failed on a node.
             {{ if gt $value 0.0 }}It has waited since {{ $value | humanizeTimestamp }}. {{ end }}'kubectl
             trialboot status' names the nodes and the step that fits: 'trialboot accept' on the failed
-            node if that node works, or a retry once a suspect has a newer version.
+            node if that node works and its loss is harmless, or a retry once a newer version of a
+            suspect fixes the fault.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootpackagestopped
 
       - alert: TrialbootPackageWaits

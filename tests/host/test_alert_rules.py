@@ -356,7 +356,7 @@ def test_alert_keeps_its_name_while_its_node_waits_for_a_rollback(
             "critical",
         ),
         ({**STATES["worse"], "broken": "x"}, (), "critical"),
-        (STATES["differs"], ("trialboot_work_failing",), "warning"),
+        (STATES["differs"], ("trialboot_work_failing",), "critical"),
         ({**STATES["worse"], "broken": "x"}, ("trialboot_work_failing",), "critical"),
         (STATES["differs"], ("trialboot_work_failing", "trialboot_node_broken"), "critical"),
     ],
