@@ -11,7 +11,7 @@ _LACKS_IMAGE: Final = frozenset(
     {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
 )
 """The kubelet's reasons for a container whose image cannot be pulled."""
-_LACKS_OBJECT: Final = re.compile(r'^(?:configmap|secret) \S+ not found| find key \S+ in ')
+_LACKS_OBJECT: Final = re.compile(r"^(?:configmap|secret) \S+ not found| find key \S+ in ")
 """The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete.
 
 A mask may hide the quotes around its name.
