@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
+from dataclasses import replace
 from typing import TypeAlias, get_args
 
 import pytest
@@ -18,7 +19,7 @@ from trialboot.core.checks.network.active_proof import (
     update_reachability_baseline,
 )
 from trialboot.core.checks.network.ping_plan import build_ping_request
-from trialboot.core.checks.network.pings import baseline_lines_for_pings
+from trialboot.core.checks.network.pings import Ping, baseline_lines_for_pings
 from trialboot.core.verdict import CheckAnswer
 from trialboot.host import records
 from trialboot.host.host import Host
@@ -32,8 +33,11 @@ Change: TypeAlias = Callable[[Cluster], object]
 SECONDS = 1.0
 
 
-def send_pings(cluster: Cluster, ignore: tuple[str, ...] = ()) -> ProofResult:
-    records.save(Host(), PING_ORDER, build_ping_request(cluster.view(), ignore))
+def send_pings(
+    cluster: Cluster, ignore: tuple[str, ...] = (), last_round: tuple[Ping, ...] = ()
+) -> ProofResult:
+    order = replace(build_ping_request(cluster.view(), ignore), last_round=last_round)
+    records.save(Host(), PING_ORDER, order)
     return proving.run_active_proof(Host(), Config(prove=ProveConfig(seconds=SECONDS)))
 
 
@@ -179,6 +183,23 @@ def test_dns_is_asked_from_a_pod(
 ) -> None:
     before, now, _ = compare(inside, "flannel", change, prepare)
     assert broken(before, now) == subjects
+
+
+@pytest.mark.parametrize("change", [nothing, admit_only_pods_to_dns, drop_pod_traffic])
+def test_pods_that_ask_at_once_change_no_result(inside: Inside, change: Change) -> None:
+    def run() -> tuple[ProofResult, ProofResult]:
+        with ExitStack() as stack:
+            cluster = Cluster(stack, "flannel")
+            cluster.start()
+            sh("mount -t tmpfs tmpfs /var/lib")
+            first = send_pings(cluster)
+            records.save(Host(), REACHED, update_reachability_baseline(first, ()))
+            change(cluster)
+            silence = tuple(replace(ping, answered=False) for ping in first.pings)
+            return send_pings(cluster), send_pings(cluster, last_round=silence)
+
+    in_turn, at_once = inside(run)
+    assert at_once == in_turn
 
 
 def route_like_wireguard(cluster: Cluster) -> None:

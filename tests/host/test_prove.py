@@ -140,8 +140,8 @@ def test_all_targets_are_reached_from_healthy_pod(on_node: OnNode) -> None:
     (pod,) = pods
     assert (pod.link, pod.gateway) == ("lxc1a2b", "10.1.0.1")
     assert pod.addresses == ("10.1.0.2",)
-    assert "10.9.0.2" in stored
-    assert "s3cret" not in stored
+    assert stored == "", "what was asked and answered is deleted"
+    assert "s3cret" not in repr(proof)
 
 
 def pinged(seconds: float = 0.4) -> dict[str, bool]:

@@ -70,19 +70,35 @@ def run_oneshot_service(
     the service does not end within `limit` seconds; it is then stopped. Meanwhile `waiting` is
     called with the seconds so far. A service that `has_answered` is a success, and keeps running.
     """
+    return start_oneshot_service(host, unit, limit, waiting, has_answered=has_answered)()
+
+
+def start_oneshot_service(
+    host: Host,
+    unit: str,
+    limit: float,
+    waiting: Callable[[float], None] = lambda _: None,
+    *,
+    has_answered: Callable[[], bool] = lambda: False,
+) -> Callable[[], str]:
+    """Start a oneshot service; return a function that does the rest of `run_oneshot_service`."""
     host.call(*MANAGER, "StartUnit", unit, "replace")
     began = host.monotonic()
-    # A oneshot service has a job, with a number above 0, as long as its process runs.
-    while read_unit_property(host, unit, "Unit", "Job")[0]:
-        if has_answered():
-            return "success"
-        seconds = host.monotonic() - began
-        waiting(seconds)
-        if seconds > limit:
-            host.call(*MANAGER, "StopUnit", unit, "replace")
-            raise HostError(f"{unit} did not end within {limit:.0f} s")
-        host.sleep(_POLL_SECONDS)
-    return str(read_unit_property(host, unit, "Service", "Result"))
+
+    def await_end() -> str:
+        # A oneshot service has a job, with a number above 0, as long as its process runs.
+        while read_unit_property(host, unit, "Unit", "Job")[0]:
+            if has_answered():
+                return "success"
+            seconds = host.monotonic() - began
+            waiting(seconds)
+            if seconds > limit:
+                host.call(*MANAGER, "StopUnit", unit, "replace")
+                raise HostError(f"{unit} did not end within {limit:.0f} s")
+            host.sleep(_POLL_SECONDS)
+        return str(read_unit_property(host, unit, "Service", "Result"))
+
+    return await_end
 
 
 def why_unit_failed(host: Host, unit: str) -> str:

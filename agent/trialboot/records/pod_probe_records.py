@@ -1,7 +1,7 @@
 """Declares the order for the service that tries addresses from a pod, and its result."""
 
 from dataclasses import dataclass
-from typing import ClassVar, Final
+from typing import ClassVar
 
 from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.daemon_paths import RUN
@@ -11,13 +11,11 @@ from trialboot.host.records import Record
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProbeRequest:
-    """The request to the service: the addresses to try, and from where."""
+    """The request to the service: the addresses to try."""
 
     STORED_AS: ClassVar[str] = "PacketOrder"
     STORED_KEYS: ClassVar[dict[str, str]] = {"gateway_link": "door"}
 
-    inode: int
-    """The inode of the network namespace to send from (`Namespace`)."""
     gateway_link: DefaultGateway
     ways: tuple[ProbeAddress, ...]
     seconds: float
@@ -35,5 +33,11 @@ class ProbeResults:
     """The API server's Service, if the process has it in its environment."""
 
 
-PACKET_ORDER: Final = Record(f"{RUN}/reach.asked.json", ProbeRequest)
-PACKET_RESULT: Final = Record(f"{RUN}/reach.json", ProbeResults)
+def probe_request_record(inode: int) -> Record[ProbeRequest]:
+    """Return the record of what the network namespace with this inode has to try."""
+    return Record(f"{RUN}/reach-{inode}.asked.json", ProbeRequest)
+
+
+def probe_results_record(inode: int) -> Record[ProbeResults]:
+    """Return the record of what the network namespace with this inode has reached."""
+    return Record(f"{RUN}/reach-{inode}.json", ProbeResults)

@@ -19,9 +19,17 @@ from trialboot.core.checks.compare_with_baseline import (
     compare_with_baseline,
 )
 from trialboot.core.checks.failed_earlier_in_boot import BrokenItem
-from trialboot.core.checks.failed_work import judge_if_work_fails, mark_broken_network_as_clear
+from trialboot.core.checks.failed_work import (
+    judge_if_work_fails,
+    list_failed_network_work,
+    mark_broken_network_as_clear,
+)
 from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
-from trialboot.core.checks.network.agent_pods import has_cni_started
+from trialboot.core.checks.network.agent_pods import (
+    has_cni_just_started,
+    has_cni_started,
+    is_pod_network_starting,
+)
 from trialboot.core.checks.network.baseline_comparison import has_cni_changed
 from trialboot.core.checks.network.crash_loops import StartingAgent, mark_crash_loops
 from trialboot.core.checks.network.gateway_and_api_server import (
@@ -41,6 +49,7 @@ from trialboot.core.checks.network.running_agents import (
 from trialboot.core.checks.pod_state import with_causes_of_back_offs
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.checks.verdict_from_samples import (
+    QUICK_START,
     STANDING,
     SampledChecks,
     VerdictTimeLimits,
@@ -54,7 +63,7 @@ from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.failure_cause import is_refused_probe
 from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.network_facts import NodeSample, ProcessCount, Unit
+from trialboot.core.sample.network_facts import NodeSample, ProcessCount, Unit, empty_if_unknown
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, CheckAnswer, Verdict, had_nothing_to_check, make_check
 
@@ -148,6 +157,8 @@ class SampleReadings:
     slow: tuple[Check, ...] = ()
     """The answers of `OperatorChecksAndProof`."""
     absent: tuple[str, ...] = ()
+    """As in `OperatorChecksAndProof`."""
+    seconds_lost: float = 0.0
     """As in `OperatorChecksAndProof`."""
     starting: tuple[StartingAgent, ...] = ()
     server_delay: float = 0.0
@@ -246,8 +257,29 @@ class SampleJudge:
             checks = mark_broken_network_as_clear(checks)
         refusals = find_refusals_of_missing_programs(checks, reading.seen.cni)
         sample = SampledChecks(at=reading.at, checks=checks, refusals=refusals)
+        if self.is_early_verdict_possible(reading):
+            is_up = has_cni_just_started(others, self._view)
+            early = list_failed_network_work(checks) if is_up else frozenset()
+            sample = replace(sample, early=early, seconds_lost=reading.seconds_lost)
         self._samples = [*self._samples, sample][-self._most :]
         return self._judge(reading)
+
+    def is_node_starting(self, reading: SampleReadings) -> bool:
+        """Return whether it is too soon for pings, whose wait would hide the start of the CNI."""
+        return reading.at < self._limits.minimum_settle or (
+            reading.at < QUICK_START
+            and self.is_early_verdict_possible(reading)
+            and is_pod_network_starting(self._view)
+        )
+
+    def is_early_verdict_possible(self, reading: SampleReadings) -> bool:
+        """Return whether a boot is in its first minutes, and nothing says that it is slow."""
+        expectations = self._expectations
+        is_first = expectations.on_trial and not expectations.before
+        is_slow = expectations.usual_seconds > STANDING or any(
+            agent.restarts for agent in empty_if_unknown(reading.seen.cni.agents)
+        )
+        return is_first and not is_slow and reading.at < QUICK_START + STANDING
 
     def _has_network_had_its_time(self, checks: tuple[Check, ...]) -> bool:
         """Return whether the network has worked in this boot, and no agent gets time to start.

@@ -16,6 +16,7 @@ from trialboot.core.checks.network.active_proof import (
 )
 from trialboot.core.checks.network.ping_plan import PingRequest, build_ping_request
 from trialboot.core.checks.network.pings import (
+    Ping,
     PingGroup,
     baseline_names_of_ping_groups,
     mark_pings_with_lost_route,
@@ -67,6 +68,9 @@ class OperatorChecksAndProof:
         self._on_trial = on_trial
         self.absent: tuple[str, ...] = ()
         """The groups of the last pings whose members may all be down themselves."""
+        self.seconds_lost = 0.0
+        """How long the last call of `run_if_due` has waited for a proof that failed."""
+        self._last_round: tuple[Ping, ...] = ()
         self._ignore = read_baseline_amendments(host).ignore
         self._operator: Check | None = None
         self._proof: Check | None = None
@@ -111,9 +115,12 @@ class OperatorChecksAndProof:
         if is_all_due:
             answers = operator_checks.run_checks_via_systemd_service(self._host)
             self._operator, self._was_waiting = combine_operator_checks(answers), waiting
+        self.seconds_lost = 0.0
         if is_all_due or (not (faults and is_starting) and self._is_outdated(faults, cluster)):
-            silent, self._faults = set(self._silent), faults
+            silent, self._faults, began = set(self._silent), faults, self._host.monotonic()
             self._proof = self._run_proof_check(cluster)
+            if self._proof.answer is CheckAnswer.FAIL:
+                self.seconds_lost = self._host.monotonic() - began
             if faults:  # a CNI that is still starting loses packets, and that is not remembered
                 self._silent &= silent
         return tuple(check for check in (self._operator, self._proof) if check)
@@ -129,9 +136,12 @@ class OperatorChecksAndProof:
         )
 
     def _send_packets(self) -> ProofResult | Unknown | None:
-        proof = proving.run_proof_via_systemd_service(self._host, self._config, self._order)
+        has_failed = self._proof is not None and self._proof.answer is CheckAnswer.FAIL
+        order = replace(self._order, last_round=self._last_round if has_failed else ())
+        proof = proving.run_proof_via_systemd_service(self._host, self._config, order)
         if not isinstance(proof, ProofResult):
             return proof
+        self._last_round = proof.pings
         return replace(proof, pings=mark_pings_with_lost_route(proof.pings, self._faults))
 
     def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:

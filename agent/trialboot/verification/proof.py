@@ -40,9 +40,9 @@ from trialboot.readers.pod_networks import PodNetworkEndpoint, read_pod_network_
 from trialboot.readers.reachability import SILENCE
 from trialboot.records.cluster_view_records import REACHED
 from trialboot.records.ping_records import PING_ORDER, PROOF
-from trialboot.records.pod_probe_records import ProbeResults
+from trialboot.records.pod_probe_records import ProbeRequest, ProbeResults
 from trialboot.verification.run_helper_service import run_worker_in_own_service
-from trialboot.verification.send_probes import probe_from_namespace
+from trialboot.verification.send_probes import probe_from_namespace, probe_from_namespaces
 
 MAX_PODS: Final = 3
 _MAX_PING_SECONDS: Final = 2.0
@@ -116,31 +116,47 @@ def run_active_proof(host: Host, config: Config) -> ProofResult:
 def _send_pings(
     host: Host, config: Config, pods: Sequence[PodNetworkEndpoint]
 ) -> tuple[Ping, ...]:
-    """Send the pings from the node, then from pods what got no answer. Raises `HostError`."""
+    """Send the pings from the node, then from pods what got no answer. Raises `HostError`.
+
+    What got no answer in the last round, the pods ask at once, so that both wait together.
+    """
     order = PING_ORDER.load(host) or PingRequest()
     if isinstance(order, Unknown):
         raise HostError(order.why)
     around = _read_topology_for_pings(host, pods)
     seconds = min(config.prove.seconds, _MAX_PING_SECONDS)
-    sent = _send_plan(host, plan_pings(order, around), pods, seconds)
-    return sent + _send_plan(host, plan_queries_from_pods(order, around, sent), pods, seconds)
+    plan = plan_pings(order, around)
+    expected = plan_queries_from_pods(order, around, order.last_round)
+    errors = _send_plan(host, (*plan, *expected), pods, seconds)
+    sent = collect_ping_results(plan, errors)
+    queries = plan_queries_from_pods(order, around, sent)
+    errors |= _send_plan(host, [one for one in queries if one not in expected], pods, seconds)
+    return sent + collect_ping_results(queries, errors)
 
 
 def _send_plan(
     host: Host, plan: Sequence[PlannedPing], pods: Sequence[PodNetworkEndpoint], seconds: float
-) -> tuple[Ping, ...]:
+) -> dict[tuple[str, ProbeAddress], str]:
+    """Send from the node and from all pods at once; return the error of each sender's ways."""
     endpoints = {pod.link: pod.namespace for pod in pods}
+    ways = group_probes_by_sender(plan)
+    namespaces = {
+        sender: endpoints[sender] if sender else read_process_network_namespace(host, os.getpid())
+        for sender in ways
+    }
+    requests = {
+        namespace: ProbeRequest(gateway_link=_NODE, ways=tuple(ways[sender]), seconds=seconds)
+        for sender, namespace in namespaces.items()
+    }
+    results = probe_from_namespaces(host, requests)
     errors: dict[tuple[str, ProbeAddress], str] = {}
-    for sender, ways in group_probes_by_sender(plan).items():
-        namespace = (
-            endpoints[sender] if sender else read_process_network_namespace(host, os.getpid())
-        )
-        answered = probe_from_namespace(host, namespace, _NODE, ways, seconds)
+    for sender, namespace in namespaces.items():
+        answered = results[namespace]
         if isinstance(answered, ProbeResults):
-            errors |= zip(((sender, way) for way in ways), answered.errors, strict=True)
+            errors |= zip(((sender, way) for way in ways[sender]), answered.errors, strict=True)
         elif not sender:  # a pod may end at any time
             raise HostError(answered.why)
-    return collect_ping_results(plan, errors)
+    return errors
 
 
 def _read_topology_for_pings(host: Host, pods: Sequence[PodNetworkEndpoint]) -> LocalTopology:

@@ -21,10 +21,25 @@ def run_worker_in_own_service(
     record: Record[_T],
     *,
     limit: float,
-    instance: str = "",
     may_stay: bool = False,
 ) -> _T | Unknown:
-    """Start a worker in a service with a sandbox of its own; return the record that it stored.
+    """Run a worker as `start_worker_in_own_service` does, and return the record that it stored."""
+    return start_worker_in_own_service(
+        host, worker, work, record, limit=limit, may_stay=may_stay
+    )()
+
+
+def start_worker_in_own_service(
+    host: Host,
+    worker: str,
+    work: Callable[[Host], None],
+    record: Record[_T],
+    *,
+    limit: float,
+    instance: str = "",
+    may_stay: bool = False,
+) -> Callable[[], _T | Unknown]:
+    """Start a worker in a service with its own sandbox; return a function that awaits its record.
 
     The service is `trialboot-WORKER.service`, or `trialboot-WORKER@INSTANCE.service`. It calls
     `work`; without systemd (`trialboot run` in a container) that is done in this process. `limit`
@@ -34,14 +49,26 @@ def run_worker_in_own_service(
     host.path(record).unlink(missing_ok=True)
     clear_worker_trouble(host, worker)  # the worker does so itself, if it is started at all
     unit = f"trialboot-{worker}{instance and f'@{instance}'}.service"
-    ended = "success"
     try:
         if not systemd.is_booted_with_systemd(host):
             work(host)
-        elif may_stay:
-            ended = _await_record(host, unit, record, limit)
-        else:
-            ended = systemd.run_oneshot_service(host, unit, limit)
+            return partial(_read_result, host, worker, unit, record, lambda: "success")
+        await_end = (
+            partial(_await_record, host, unit, record, limit)
+            if may_stay
+            else systemd.start_oneshot_service(host, unit, limit)
+        )
+    except TrialbootError as error:
+        return partial(Unknown, str(error))
+    return partial(_read_result, host, worker, unit, record, await_end)
+
+
+def _read_result(
+    host: Host, worker: str, unit: str, record: Record[_T], await_end: Callable[[], str]
+) -> _T | Unknown:
+    """Wait for a service, and return its record, or why it has stored none."""
+    try:
+        ended = await_end()
     except TrialbootError as error:
         return Unknown(str(error))
     found = record.load(host)

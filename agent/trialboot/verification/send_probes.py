@@ -3,7 +3,7 @@
 systemd starts the service in that namespace, so that our code need not enter a pod's network.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import BinaryIO, Final
 
 from trialboot.core.basic_host_facts import Unknown
@@ -15,12 +15,12 @@ from trialboot.host.netns import Namespace, enter_namespace, own_network_namespa
 from trialboot.readers.pod_networks import parse_api_service_from_environ
 from trialboot.readers.reachability import SILENCE, probe_addresses
 from trialboot.records.pod_probe_records import (
-    PACKET_ORDER,
-    PACKET_RESULT,
     ProbeRequest,
     ProbeResults,
+    probe_request_record,
+    probe_results_record,
 )
-from trialboot.verification.run_helper_service import run_worker_in_own_service
+from trialboot.verification.run_helper_service import start_worker_in_own_service
 
 _MAX_WAIT_SECONDS: Final = 90.0
 """Seconds: a little more than the service may take (TimeoutStartSec=)."""
@@ -35,15 +35,32 @@ def probe_from_namespace(
     seconds: float,
 ) -> ProbeResults | Unknown:
     """Try addresses from a network namespace, for at most twice `seconds`."""
-    asked = ProbeRequest(
-        inode=namespace.inode, gateway_link=gateway_link, ways=tuple(ways), seconds=seconds
-    )
-    PACKET_ORDER.save(host, asked)
-    return run_worker_in_own_service(
+    asked = ProbeRequest(gateway_link=gateway_link, ways=tuple(ways), seconds=seconds)
+    return probe_from_namespaces(host, {namespace: asked})[namespace]
+
+
+def probe_from_namespaces(
+    host: Host, requests: Mapping[Namespace, ProbeRequest]
+) -> dict[Namespace, ProbeResults | Unknown]:
+    """Try addresses from several network namespaces at the same time. Raises `StoreError`."""
+    try:
+        started = {one: _start_probes(host, one, asked) for one, asked in requests.items()}
+        return {namespace: await_results() for namespace, await_results in started.items()}
+    finally:  # each new pod has another inode
+        for namespace in requests:
+            probe_request_record(namespace.inode).remove(host)
+            probe_results_record(namespace.inode).remove(host)
+
+
+def _start_probes(
+    host: Host, namespace: Namespace, asked: ProbeRequest
+) -> Callable[[], ProbeResults | Unknown]:
+    probe_request_record(namespace.inode).save(host, asked)
+    return start_worker_in_own_service(
         host,
         "reach",
         lambda host: _enter_namespace_and_probe(host, namespace),
-        PACKET_RESULT,
+        probe_results_record(namespace.inode),
         limit=_MAX_WAIT_SECONDS,
         instance=str(namespace.pid),
     )
@@ -64,11 +81,10 @@ def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
 
     `environment` belongs to the process that owns the namespace. Raises `HostError`, `StoreError`.
     """
-    asked = PACKET_ORDER.load(host)
-    if not isinstance(asked, ProbeRequest):
-        raise HostError(asked.why if asked else "nothing is asked")
-    if own_network_namespace_inode(host) != asked.inode:
-        raise HostError("its process has ended, and this is another network")
+    inode = own_network_namespace_inode(host)
+    asked = probe_request_record(inode).load(host)
+    if not isinstance(asked, ProbeRequest):  # its process may have ended, and another has the PID
+        raise HostError(asked.why if asked else "nothing is asked of this network")
     errors = probe_addresses(host, asked.ways, asked.gateway_link, asked.seconds)
     silent = [way for way in asked.ways if errors[way]]  # an answer may be lost once
     again = probe_addresses(host, silent, asked.gateway_link, asked.seconds)
@@ -78,4 +94,4 @@ def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
         errors=tuple(errors[way] for way in asked.ways),
         service=parse_api_service_from_environ(environment.read(_MAX_ENVIRONMENT_BYTES)),
     )
-    PACKET_RESULT.save(host, answered)
+    probe_results_record(inode).save(host, answered)

@@ -173,9 +173,15 @@ def verify_this_boot(
         slow = slow_checks.run_if_due(
             mark_pods_and_resources_as_awaited(checks),
             seen.cluster,
-            is_starting=reading.at < config.verify.minimum_settle_seconds,
+            is_starting=judge.is_node_starting(reading),
         )
-        reading = replace(reading, features=more, slow=slow, absent=slow_checks.absent)
+        reading = replace(
+            reading,
+            features=more,
+            slow=slow,
+            absent=slow_checks.absent,
+            seconds_lost=slow_checks.seconds_lost,
+        )
         is_complete = len(readings) < most
         readings.append(deduplicate_sample_in_memory(reading, readings[-1] if readings else None))
         if verdict := judge.add_sample(reading, checks):
@@ -183,7 +189,9 @@ def verify_this_boot(
         progress(judge.pending)
         last = judge.pending.sample.checks
         trigger_gateway_mac_resolution(seen.network)
-        host.sleep(config.verify.interval_seconds)
+        # The wait for lost packets was a pause already.
+        paused = reading.seconds_lost if judge.is_early_verdict_possible(reading) else 0.0
+        host.sleep(max(config.verify.interval_seconds - paused, 0.0))
     sampler.close()
     kernel = BootKernelErrors()
     if expectations.on_trial or verdict.outcome is not Outcome.SOUND:

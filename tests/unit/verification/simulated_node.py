@@ -68,6 +68,8 @@ class Moment:
     pings: tuple[Ping, ...] = PINGS
     silent: tuple[PingGroup, ...] = ()
     reaches: tuple[TargetResult, ...] = ()
+    ping_seconds: float = 0.0
+    """How long a round of pings takes."""
     enforcers: tuple[str, ...] = ("kube-router",)
     restarts: int = 0
     """Of k3s-agent.service."""
@@ -112,6 +114,7 @@ class SimulatedNode:
 
     def _call(self, _name: str, path: str, _interface: str, member: str, *words: Any) -> Any:
         if member == "StartUnit":
+            self.clock.sleep(self.now.ping_seconds)
             pings = tuple(
                 replace(x, answered=x.group not in self.now.silent) for x in self.now.pings
             )

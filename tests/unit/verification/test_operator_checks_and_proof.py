@@ -137,7 +137,8 @@ def test_skipped_pings_and_proofs_are_reported_with_reason(
 def test_disabled_proof_check_passes_and_reports_why_it_is_idle(
     tmp_path: Path, asked: ProveConfig, why: str
 ) -> None:
-    off = proof_of(OperatorChecksAndProof(Host(root=tmp_path), Config(prove=asked)))
+    host = Host(root=tmp_path, monotonic=lambda: 0.0)
+    off = proof_of(OperatorChecksAndProof(host, Config(prove=asked)))
     idle = f"no ping or probe is sent: {why}"
     assert off == Check(name="proof", answer=CheckAnswer.PASS, idle=idle)
 

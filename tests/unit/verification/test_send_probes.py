@@ -3,16 +3,18 @@
 from io import BytesIO
 from pathlib import Path
 
-import pytest
-
+from tests.fakes.folder import Clock
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import DefaultGateway
-from trialboot.core.errors import HostError
 from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
 from trialboot.host.netns import Namespace, own_network_namespace_inode
-from trialboot.records.pod_probe_records import ProbeResults
-from trialboot.verification.send_probes import probe_from_namespace, probe_requested_addresses
+from trialboot.records.pod_probe_records import ProbeRequest, ProbeResults, probe_results_record
+from trialboot.verification.send_probes import (
+    probe_from_namespace,
+    probe_from_namespaces,
+    probe_requested_addresses,
+)
 
 GATEWAY_LINK = DefaultGateway(index=0, gateway="")
 GATEWAY = ProbeAddress(means=ProbeMethod.GATEWAY)
@@ -63,12 +65,33 @@ def test_result_is_unknown_if_probe_service_exits_without_one(tmp_path: Path) ->
     assert found == Unknown("trialboot-reach@77.service: no result, it ended with «exit-code»")
 
 
-def test_probe_worker_fails_without_request_or_in_wrong_namespace(tmp_path: Path) -> None:
-    host = host_that_reaches(tmp_path, in_time=False)
-    with pytest.raises(HostError, match="nothing is asked"):
-        probe_requested_addresses(host, BytesIO())
-    probe_from_namespace(
-        host, Namespace(77, own_network_namespace_inode(host) + 1), GATEWAY_LINK, [GATEWAY], 1.0
+def test_probe_worker_fails_in_a_network_of_which_nothing_is_asked(tmp_path: Path) -> None:
+    host = host_that_reaches(tmp_path)
+    other = Namespace(77, own_network_namespace_inode(host) + 1)
+    assert probe_from_namespace(host, other, GATEWAY_LINK, [GATEWAY], 1.0) == Unknown(
+        "nothing is asked of this network"
     )
-    with pytest.raises(HostError, match="this is another network"):
-        probe_requested_addresses(host, BytesIO())
+
+
+def test_namespaces_wait_for_their_answers_together_and_leave_no_files(tmp_path: Path) -> None:
+    (tmp_path / "run/systemd/system").mkdir(parents=True)
+    clock, ends = Clock(), {}
+
+    def call(_name: str, path: str, _interface: str, member: str, *words: str) -> object:
+        if member == "StartUnit":
+            ends[words[0]] = clock.seconds + 4
+        if words[-1] != "Job":
+            return words[0]
+        if clock.seconds < ends[path]:
+            return (1, "/")
+        pid = path.removeprefix("trialboot-reach@").removesuffix(".service")
+        probe_results_record(int(pid) + 100).save(host, ProbeResults(errors=(pid,)))
+        return (0, "/")
+
+    host = Host(root=tmp_path, monotonic=clock.monotonic, sleep=clock.sleep, call=call)
+    asked = ProbeRequest(gateway_link=GATEWAY_LINK, ways=(GATEWAY,), seconds=2.0)
+    namespaces = [Namespace(pid, pid + 100) for pid in range(4)]
+    found = probe_from_namespaces(host, dict.fromkeys(namespaces, asked))
+    assert found == {one: ProbeResults(errors=(str(one.pid),)) for one in namespaces}
+    assert 4 <= clock.seconds < 5
+    assert not list((tmp_path / "run/trialboot").iterdir())

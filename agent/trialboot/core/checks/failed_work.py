@@ -35,6 +35,11 @@ def list_failed_work(check: Check) -> set[str]:
             return set()
 
 
+def list_failed_network_work(checks: Sequence[Check]) -> frozenset[str]:
+    """Return the subjects that `mark_broken_network_as_clear` marks."""
+    return frozenset(x for one in checks if one.name in _NETWORK for x in list_failed_work(one))
+
+
 def mark_broken_network_as_clear(checks: Sequence[Check]) -> tuple[Check, ...]:
     """Return the checks with the network's failed work as clear, whatever else fails."""
     return tuple(

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
+from itertools import takewhile
 from typing import Final
 
 from trialboot.core.check_table import CheckName, ForWhichFailures, ReasonOrder, traits_of
@@ -20,6 +21,10 @@ OVERTIME: Final = 150.0
 """Extra seconds after the deadline for what may still recover, such as a just-restarted agent."""
 STANDING: Final = 120.0
 """Seconds after which a failure with a clear cause counts. Links and Services come up sooner."""
+QUICK_START: Final = 90.0
+"""Seconds of a boot within which a CNI has started quickly. A later one gets more time."""
+_LONGEST_ROUND: Final = 15.0
+"""The most seconds for which one round of lost packets counts. A longer one was held up."""
 LONGEST_WORK: Final = 1200.0
 """Seconds after which even visible work gets no more time. trialboot-verify.service is stopped
 after 30 minutes, and needs the rest for a last round of the slow checks."""
@@ -40,6 +45,10 @@ class SampledChecks:
     checks: tuple[Check, ...]
     refusals: tuple[str, ...] = ()
     """The kernel's refusals of programs that are missing (`find_refusals_of_missing_programs`)."""
+    early: frozenset[str] = frozenset()
+    """The broken subjects that would be clear, if the CNI's agents had not only just started."""
+    seconds_lost: float = 0.0
+    """For how long after `at` the proof has sent packets in vain."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,6 +146,7 @@ def _is_failure_certain(samples: Sequence[SampledChecks], patience: VerdictTimeL
         )
         or any(
             _has_failure_persisted(samples, subject, patience)
+            or _has_failed_since_quick_start(samples, subject, patience)
             for subject in _failures_with_known_cause(latest)
         )
     )
@@ -150,6 +160,22 @@ def _has_failure_persisted(
         max(STANDING, patience.settle),
         lambda one: subject in _failures_with_known_cause(one),
     )
+
+
+def _has_failed_since_quick_start(
+    samples: Sequence[SampledChecks], subject: str, patience: VerdictTimeLimits
+) -> bool:
+    """Return whether a clear failure has stood long enough since the CNI's quick start.
+
+    The agents' first seconds count once they have stayed up, and so does the last round of pings.
+    """
+    latest, newest_first = samples[-1], samples[::-1]
+    clear = list(takewhile(lambda one: subject in _failures_with_known_cause(one), newest_first))
+    early = takewhile(lambda one: subject in one.early, newest_first[len(clear) :])
+    began = [*clear, *early][-1].at
+    is_packet_loss = any(x.name == CheckName.PROOF and subject in x.clear for x in latest.checks)
+    ended = latest.at + (min(latest.seconds_lost, _LONGEST_ROUND) if is_packet_loss else 0.0)
+    return began <= QUICK_START and ended - began >= max(STANDING, patience.settle)
 
 
 def _failures_with_known_cause(sample: SampledChecks) -> set[str]:

@@ -39,9 +39,11 @@ from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.failed_work import (
     judge_if_work_fails,
+    list_failed_network_work,
     list_failed_work,
     mark_broken_network_as_clear,
 )
+from trialboot.core.checks.network.agent_pods import has_cni_just_started
 from trialboot.core.checks.network.gateway_and_api_server import (
     list_faults_local_to_node,
     list_subjects_awaiting_api_server,
@@ -522,6 +524,7 @@ PINGS = replace(ROUTES, name="proof", broken=("api", "dns"), stops_work=("api",)
 def test_only_the_failed_work_of_the_network_is_marked_as_clear():
     checks = mark_broken_network_as_clear((ROUTES, PINGS, replace(AGENT, name="mounts")))
     assert [x.clear for x in checks] == [(), ("api",), ()]
+    assert list_failed_network_work(checks) == {"api"}
 
 
 OTHER_CNI = pod("other-cni", in_host_network=True)
@@ -548,6 +551,24 @@ def test_only_what_may_still_bring_up_the_pod_network_gives_lost_pings_time(
 ):
     (marked,) = mark_ping_loss_as_clear_failure([PINGS], (ROUTES, *checks), (), seen)
     assert bool(marked.clear) is has_started
+
+
+YOUNG = Check(name="agents", answer=CheckAnswer.NO_VERDICT, may_recover=True)
+
+
+@pytest.mark.parametrize(
+    ("check", "router", "expected"),
+    [
+        (YOUNG, ROUTER, True),
+        (YOUNG, unready(ROUTER), False),
+        (replace(YOUNG, answer=CheckAnswer.FAIL), ROUTER, False),
+        (replace(YOUNG, may_recover=False), ROUTER, False),
+        (replace(YOUNG, name="workloads"), ROUTER, False),
+        (Check(name="agents", answer=CheckAnswer.PASS), ROUTER, False),
+    ],
+)
+def test_cni_has_just_started_if_its_agents_are_only_young(check, router, expected):
+    assert has_cni_just_started([check], view(router, WEB)) is expected
 
 
 NOT_READY = replace(ROUTES, name="node", broken=("node: Ready",))

@@ -18,7 +18,7 @@ from trialboot.core.checks.verdict_from_samples import (
     VerdictTimeLimits,
     judge_samples,
 )
-from trialboot.core.verdict import Verdict
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 PATIENCE = VerdictTimeLimits()
 INTERVAL, LOOK = 5.0, 0.5
@@ -114,3 +114,35 @@ def crashing(first: float, runs: float) -> Start:
 def test_agent_crash_within_30_seconds_prevents_sound_verdict(first: int, runs: int) -> None:
     _, verdict = judged(CILIUM, crashing(first, runs))
     assert verdict.outcome is not SOUND
+
+
+def lost_pings(at: float, *, is_early: bool, seconds_lost: float, name: str) -> SampledChecks:
+    check = Check(
+        name=name, answer=CheckAnswer.FAIL, broken=("a",), clear=() if is_early else ("a",)
+    )
+    early = frozenset("a" if is_early else "")
+    return SampledChecks(at=at, checks=(check,), early=early, seconds_lost=seconds_lost)
+
+
+@pytest.mark.parametrize(
+    ("early", "clear", "seconds_lost", "name", "is_judged"),
+    [
+        ((30,), (60, 150), 0, "proof", True),
+        ((30,), (60, 149), 0, "proof", False),
+        ((30,), (60, 144), 6, "proof", True),
+        ((30,), (60, 143), 6, "proof", False),
+        ((30,), (60, 144), 6, "sysctls", False),
+        ((30,), (60,), 200, "proof", False),
+        ((30, 150), (), 0, "proof", False),
+        ((30, 100), (60, 150), 0, "proof", False),
+        ((91,), (121, 235), 6, "proof", False),
+    ],
+)
+def test_first_seconds_of_a_quick_cni_and_the_last_round_count_towards_two_minutes(
+    early, clear, seconds_lost: float, name: str, *, is_judged: bool
+) -> None:
+    samples = [
+        lost_pings(at, is_early=at in early, seconds_lost=seconds_lost, name=name)
+        for at in sorted((*early, *clear))
+    ]
+    assert (judge_samples(samples, PATIENCE) is not None) is is_judged

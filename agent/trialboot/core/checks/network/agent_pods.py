@@ -61,5 +61,15 @@ def has_cni_started(checks: Sequence[Check], view: ClusterView | Unknown | None)
     return not (may_start or is_due or is_pod_network_starting(view))
 
 
+def has_cni_just_started(checks: Sequence[Check], view: ClusterView | Unknown | None) -> bool:
+    """Return whether the CNI has started, but its agents have yet to show that they stay up."""
+    young = [
+        x
+        for x in checks
+        if x.name == CheckName.AGENTS and x.answer is CheckAnswer.NO_VERDICT and x.may_recover
+    ]
+    return bool(young) and has_cni_started([x for x in checks if x not in young], view)
+
+
 def _list_agents_in_pod(pod: NodePod) -> list[str]:
     return [AGENT_OF[one.name] for one in pod.containers if one.name in AGENT_OF]

@@ -59,6 +59,8 @@ class PingRequest:
     """The Service of the cluster's DNS, likewise."""
     ignore: tuple[str, ...] = ()
     """The operator's patterns. A group that they name is not pinged."""
+    last_round: tuple[Ping, ...] = ()
+    """The pings of this verification's last round, if that round has failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
