@@ -61,7 +61,31 @@ def check_networkd(host: DoctorFacts) -> DoctorRow | None:
         return unknown(networkd.why)
     if (harm := check_setting_keeps_gateways(networkd)) and FOREIGN_ROUTES not in networkd.cleanup:
         return harm
+    if gone := _check_files_in_use_exist(networkd):
+        return gone
     return _check_routes_of_cni(networkd, harm) if networkd.has_cni else None
+
+
+def _check_files_in_use_exist(networkd: NetworkdFacts) -> DoctorRow | None:
+    """Warn if networkd runs the uplink, or a link with its routes, by a file that is gone."""
+    if isinstance(networkd.network, Unknown):
+        return None
+    routed = {
+        route.link
+        for route in networkd.network.routes
+        if route.destination == "default" or route.protocol in _NETWORKD_PROTOCOLS
+    }
+    names = {file.name for file in networkd.files}
+    for link, file in networkd.network.links.items():
+        if link in routed and file.name not in names:
+            return warning(
+                f"it runs {link} by {file.path}, which is gone: unless another file covers "
+                f"{link}, the next boot or update of systemd can cost that link its address",
+                f"restore the configuration of {link}; until then do not reboot, restart "
+                "networkd or run «netplan apply»: see doctor.md",
+                is_urgent=True,
+            )
+    return None
 
 
 def _check_routes_of_cni(networkd: NetworkdFacts, harm: DoctorRow | None) -> DoctorRow:

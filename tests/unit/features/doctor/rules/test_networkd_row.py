@@ -75,6 +75,28 @@ def test_any_static_gateway_is_a_danger_only_in_the_first_249_or_an_unknown_vers
     assert found == [True, True, False]
 
 
+@pytest.mark.parametrize("has_cni", [True, False])
+@pytest.mark.parametrize("route", [{"destination": "default"}, {"protocol": 16}])
+def test_link_in_use_whose_file_is_gone_is_a_danger(route: dict[str, Any], has_cni: bool) -> None:
+    routes = (replace(CNI_ROUTE, **route),)
+    found = row(routes=routes, files=(), has_cni=has_cni)
+    assert found.startswith(f"to know: it runs up0 by {UPLINK.path}, which is gone")
+    assert "→ restore the configuration of up0; until then do not reboot" in found
+    elsewhere = replace(UPLINK, path=f"/usr/lib/systemd/network/{UPLINK.name}")
+    assert "is gone" not in row(routes=routes, files=(elsewhere,), has_cni=has_cni)
+
+
+def test_uplink_without_its_file_is_a_warning_that_is_always_shown() -> None:
+    routes = (replace(CNI_ROUTE, destination="default"),)
+    network = NetworkdNetwork(links={"up0": UPLINK}, routes=routes)
+    made = check_networkd(replace(WELL, networkd=replace(NETWORKD, files=(), network=network)))
+    assert (made.is_warning, made.is_urgent) == (True, True)
+
+
+def test_link_without_routes_of_networkd_may_lose_its_file() -> None:
+    assert "is gone" not in row(files=())
+
+
 def test_way_out_names_each_file_that_has_the_setting() -> None:
     ours = "before the next boot or update of systemd, run «trialboot doctor --unset networkd»"
     assert f"{ours}; or move" in row(PEER, version=(249, 11))
