@@ -121,10 +121,16 @@ def test_cluster_dns_check_fails_if_reply_is_not_a_dns_response(inside):
     assert inside(node) == (2, line)
 
 
-def test_cluster_dns_check_takes_server_address_from_resolv_conf_of_a_pod(inside):
+@pytest.mark.parametrize("folder", ["/var/lib/containerd", "/var/lib/moved/agent/containerd"])
+def test_cluster_dns_check_takes_server_address_from_resolv_conf_of_a_pod(inside, folder):
     def node():
         empty_node("/var/lib", "/run")
-        sandbox = "/var/lib/containerd/io.containerd.grpc.v1.cri/sandboxes/1/resolv.conf"
+        sandbox = f"{folder}/io.containerd.grpc.v1.cri/sandboxes/1/resolv.conf"
+        if "moved" in folder:
+            task = "/run/k3s/containerd/io.containerd.runtime.v2.task/k8s.io/2/config.json"
+            write(
+                task, f'{{"mounts":[{{"destination":"/etc/resolv.conf","source":"{sandbox}"}}]}}'
+            )
         search = "default.svc.cluster.local svc.cluster.local cluster.local"
         write(sandbox, f"search {search}\nnameserver {DNS}\noptions ndots:5\n")
         return check("10-cluster-dns")
@@ -235,6 +241,18 @@ def test_volumes_check_fails_for_unmounted_read_only_or_hung_volume(inside, faul
         return check("30-volumes")
 
     assert inside(node) == ((2, f"{told}\n") if told else (0, ""))
+
+
+def test_volumes_check_follows_a_moved_kubelet(inside):
+    def node():
+        empty_node("/etc", "/var/lib")
+        volumes = "/var/lib/moved/pods/1/volumes"
+        write(f"{volumes}/kubernetes.io~csi/pvc-2/vol_data.json", "{}")
+        token = f"{volumes}/kubernetes.io~projected/token"
+        sh(f"mkdir -p {token}\nmount -t tmpfs tmpfs {token}")
+        return check("30-volumes")
+
+    assert inside(node) == (2, "volume pvc-2 is not mounted\n")
 
 
 # --- registry mirrors ----------------------------------------------------------------------------

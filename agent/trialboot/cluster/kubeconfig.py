@@ -9,16 +9,9 @@ from pathlib import PurePosixPath
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
-import yaml
-
 from trialboot.core.errors import ClusterError
+from trialboot.host.yaml_tables import parse_yaml_table
 
-_LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # ten times as fast, if it is there
-_CONVERSION_ERRORS: Final = (ValueError, TypeError, AttributeError, OverflowError, RecursionError)
-"""What PyYAML raises for dates, numbers and nesting that it cannot convert."""
-_WRONG_BLANKS: Final = {"\t": "a tab", "\N{NO-BREAK SPACE}": "a no-break space"}
-_QUOTED: Final = re.compile(r"'[^' ]{2,}'")
-"""Matches the words of the file that PyYAML repeats in a message, such as the name of a tag."""
 _LABEL: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?", re.ASCII | re.IGNORECASE)
 _MAX_NAME_LENGTH: Final = 253
 _PLUGIN_API_GROUP: Final = "client.authentication.k8s.io"
@@ -109,34 +102,9 @@ class NoKubeconfigError(ClusterError):
 
 def _load_yaml(text: str) -> _Table:
     try:
-        values = yaml.load(text, Loader=_LOADER)  # noqa: S506  both are safe
-    except yaml.YAMLError as error:
-        raise ClusterError(
-            f"the kubeconfig is not YAML: {_describe_yaml_error(error, text)}"
-        ) from error
-    except _CONVERSION_ERRORS as error:
-        raise ClusterError(
-            "the kubeconfig has an invalid date or number, or is nested too deeply"
-        ) from error
-    if values is None:
-        raise ClusterError("the kubeconfig is empty")
-    if not isinstance(values, Mapping):
-        raise ClusterError("the kubeconfig is not a table of keys")
-    return values
-
-
-def _describe_yaml_error(error: yaml.YAMLError, text: str) -> str:
-    """Return the line and the cause of a syntax error, without quoting the file's secrets."""
-    if not isinstance(error, yaml.MarkedYAMLError) or error.problem_mark is None:
-        return str(error).partition("\n")[0]
-    last = error.problem_mark.line + 1
-    # A wrong blank is often noticed only in a later line.
-    for number, line in reversed(list(enumerate(text.split("\n")[:last], 1))[-2:]):
-        for blank, name in _WRONG_BLANKS.items():
-            if blank in line:
-                return f"line {number} has {name}; write plain spaces"
-    problem = _QUOTED.sub("…", error.problem or error.context or "syntax error")
-    return f"line {last}, column {error.problem_mark.column + 1}: {problem}"
+        return parse_yaml_table(text)
+    except ValueError as error:
+        raise ClusterError(f"the kubeconfig {error}") from error
 
 
 def _reject_unsupported_settings(cluster: _Table, user: _Table) -> None:

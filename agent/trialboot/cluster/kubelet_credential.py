@@ -1,11 +1,12 @@
 """Finds the credential of this host's kubelet, and notices when it is renewed.
 
-A path in the configuration wins over the known paths of the common distributions. The option
-`--kubeconfig` of running kubelets, in /proc, is not read. Files that anyone but root could have
+A path in the configuration wins over the known paths of the common distributions, and those win
+over the option `--kubeconfig` of the kubelet's service. Files that anyone but root could have
 written are refused.
 """
 
 import os
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from math import inf
@@ -13,9 +14,12 @@ from pathlib import PurePosixPath
 from typing import Final, TypeAlias
 
 from trialboot.cluster.kubeconfig import Kubeconfig, NoKubeconfigError, Source, parse_kubeconfig
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.formats.certificate import Certificate, parse_certificate
+from trialboot.core.status_enums import Outcome
 from trialboot.host.host import Host
+from trialboot.host.kubelet_folders import USUAL_FOLDERS, KubeletFolders, read_kubelet_folders
 from trialboot.host.root_only_files import find_unsafe_path_component
 
 _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
@@ -23,15 +27,8 @@ _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
 
 Its kubelet uses the second one to reach the API server on its own host.
 """
-KNOWN_PATHS: Final = (
-    "/etc/kubernetes/kubelet.conf",  # kubeadm; on OpenShift, the kubelet's settings
-    "/var/lib/rancher/k3s/agent/kubelet.kubeconfig",
-    "/var/lib/rancher/rke2/agent/kubelet.kubeconfig",
-    _K0S_DIRECT,
-    _K0S,
-    "/var/snap/microk8s/current/credentials/kubelet.config",
-    "/var/lib/kubelet/kubeconfig",  # EKS, GKE, AKS, OpenShift
-)
+_DEVICE_PLUGINS: Final = "/var/lib/kubelet/device-plugins"
+"""Each kubelet creates this folder, whatever its `root-dir` (kubernetes/kubernetes#120626)."""
 CURRENT: Final = PurePosixPath("/var/lib/kubelet/pki/kubelet-client-current.pem")
 """The kubelet's newest certificate and key in one file, which is a link."""
 _MAX_BYTES: Final = 1 << 18
@@ -61,9 +58,24 @@ class KubeletCredential:
     """Unix time until which it is used: 0 if a plugin has to issue it first."""
 
 
+def list_known_paths(folders: KubeletFolders = USUAL_FOLDERS) -> tuple[str, ...]:
+    """Return where the common distributions keep the kubelet's kubeconfig."""
+    return (
+        "/etc/kubernetes/kubelet.conf",  # kubeadm; on OpenShift, the kubelet's settings
+        f"{folders.k3s}/agent/kubelet.kubeconfig",
+        f"{folders.rke2}/agent/kubelet.kubeconfig",
+        _K0S_DIRECT,
+        _K0S,
+        "/var/snap/microk8s/current/credentials/kubelet.config",
+        "/var/lib/kubelet/kubeconfig",  # EKS, GKE, AKS, OpenShift
+    )
+
+
 def has_kubelet_ever_run(host: Host) -> bool:
     """Return whether a kubelet has a credential on this host, or has ever run on it."""
-    return any(map(host.exists, (*KNOWN_PATHS, "/var/lib/kubelet/pods", str(CURRENT.parent))))
+    folders = read_kubelet_folders(host)
+    traces = (f"{folders.root}/pods", str(CURRENT.parent), _DEVICE_PLUGINS)
+    return bool(_list_present_kubeconfigs(host, folders) or _list_existing(host, traces))
 
 
 def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
@@ -78,23 +90,72 @@ def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
     return path
 
 
-def _find_kubeconfig_in_known_paths(host: Host) -> str:
-    present = [path for path in KNOWN_PATHS if host.exists(path)]
+def _list_present_kubeconfigs(host: Host, folders: KubeletFolders) -> list[str]:
+    present = _list_existing(host, list_known_paths(folders))
     if _K0S_DIRECT in present:
         present = [path for path in present if path != _K0S]
     if len(present) > 1:
         present = [path for path in present if _is_kubeconfig(host, PurePosixPath(path))]
+    return present or _list_existing(host, filter(None, [folders.kubeconfig]))
+
+
+def _list_existing(host: Host, paths: Iterable[str]) -> list[str]:
+    """Return the paths that this process sees. `Host.exists` raises an error for a hidden one."""
+    return [path for path in paths if os.path.exists(host.path(path))]  # noqa: PTH110
+
+
+def _find_kubeconfig_in_known_paths(host: Host) -> str:
+    folders = read_kubelet_folders(host)
+    present = _list_present_kubeconfigs(host, folders)
     if not present:
-        raise ClusterError(
-            "no kubelet credential found: set «node.kubeconfig», or «node.enabled = false» if "
-            f"this host has left its cluster; looked in {', '.join(KNOWN_PATHS)}"
-        )
+        raise ClusterError(_explain_missing_credential(folders))
     if len({os.path.realpath(host.path(path)) for path in present}) > 1:
         raise ClusterError(
             f"more than one kubelet credential found: {', '.join(present)}; "
             "set `kubeconfig` in the configuration to the right one"
         )
+    if present[0] not in list_known_paths() and _has_unreported_failure(host):
+        raise ClusterError(
+            "the kubelet's credential is not used yet, because this node has a failure that its "
+            "cluster has never heard of. Reporting it can cordon this node, and stop a rollout. "
+            f"To do that, set «node.kubeconfig» to {present[0]}"
+        )
     return present[0]
+
+
+def _explain_missing_credential(folders: KubeletFolders) -> str:
+    if folders.unusable:
+        return (
+            f"no kubelet credential found in the data-dir {', '.join(folders.unusable)}: it is "
+            "not mounted, or trialboot's services may not read it, as below /home and /root; see "
+            "MOVED FOLDERS in trialboot.toml(5), or set «node.enabled = false» if this host "
+            "has left its cluster"
+        )
+    return (
+        "no kubelet credential found: set «node.kubeconfig», or «node.enabled = false» if "
+        f"this host has left its cluster; looked in {', '.join(list_known_paths(folders))}"
+    )
+
+
+def _has_unreported_failure(host: Host) -> bool:
+    """Return whether this node's first contact with its cluster could cordon or stop anything.
+
+    Releases up to 0.10.0 found a credential only in the usual places, and an upgrade of trialboot
+    must stop nothing by itself.
+    """
+    from trialboot.records import node_object_records  # noqa: PLC0415  slow, and rarely needed
+
+    if node_object_records.load_delivered_state(host) is not None:
+        return False
+    from trialboot.records import package_result_records, trial_records  # noqa: PLC0415  likewise
+
+    trial, desired = trial_records.read_trial(host), node_object_records.load_desired_state(host)
+    return bool(
+        (desired and not isinstance(desired, Unknown) and desired.cordoned)
+        or trial.condemned
+        or trial.outcome is Outcome.WORSE
+        or package_result_records.load_package_facts(host, trial).results.failures
+    )
 
 
 def _is_kubeconfig(host: Host, path: PurePosixPath) -> bool:

@@ -25,11 +25,11 @@ from trialboot.core.sample.network_facts import (
     empty_if_unknown,
 )
 from trialboot.host.host import Host
+from trialboot.host.kubelet_folders import read_kubelet_folders
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
 from trialboot.host.size_limited_reads import read_tail, sanitize_line
 from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_property
 
-_RKE2_KUBELET_LOG: Final = "/var/lib/rancher/rke2/agent/logs/kubelet.log"
 _LOG_BYTES: Final = 64 << 10
 
 
@@ -132,7 +132,7 @@ def _read_own_log(host: Host, unit: str) -> str:
 
 def _read_rke2_kubelet_log(host: Host) -> str:
     """Return the end of the log of RKE2's kubelet; empty if it has written none in this boot."""
-    path = host.path(_RKE2_KUBELET_LOG)
+    path = host.path(f"{read_kubelet_folders(host).rke2}/agent/logs/kubelet.log")
     with suppress(OSError, HostError):
         if path.lstat().st_mtime >= host.now().timestamp() - host.uptime():
             return read_tail(path, _LOG_BYTES).decode(errors="replace")

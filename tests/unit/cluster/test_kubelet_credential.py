@@ -13,9 +13,9 @@ from tests.fakes.folder import write
 from tests.fakes.pki import PKI
 from trialboot.cluster.kubeconfig import Kubeconfig, parse_kubeconfig
 from trialboot.cluster.kubelet_credential import (
-    KNOWN_PATHS,
     find_kubeconfig,
     is_credential_rotated,
+    list_known_paths,
     read_credential,
 )
 from trialboot.core.errors import ClusterError
@@ -38,7 +38,7 @@ def test_configured_kubeconfig_path_overrides_default_locations(bare: Host) -> N
     assert find_kubeconfig(bare, "/opt/my.conf") == PurePosixPath("/opt/my.conf")
 
 
-@pytest.mark.parametrize("path", KNOWN_PATHS)
+@pytest.mark.parametrize("path", list_known_paths())
 def test_kubeconfig_is_found_at_each_default_location(bare: Host, path: str) -> None:
     kubelet.write(bare, cluster=CLUSTER, path=path)
     assert find_kubeconfig(bare) == PurePosixPath(path)

@@ -86,6 +86,14 @@ def test_kubelet_that_rke2_keeps_restarting_is_quoted_from_its_log_of_this_boot(
     assert found.is_restarted_inside
 
 
+def test_log_of_rke2s_kubelet_is_read_in_a_moved_folder(tmp_path: Path) -> None:
+    usual, moved = Node(tmp_path / "usual"), Node(tmp_path / "moved")
+    usual.write("/var/lib/rancher/rke2/agent/logs/kubelet.log", f"{FAILED}\n")
+    moved.write("/mnt/agent/logs/kubelet.log", f"{FAILED}\n")
+    moved.write("/etc/rancher/rke2/config.yaml", "data-dir: /mnt")
+    assert under_rke2(moved, 3) == under_rke2(usual, 3) != under_rke2(Node(tmp_path / "none"), 3)
+
+
 @pytest.mark.parametrize(("exits", "age"), [(2, 1.0), (9, 120.0)])
 def test_kubelet_of_rke2_may_exit_twice_or_recover(tmp_path: Path, exits: int, age: float) -> None:
     kubelet = agent("kubelet", age=age)

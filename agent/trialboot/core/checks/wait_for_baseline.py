@@ -92,5 +92,11 @@ def is_cni_replaced(baseline: Baseline, cni: Cni) -> bool:
 def _is_baseline_for_different_cni(
     baseline: Baseline, now: CniConfiguration | Unknown | None
 ) -> bool:
-    """Return whether the configured CNI differs from the baseline's, or the baseline has none."""
+    """Return whether the configured CNI differs from the baseline's, or the baseline has none.
+
+    A baseline with a kubelet and connected pods has one, even if its folder was not found then.
+    """
+    has_pods = bool(baseline.pod_ports or baseline.pod_routes or baseline.pod_roles)
+    if not baseline.cni.plugins and has_pods and not set(KUBELETS).isdisjoint(baseline.cni.agents):
+        return False
     return isinstance(now, CniConfiguration) and now.plugins[:1] != baseline.cni.plugins[:1]

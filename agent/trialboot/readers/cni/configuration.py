@@ -21,14 +21,15 @@ from typing import Any, Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.sample.network_facts import CniConfiguration
 from trialboot.host.host import Host
+from trialboot.host.kubelet_folders import read_kubelet_folders
 from trialboot.host.size_limited_reads import read_with_size_limit, sanitize_line
 
-_K3S: Final = "/var/lib/rancher/k3s/agent/etc/cni/net.d"
-_K3S_RUNTIME: Final = "/var/lib/rancher/k3s/agent/etc/containerd/config.toml"
+_K3S: Final = "/agent/etc/cni/net.d"
+"""The folder of k3s, below its `data-dir`. It comes before all others."""
+_K3S_RUNTIME: Final = "/agent/etc/containerd/config.toml"
 """k3s writes this file at each start, and names its own folder there only if it runs flannel."""
 _FOLDERS: Final = (
     # On a distribution that has its own folder, /etc/cni/net.d is only used by podman, if at all.
-    _K3S,
     "/var/snap/microk8s/current/args/cni-network",
     "/etc/kubernetes/cni/net.d",
     "/etc/cni/net.d",
@@ -49,9 +50,8 @@ def read_cni_configuration(host: Host) -> CniConfiguration | Unknown | None:
 
     An invalid file is Unknown, unless the runtime skips it and a later file is valid.
     """
-    folders = (
-        folder for folder in _FOLDERS if folder != _K3S or _might_k3s_cni_folder_be_in_use(host)
-    )
+    k3s = read_kubelet_folders(host).k3s
+    folders = (k3s + _K3S, *_FOLDERS) if _might_k3s_cni_folder_be_in_use(host, k3s) else _FOLDERS
     configurations = (_read_first_config_in_folder(host, folder) for folder in folders)
     return next(filter(None, configurations), None)
 
@@ -94,10 +94,10 @@ def _multus_delegate_types(plugin: Mapping[str, Any]) -> Iterator[str]:
             yield from [_plugin_type(one) for one in chain]
 
 
-def _might_k3s_cni_folder_be_in_use(host: Host) -> bool:
+def _might_k3s_cni_folder_be_in_use(host: Host, k3s: str) -> bool:
     """Return False if k3s has left its folder for another CNI; flannel's file stays behind."""
     try:
-        return b"/agent/etc/cni/net.d" in read_with_size_limit(host.path(_K3S_RUNTIME), _MAX_BYTES)
+        return _K3S.encode() in read_with_size_limit(host.path(k3s + _K3S_RUNTIME), _MAX_BYTES)
     except OSError:
         return True
 

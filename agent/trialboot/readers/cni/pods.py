@@ -16,15 +16,15 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.host.host import Host
+from trialboot.host.kubelet_folders import read_kubelet_folders
 from trialboot.host.size_limited_reads import read_with_size_limit
 
 _LOGS: Final = "/var/log/pods"
-_POD_FOLDERS: Final = (
-    "/var/lib/kubelet/pods",
+_OTHER_POD_FOLDERS: Final = (
     "/var/lib/k0s/kubelet/pods",
     "/var/snap/microk8s/common/var/lib/kubelet/pods",
 )
-"""Where kubelets keep a folder for each pod that is bound to this node, once they see it."""
+"""Where k0s and MicroK8s keep what other kubelets have in `pods` below their `root-dir`."""
 _IN_HOST_NETWORK: Final = b"# Kubernetes-managed hosts file (host network)."
 """The start of a host-network pod's /etc/hosts (kubernetes/kubernetes,
 pkg/kubelet/kubelet_pods.go)."""
@@ -64,6 +64,8 @@ class PodWithLogs:
     uid: str
     folder: str
     """The folder of its logs."""
+    kubelet_folders: tuple[str, ...]
+    """As from `list_pod_folders`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -84,12 +86,19 @@ def read_time_range_since_boot(host: Host) -> BootTimeSpan:
 def read_pods_with_logs(host: Host) -> dict[str, PodWithLogs]:
     """Return the pods that have logs, by their UID; empty if the folder cannot be read."""
     root = os.fspath(host.path(_LOGS))
-    pods = {}
+    pods, kubelet = {}, list_pod_folders(host)
     for name in _list_subfolders(root, _MAX_PODS):
         parts = _FOLDER.fullmatch(name)
         if parts:
-            pods[parts[2]] = PodWithLogs(namespace=parts[1], uid=parts[2], folder=f"{root}/{name}")
+            pods[parts[2]] = PodWithLogs(
+                namespace=parts[1], uid=parts[2], folder=f"{root}/{name}", kubelet_folders=kubelet
+            )
     return pods
+
+
+def list_pod_folders(host: Host) -> tuple[str, ...]:
+    """Return where the kubelet may keep a folder for each pod that is bound to this node."""
+    return (f"{read_kubelet_folders(host).root}/pods", *_OTHER_POD_FOLDERS)
 
 
 def count_pods_on_pod_network(host: Host) -> int | Unknown:
@@ -98,7 +107,7 @@ def count_pods_on_pod_network(host: Host) -> int | Unknown:
     The API server is not asked. A pod that has not started yet has no /etc/hosts, and counts.
     If no pod with logs has a folder, the kubelet keeps its folders elsewhere.
     """
-    roots = [root for root in _POD_FOLDERS if host.path(root).is_dir()]
+    roots = [root for root in list_pod_folders(host) if host.path(root).is_dir()]
     folders = {
         uid: root for root in roots for uid in _list_subfolders(str(host.path(root)), _MAX_PODS)
     }
@@ -145,7 +154,7 @@ def count_container_starts(
     host: Host, pod: PodWithLogs, container: str, boot: BootTimeSpan
 ) -> int | None:
     """Count the starts of a container in this boot; None if the kubelet's files do not show it."""
-    for root in _POD_FOLDERS:
+    for root in pod.kubelet_folders:
         folder = os.fspath(host.path(f"{root}/{pod.uid}/containers/{container}"))
         changes = [changed for _, changed in _list_entries_with_mtime(folder, _MAX_STARTS)]
         if changes:

@@ -5,7 +5,7 @@ from datetime import datetime, timezone
 
 import pytest
 
-from tests.unit.core.checks.nodes import CALICO, CILIUM, agent, cni
+from tests.unit.core.checks.nodes import CALICO, CILIUM, FLANNEL, agent, cni
 from tests.unit.core.checks.stories import learned_from
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.basic_host_facts import Unknown
@@ -97,6 +97,18 @@ def test_cni_counts_as_replaced_only_once_its_agents_are_gone(now: Cni, *, repla
         CILIUM.cni, agents=(agent("kubelet"), agent("kube-proxy"), agent("cilium-agent"))
     )
     assert is_cni_replaced(learned_from(replace(CILIUM, cni=both)), now) is replaced
+
+
+@pytest.mark.parametrize(
+    ("agents", "has_pods", "replaced"),
+    [(("k3s-server",), True, False), (("k3s-server",), False, True), ((), True, True)],
+)
+def test_cni_whose_folder_was_not_found_before_is_no_new_one(agents, has_pods, replaced) -> None:
+    unseen = Cni(configuration=None, agents=tuple(map(agent, agents)))
+    baseline = learned_from(replace(FLANNEL, cni=unseen))
+    if not has_pods:
+        baseline = replace(baseline, pod_ports=(), pod_routes=(), pod_roles=())
+    assert is_cni_replaced(baseline, cni("flannel", agent("k3s-server"))) is replaced
 
 
 STATES: dict[

@@ -74,6 +74,15 @@ def test_k3s_cni_folder_is_used_only_if_set_in_containerd_config(
     assert read(tmp_path).path == f"{used}/10-first.conf"
 
 
+def test_k3s_cni_folder_follows_its_data_dir(tmp_path: Path) -> None:
+    write(tmp_path, "/etc/rancher/k3s/config.yaml", "data-dir: /mnt")
+    for folder in (K3S, "/mnt/agent/etc/cni/net.d"):
+        write(tmp_path, f"{folder}/10-first.conf", SINGLE)
+    assert read(tmp_path).path == "/mnt/agent/etc/cni/net.d/10-first.conf"
+    write(tmp_path, "/mnt/agent/etc/containerd/config.toml", "version = 3")
+    assert read(tmp_path) is None
+
+
 def test_empty_k3s_folder_is_skipped(tmp_path: Path) -> None:
     (tmp_path / K3S.lstrip("/")).mkdir(parents=True)
     write(tmp_path, f"{FOLDER}/05-cilium.conf", SINGLE)

@@ -72,6 +72,7 @@ def test_pods_are_keyed_by_uid_suffix_of_log_folder(tmp_path: Path) -> None:
             namespace="kube-system",
             uid=static,
             folder=f"{tmp_path}/var/log/pods/kube-system_kube-proxy-node.example_{static}",
+            kubelet_folders=pods.list_pod_folders(node.host),
         )
     }
 
@@ -82,7 +83,12 @@ def test_missing_pod_log_folder_yields_no_pods(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     "root",
-    ["/var/lib/kubelet", "/var/lib/k0s/kubelet", "/var/snap/microk8s/common/var/lib/kubelet"],
+    [
+        "/var/lib/kubelet",
+        "/var/lib/k0s/kubelet",
+        "/var/snap/microk8s/common/var/lib/kubelet",
+        "/mnt",
+    ],
 )
 def test_container_start_count_is_read_from_any_known_kubelet_directory(
     tmp_path: Path, root: str
@@ -90,7 +96,10 @@ def test_container_start_count_is_read_from_any_known_kubelet_directory(
     node = Node(tmp_path)
     for number, at in enumerate((BEGAN - 50, BEGAN + 50, BEGAN + 90)):
         node.start(CILIUM, "agent", number, at, root)
-    pod = pods.PodWithLogs(namespace="kube-system", uid=CILIUM, folder="")
+    node.write("/etc/rancher/k3s/config.yaml", "kubelet-arg: [root-dir=/mnt]")
+    node.log(f"kube-system_cilium_{CILIUM}", "agent", 0)
+    pod = pods.read_pods_with_logs(node.host)[CILIUM]
+    assert pods.count_pods_on_pod_network(node.host) == 1
     assert pods.count_container_starts(node.host, pod, "agent", BOOT) == 2
     assert pods.count_container_starts(node.host, pod, "other", BOOT) is None
 
@@ -100,7 +109,8 @@ def test_start_count_is_unknown_for_folder_with_too_many_files(tmp_path: Path) -
     folder.mkdir(parents=True)
     for number in range(10_000):
         os.mknod(folder / str(number))
-    pod = pods.PodWithLogs(namespace="kube-system", uid=CILIUM, folder="")
+    roots = ("/var/lib/kubelet/pods",)
+    pod = pods.PodWithLogs(namespace="kube-system", uid=CILIUM, folder="", kubelet_folders=roots)
     assert pods.count_container_starts(Node(tmp_path).host, pod, "agent", BOOT) is None
 
 
