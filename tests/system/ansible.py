@@ -49,6 +49,8 @@ IN_CONTAINER = """
 
 def tools() -> Path:
     """Give the folder of Ansible's programs, in an environment of their own that is made once."""
+    if other := os.environ.get("TRIALBOOT_ANSIBLE"):
+        return Path(other)
     folder = cache() / f"ansible-{'-'.join(tool.partition('==')[2] for tool in TOOLS)}"
     cache().mkdir(parents=True, exist_ok=True)
     with (cache() / "ansible.lock").open("w") as lock:  # an environment cannot be renamed

@@ -167,7 +167,8 @@ def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) 
     else:
         upgraded = " ".join(row.name for row in rows if row.before and row.after)
         undo, hold = _apt_undo_command(rows), upgraded and f"apt-mark hold {upgraded}"
-    advice = f"«{undo}» undoes the update, or wait for a newer one"
+    condition = " if your archive still has that version" if rows[0].before else ""
+    advice = f"«{undo}» undoes the update{condition}, or wait for a newer one"
     return BootSetOrigin(run=run, advice=advice, needs_action=True, undo=undo, hold=hold)
 
 

@@ -33,6 +33,7 @@ from tests.system.cluster.three_servers import (
     three_servers,
     type_on,
 )
+from tests.system.cluster.upgrade_nights import verify_now
 from tests.system.packages import Installed
 
 pytestmark = pytest.mark.long
@@ -102,7 +103,7 @@ def test_workers_of_one_batch_go_first_and_one_keeps_an_old_fault(cluster: Clust
     Installed(worker.place).add_check("required.d/backup", "echo the backup host is gone; exit 2")
     cluster.set_servers(FIRST)
     try:
-        worker.machine.run(("systemctl", "start", "--no-block", "trialboot-verify.service"))
+        verify_now(cluster, worker.name)
         cluster.wait(
             "a worker has a fault", lambda: cluster.outcome(worker.name) == "worse", timeout=900
         )
@@ -123,7 +124,7 @@ def test_workers_of_one_batch_go_first_and_one_keeps_an_old_fault(cluster: Clust
     for node in cluster.nodes.values():
         assert all(updates.has_update(node, package) for package in updates.LATER)
         node.ask("fleet")
-    worker.machine.run(("systemctl", "start", "--no-block", "trialboot-verify.service"))
+    verify_now(cluster, worker.name)
     wait_until_sound(cluster, worker.name)
 
 

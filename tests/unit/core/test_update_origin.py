@@ -146,7 +146,8 @@ def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageC
 def test_undo_command_reverts_boot_packages_other_than_kernel(
     rows: list[PackageChange], undo: str, hold: str
 ) -> None:
-    advice = f"«{undo}» undoes the update, or wait for a newer one"
+    condition = " if your archive still has that version" * (" install " in undo)
+    advice = f"«{undo}» undoes the update{condition}, or wait for a newer one"
     assert advised("6.1", *rows, new_kernel=False) == (advice, undo, hold)
 
 

@@ -313,7 +313,7 @@ def check_free_space_in_boot(host: DoctorFacts) -> DoctorRow:
         return unknown(host.boot.why)
     free, needed = format_mebibytes(host.boot.free), format_mebibytes(host.boot.needed)
     text = f"{free} free, a boot set takes {needed}"
-    remove = "remove old kernels" if host.rpm else "apt-get autoremove --purge"
+    remove = "remove old kernels" if host.rpm else "apt-get autoremove"
     remedy = f"{remove}, or see «/boot is full» in by-hand.md"
     if host.boot.free < max(host.boot.needed, ALMOST_FULL):
         return lowers(text, remedy)
