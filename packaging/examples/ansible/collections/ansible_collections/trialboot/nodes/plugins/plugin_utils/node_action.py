@@ -1,5 +1,7 @@
 """Connects the actions of this collection with Ansible. Only this module uses its connection."""
 
+import io
+import sys
 from abc import abstractmethod
 from collections.abc import Mapping
 from contextlib import suppress
@@ -19,6 +21,11 @@ _KEEPALIVE: Final = "-o ServerAliveInterval=10 -o ServerAliveCountMax=3"
 """Without this, ssh waits for two hours on the connection to a node that has panicked."""
 RECORDS: Final = Records(Path(constants.DEFAULT_LOCAL_TMP, "trialboot"))
 
+# Ansible flushes a pipe or a log only between tasks, and one of ours can wait for a day. Its main
+# process imports this module before that task.
+if isinstance(sys.stdout, io.TextIOWrapper):
+    sys.stdout.reconfigure(line_buffering=True)
+
 
 def show(text: str) -> None:
     """Print at once, while the task still runs. Output for programs stays as they expect it."""
@@ -36,7 +43,7 @@ class NodeAction(ActionBase):
         result: dict[str, Any] = super().run(tmp, task_vars)
         self.variables = task_vars or {}
         self.host: str = self._task.delegate_to or self.variables["inventory_hostname"]
-        self.ssh_options = self._add_keepalive()
+        self.ssh_options = self._set_up_ssh()
         self._facts: dict[str, Any] = {}
         try:
             result |= self.work(self._task.args)
@@ -61,8 +68,8 @@ class NodeAction(ActionBase):
             with suppress(AnsibleError):
                 self._connection.reset()
 
-    def _add_keepalive(self) -> str:
-        """Append to the operator's own options for ssh, which win. Return them all."""
+    def _set_up_ssh(self) -> str:
+        """Add the keepalive after the operator's own options, which win. Return them all."""
         if self._connection.transport != "ssh":
             return ""
         try:
@@ -75,6 +82,9 @@ class NodeAction(ActionBase):
             options = f"{options} {_KEEPALIVE}".lstrip()
         self._connection.set_option("ssh_common_args", options)
         self._connection._play_context.ssh_common_args = options
+        # Ansible would try sftp and scp first, and warn of both whenever a node goes down.
+        with suppress(KeyError):
+            self._connection.set_option("ssh_transfer_method", "piped")
         return str(options)
 
     def _run_script(self, script: str) -> Result:
