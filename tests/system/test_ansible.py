@@ -1,6 +1,7 @@
 """The examples for Ansible, run by ansible-core itself."""
 
 import json
+import platform
 import shlex
 import shutil
 import threading
@@ -256,11 +257,11 @@ def test_upgrade_playbook_names_each_step_and_ends_with_a_table(folders):
         "a: installs",
         "a: has installed, and its verdict is sound",
         "a: reboots",
-        "a: is up, and its update is on trial",
-        "a: runs 6.2, and its verdict is sound",
+        f"a: has booted {platform.release()}",
+        "a: the verdict on that boot is sound",
         "a: upgraded, rebooted",
     ]
-    assert len(first) <= 34
+    assert len(first) <= 32
     assert (
         "NODE  PACKAGES  KERNEL      VERDICT  RESULT\n"
         "a     2         6.1 -> 6.2  sound    upgraded, rebooted\n"

@@ -137,7 +137,7 @@ def paste_the_repair(cluster: Cluster, why: str) -> list[str]:
     pasted: list[str] = []
     while "apt-mark hold" not in " ".join(pasted):
         print(why)
-        lines = re.findall(r"(?m)^Run: (.*)", why)
+        lines = re.findall(r"(?m)^(?:Run:|More:(?=.*--watch)) (.*)", why)
         assert lines
         assert len(pasted) < 20
         for line in lines:

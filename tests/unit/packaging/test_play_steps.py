@@ -128,7 +128,7 @@ def rebooting(*lives):
         state = {"phase": phase, "verdict": {"outcome": "sound"}, "candidate": {"release": "6.2"}}
         state |= {"running": {"release": kernel, "fingerprint": kernel}}
         state |= {"known_good": {"fingerprint": "6.1"}}
-        return Result(0, boot if "boot_id" in script else json.dumps(state), "")
+        return Result(0, f"{boot}\n{kernel}" if "boot_id" in script else json.dumps(state), "")
 
     return Shell(run, said.append, patience=3, pause=0), scripts, said
 
@@ -139,7 +139,7 @@ def test_reboot_is_ordered_once_and_followed_through_a_panic():
         *(None, None, ("third", "condemned", "6.1"), ("third", "recovered", "6.1")),
     )
     assert reboot_until_judged(shell, "reboot").phase == "recovered"
-    assert said == ["is up, and 6.2 is on trial", "has rolled back from 6.2 to 6.1"]
+    assert said == ["has booted 6.2", "has booted 6.1", "has rolled back from 6.2 to 6.1"]
     assert scripts.count("reboot") == 1
 
 

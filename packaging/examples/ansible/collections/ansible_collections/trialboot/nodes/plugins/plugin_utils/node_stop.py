@@ -16,13 +16,15 @@ def stop_at_node(upgrade: NodeUpgrade, cause: StopError) -> None:
     upgrade = replace(upgrade, shell=replace(upgrade.shell, patience=0))
     state, why = None, ""
     with suppress(UnreachableError):
-        state, why = _ask_node(upgrade)
+        state = _end_turn_and_read_state(upgrade)
     progress.note_state(state or NodeState(kernel=progress.kernel))
     cordon = _settle_cordon(upgrade, state) if progress.node_name else ""
     if not progress.has_failed:
         progress.result = "not finished" if progress.is_changed else "not begun"
         progress.report = " ".join(filter(None, (f"{progress.host}: {cause}", cordon)))
         return
+    with suppress(UnreachableError):
+        why = upgrade.trialboot.explain()
     progress.result = "STOPPED"
     parts = [f"The play has stopped at {progress.host}. {cause}"]
     if why:
@@ -33,13 +35,12 @@ def stop_at_node(upgrade: NodeUpgrade, cause: StopError) -> None:
     progress.report = "\n\n".join(filter(None, (*parts, cordon)))
 
 
-def _ask_node(upgrade: NodeUpgrade) -> tuple[NodeState | None, str]:
+def _end_turn_and_read_state(upgrade: NodeUpgrade) -> NodeState | None:
     if upgrade.progress.has_asked_to_upgrade:
         upgrade.trialboot.end_upgrade()
     # After a failed package run, the verdict takes a minute or two.
-    repeats = upgrade.shell.poll(min(upgrade.settings.patience, 6))
-    state = next(filter(None, (upgrade.trialboot.watch_for_verdict() for _ in repeats)), None)
-    return state, upgrade.trialboot.explain()
+    repeats = upgrade.shell.poll(min(upgrade.settings.patience, 9))
+    return next(filter(None, (upgrade.trialboot.watch_for_verdict() for _ in repeats)), None)
 
 
 def _settle_cordon(upgrade: NodeUpgrade, state: NodeState | None) -> str:

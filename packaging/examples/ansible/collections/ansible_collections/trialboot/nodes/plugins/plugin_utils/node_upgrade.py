@@ -164,7 +164,7 @@ class NodeUpgrade:
         state = reboot_until_judged(self.shell, self.settings.reboot_command)
         self.progress.note_state(state)
         self.progress.has_rebooted = True
-        self.shell.say(f"runs {state.kernel}, and its verdict is {state.describe_verdict()}")
+        self.shell.say(f"the verdict on that boot is {state.describe_verdict()}")
         if state.phase != "steady":
             raise StopError(f"Its update has not passed: {state.meaning}")
 

@@ -10,7 +10,8 @@ from .node_state import NodeState
 from .shell import Shell
 from .trialboot_command import Trialboot
 
-_READ_BOOT: Final = "cat /proc/sys/kernel/random/boot_id"
+_READ_BOOT: Final = "cat /proc/sys/kernel/random/boot_id /proc/sys/kernel/osrelease"
+"""Prints what tells one boot from the next, and ends with its kernel."""
 _LONGEST_REBOOT: Final = 360
 """Pauses that a trial and its rollback may take: an hour."""
 _LONG_SILENCE: Final = 600.0
@@ -51,9 +52,11 @@ class _Watcher:
     def look(self) -> NodeState | None:
         """Return the node's state if a new boot has its verdict, and no rollback follows."""
         try:
-            self._boot, self._error = self._shell.check(_READ_BOOT), ""
-            self._seen_at = time.monotonic()
-            return None if self._boot == self._old_boot else self._look_at_new_boot()
+            boot, self._error = self._shell.check(_READ_BOOT), ""
+            if boot != self._boot:
+                self._shell.say(f"has booted {boot.split()[-1]}")
+            self._boot, self._seen_at = boot, time.monotonic()
+            return None if boot == self._old_boot else self._look_at_new_boot()
         except StopError as error:
             self._error = str(error)
         if time.monotonic() - self._seen_at > _LONG_SILENCE:
@@ -72,8 +75,9 @@ class _Watcher:
         return StopError("Its new boot has had no verdict for an hour.")
 
     def _look_at_new_boot(self) -> NodeState | None:
-        if state := self._trialboot.read_state():
-            self._report(describe_step(state))
+        if (state := self._trialboot.read_state()) is None:
+            return None
+        self._report(_describe_rollback(state))
         state = self._trialboot.watch_for_verdict()
         return state if state and not state.is_in_trial else None
 
@@ -83,10 +87,8 @@ class _Watcher:
             self._shell.say(step)
 
 
-def describe_step(state: NodeState) -> str:
-    """Return where a trial stands; empty outside a trial."""
-    if state.phase == "trial":
-        return f"is up, and {state.candidate or 'its update'} is on trial"
+def _describe_rollback(state: NodeState) -> str:
+    """Return how far a rollback has got; empty without one."""
     if state.phase == "condemned" and not state.runs_known_good:
         return f"{state.candidate} has failed its trial, and the node rolls back"
     if state.phase in {"condemned", "recovered"} and state.candidate:

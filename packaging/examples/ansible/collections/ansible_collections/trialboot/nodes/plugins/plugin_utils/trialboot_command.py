@@ -47,13 +47,13 @@ class Trialboot:
         return None if result.code else parse_state(result.out)
 
     def watch_for_verdict(self) -> NodeState | None:
-        """Return the state as soon as no verdict is due; None after 20 seconds."""
-        result = self.shell.run("timeout 20 trialboot status --watch --json --exit-code")
+        """Return the state as soon as no verdict is due; None after ten seconds."""
+        result = self.shell.run("timeout 10 trialboot status --watch --json --exit-code")
         return parse_state(result.out) if result.code in _HAS_VERDICT else None
 
     def await_verdict(self) -> NodeState:
         """Return the state once its verdict is in, and any trial has ended."""
-        for _ in self.shell.poll(4 * self.shell.patience):
+        for _ in self.shell.poll(6 * self.shell.patience):
             if (state := self.watch_for_verdict()) and not state.is_in_trial:
                 return state
         raise StopError("trialboot has given no verdict in time. Its daemon may not be running.")
@@ -78,7 +78,8 @@ class Trialboot:
         option = "" if reserves else " --no-reserve"
         result = self.shell.run(f"trialboot may-reboot{option} --detailed --json")
         answers = {answer.value: answer for answer in Answer}
-        return Reply(answers.get(result.code, Answer.NOT_SAFE), _join_reasons(result))
+        answer = answers.get(result.code, Answer.NOT_SAFE)
+        return Reply(answer, _describe_reasons(result, answer))
 
     def has_update(self) -> bool:
         """Return whether the next boot changes, or will once the node has its turn."""
@@ -88,12 +89,15 @@ class Trialboot:
         return result.code == 1 or json.loads(result.out)["phase"] == "armed"
 
     def explain(self) -> str:
-        """Return the screen of 'trialboot why'."""
-        return self.shell.run("trialboot why").text
+        """Return the screen of 'trialboot why'. Only 'status' makes the node read its cordon."""
+        return self.shell.run("trialboot status >/dev/null 2>&1; trialboot why").text
 
 
-def _join_reasons(result: Result) -> str:
+def _describe_reasons(result: Result, answer: Answer) -> str:
+    """Return all reasons against a reboot, or only the one that lasts for a day."""
     try:
-        return "; ".join(json.loads(result.out)["reasons"])
+        found = json.loads(result.out)
     except ValueError:
         return result.text
+    lasting = found.get("holds", {}).get("rollout") if answer is Answer.SERVERS_WAIT else ""
+    return lasting or "; ".join(found["reasons"])

@@ -2,12 +2,18 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Final
 
 from .errors import OtherNodeStoppedError, StopError
 from .progress import Records
 from .settings import Settings
 from .shell import poll
 from .trialboot_command import UPGRADE_QUESTION_MINUTES, Answer, Reply, Trialboot
+
+_HOLD: Final = (
+    "The play cannot leave a version out. Once the failed node is repaired, hold that package on "
+    "all nodes, or wait for a newer version: see packages.md."
+)
 
 
 @dataclass
@@ -64,7 +70,7 @@ class Turns:
             self._follow_other_nodes()
             reply = self.trialboot.ask_for_upgrade(waits=number > 0)
             if reply.answer is Answer.STOPPED:
-                raise StopError(f"It must not upgrade: {reply.why}")
+                raise StopError(f"It must not upgrade: {reply.why}\n{_HOLD}")
             if reply.answer is Answer.YES:
                 self._follow_other_nodes()
                 return
