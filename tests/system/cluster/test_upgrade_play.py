@@ -13,8 +13,7 @@ import pytest
 from tests.system.cluster import debian_updates as updates
 from tests.system.cluster import faults
 from tests.system.cluster.nodes import address_of
-from tests.system.cluster.running import Cluster
-from tests.system.cluster.three_servers import (
+from tests.system.cluster.play_cluster import (
     ALL,
     FIREWALL,
     FIRST,
@@ -29,12 +28,12 @@ from tests.system.cluster.three_servers import (
     offer_firewall,
     offer_kernel,
     play,
+    play_cluster,
+    row_of,
     shop_keeps_answering,
-    three_servers,
     type_on,
 )
-from tests.system.cluster.upgrade_nights import verify_now
-from tests.system.packages import Installed
+from tests.system.cluster.running import Cluster
 
 pytestmark = pytest.mark.long
 
@@ -43,13 +42,8 @@ MOST_LINES_OF_A_NODE = 32
 
 @pytest.fixture(scope="module")
 def cluster(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with three_servers(package, tmp_path_factory.mktemp("play")) as made:
+    with play_cluster(package, tmp_path_factory.mktemp("play"), servers=ALL) as made:
         yield made
-
-
-def row_of(output: Output, name: str) -> str:
-    """Return a node's row of the last table, without its name."""
-    return " ".join(re.findall(rf"(?m)^{address_of(name)}  (?! *:)(.*)", output.text)[-1].split())
 
 
 def play_until_it_stops_at_the_first_node(cluster: Cluster, **variables: object) -> Output:
@@ -96,36 +90,6 @@ def test_good_packages_and_a_kernel_reach_all_servers(cluster: Cluster) -> None:
     assert cluster.all_run(release)
     for node in cluster.nodes.values():
         assert all(updates.has_update(node, package) for package in updates.HARMLESS)
-
-
-def test_workers_of_one_batch_go_first_and_one_keeps_an_old_fault(cluster: Cluster) -> None:
-    worker = cluster.nodes[OTHERS[0]]
-    Installed(worker.place).add_check("required.d/backup", "echo the backup host is gone; exit 2")
-    cluster.set_servers(FIRST)
-    try:
-        verify_now(cluster, worker.name)
-        cluster.wait(
-            "a worker has a fault", lambda: cluster.outcome(worker.name) == "worse", timeout=900
-        )
-        for node in cluster.nodes.values():
-            node.ask("fleet")  # it learns its new role
-            updates.publish(node, *updates.LATER)
-        output = play(cluster, 0, drain=False, batches=2)
-    finally:
-        (worker.place / "etc/trialboot/checks.d/required.d/backup").unlink()
-        cluster.set_servers(*ALL)
-    installs = re.findall(r"(?m)^(\S+): installs$", output.text)
-    assert (sorted(installs[:2]), installs[2:]) == (
-        [*map(address_of, OTHERS)],
-        [address_of(FIRST)],
-    )
-    assert "waits with its upgrade" in output.text, "the second worker waits for the first's soak"
-    assert "worse upgraded, keeps its old fault" in row_of(output, worker.name)
-    for node in cluster.nodes.values():
-        assert all(updates.has_update(node, package) for package in updates.LATER)
-        node.ask("fleet")
-    verify_now(cluster, worker.name)
-    wait_until_sound(cluster, worker.name)
 
 
 def wait_until_sound(cluster: Cluster, name: str) -> None:

@@ -1,4 +1,4 @@
-"""A small cluster as people run it: three servers with the applications, upgraded by the play."""
+"""A small cluster as people run it: three nodes with the applications, upgraded by the play."""
 
 import json
 import re
@@ -51,7 +51,7 @@ class Output(NamedTuple):
 
 
 @contextmanager
-def three_servers(package: Path, folder: Path) -> Iterator[Cluster]:
+def play_cluster(package: Path, folder: Path, *, servers: Sequence[str]) -> Iterator[Cluster]:
     """Start the cluster, and set trialboot up by the manual."""
     keys = folder / "archive-keys"
     keys.mkdir()
@@ -59,7 +59,7 @@ def three_servers(package: Path, folder: Path) -> Iterator[Cluster]:
     with ExitStack() as stack:
         stack.callback(dated_archives.stop_key_agent, keys)
         made = stack.enter_context(
-            running.cluster(package, folder, names=ALL, servers=ALL, prepare=prepare)
+            running.cluster(package, folder, names=ALL, servers=servers, prepare=prepare)
         )
         kubectl = made.server.kubectl
         kubectl("delete", "--force", "--ignore-not-found", "pod/steady", "service/steady")
@@ -130,6 +130,11 @@ def play(cluster: Cluster, code: int, **variables: object) -> Output:
             print(log.read_text(), flush=True)
     assert process.returncode == code
     return Output(log.read_text(), seen_at)
+
+
+def row_of(output: Output, name: str) -> str:
+    """Return a node's row of the last table, without its name."""
+    return " ".join(re.findall(rf"(?m)^{address_of(name)}  (.*)", output.text)[-1].split())
 
 
 def offer_kernel(cluster: Cluster, fault: faults.Fault) -> str:
