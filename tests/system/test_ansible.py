@@ -610,6 +610,24 @@ def test_second_run_goes_on_after_an_interruption(drained, server, tmp_path, is_
     assert (drained.who("reboots"), cordoned(server)) == (["a"], ["a"] * is_taken_over)
 
 
+@pytest.mark.parametrize("role", [FINE, SERVER], ids=["workers", "servers"])
+def test_second_run_begins_with_the_drained_node(drained, server, tmp_path, role):
+    drained.add(a=role | UNCHANGED, b=role | HAS_PACKAGES)
+    write(tmp_path, "interrupt", "drain\n")
+    drained.play(99)
+    write(tmp_path, "a/packages", "sed\n")
+    drained.play(0)
+    assert (drained.who("installs"), cordoned(server)) == (["b", "a"], [])
+
+
+@pytest.mark.parametrize(("file", "text"), [("life", "0 armed worse routes"), ("url-is-dead", "")])
+def test_fault_that_comes_while_a_server_waits_is_new(folders, tmp_path, url, file, text):
+    folders.add(a=SERVER | PACKAGES | ARMED | {"now": "7"})
+    folders.play(0, url=url, wait_for_servers=False)
+    write(tmp_path, f"a/{file}", f"{text}\n")
+    assert "The play has stopped at a" in folders.play(2, url=url, wait_for_servers=False)
+
+
 def test_second_run_reboots_a_node_that_has_only_installed(drained, server, tmp_path):
     drained.add(a=HAS_PACKAGES | {"now": "1"})
     drained.play(2)

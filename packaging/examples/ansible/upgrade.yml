@@ -13,26 +13,6 @@
   become: true
   gather_facts: false
   tags: always
-  tasks:
-    - name: Reach each node
-      trialboot.nodes.inspect_node:
-        for_upgrade: true
-      register: inspected
-
-    - name: Tell control plane nodes from workers
-      ansible.builtin.group_by:
-        key: trialboot_{{ 'servers' if control_plane | default(inspected.is_server) | bool else 'workers' }}
-      # One at a time, so that the groups keep the inventory's order.
-      throttle: 1
-      changed_when: false
-
-- name: Upgrade workers
-  hosts: "{{ 'trialboot_workers' if 'trialboot_workers' in groups else '!all' }}"
-  serial: "{{ batches | default(1) }}"
-  max_fail_percentage: 0
-  become: true
-  gather_facts: false
-  tags: always
   vars: &shared
     trialboot_nodes: "{{ groups.trialboot_workers | default([]) + groups.trialboot_servers | default([]) }}"
     trialboot_settings:
@@ -51,6 +31,31 @@
       url_note: "{{ url_note | default('/var/lib/trialboot-play-url') }}"
       faults_note: "{{ faults_note | default('/var/lib/trialboot-play-faults') }}"
       upgrade_log: "{{ upgrade_log | default('/var/log/trialboot-play.log') }}"
+  tasks:
+    - name: Reach each node
+      trialboot.nodes.inspect_node:
+        settings: "{{ trialboot_settings }}"
+      register: inspected
+
+    - name: Tell control plane nodes from workers
+      vars:
+        kind: trialboot_{{ 'servers' if control_plane | default(inspected.is_server) | bool else 'workers' }}
+      # A node that an earlier run has left drained goes first, so that no second one is drained beside it.
+      ansible.builtin.group_by:
+        key: "{{ kind ~ '_drained' if inspected.is_drained else kind }}"
+        parents: "{{ kind if inspected.is_drained else 'all' }}"
+      # One at a time, so that the groups keep the inventory's order.
+      throttle: 1
+      changed_when: false
+
+- name: Upgrade workers
+  hosts: "{{ ['trialboot_workers_drained', 'trialboot_workers'] | select('in', groups) | join(':') or '!all' }}"
+  serial: "{{ batches | default(1) }}"
+  max_fail_percentage: 0
+  become: true
+  gather_facts: false
+  tags: always
+  vars: *shared
   tasks:
     - name: Upgrade a batch
       block:
@@ -76,7 +81,7 @@
           run_once: true # noqa: run-once[task] the strategy is linear
 
 - name: Upgrade a control plane node
-  hosts: "{{ 'trialboot_servers' if 'trialboot_servers' in groups else '!all' }}"
+  hosts: "{{ ['trialboot_servers_drained', 'trialboot_servers'] | select('in', groups) | join(':') or '!all' }}"
   serial: 1
   max_fail_percentage: 0
   become: true

@@ -5,8 +5,10 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from ..plugin_utils.errors import StopError, UnreachableError
+from ..plugin_utils.kubectl import Kubectl
 from ..plugin_utils.node_action import RECORDS, NodeAction
 from ..plugin_utils.progress import Progress
+from ..plugin_utils.settings import Settings, parse_settings
 from ..plugin_utils.shell import Shell
 from ..plugin_utils.trialboot_command import Trialboot
 
@@ -20,9 +22,13 @@ _FILES_OF_SERVERS: Final = (
 
 
 class ActionModule(NodeAction):
-    """Returns `ssh_options` with a keepalive, and with `for_upgrade` also `is_server`."""
+    """Returns `ssh_options` with a keepalive.
 
-    _VALID_ARGS = frozenset({"for_upgrade"})
+    With the `settings` of an upgrade, it also returns `is_server`, and whether an earlier run has
+    left the node so that it `is_drained`.
+    """
+
+    _VALID_ARGS = frozenset({"settings"})
 
     def work(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Fail if the play could not work on this node."""
@@ -34,12 +40,15 @@ class ActionModule(NodeAction):
             raise StopError(
                 f"The play has stopped at {self.host}, because it cannot run a command there: "
                 f"{error} Nothing was changed. If the node is rebooting, run the play again when "
-                "it is back. To go on without it, use --limit."
+                "it is back. You can leave a worker out with --limit. Do not leave out a control "
+                "plane node that is down: the others must stay up until it is back."
             ) from error
         found: dict[str, Any] = {"ssh_options": self.ssh_options}
-        return found | self._inspect_for_upgrade(shell) if arguments.get("for_upgrade") else found
+        if given := arguments.get("settings"):
+            found |= self._inspect_for_upgrade(shell, parse_settings(given, ["all"], []))
+        return found
 
-    def _inspect_for_upgrade(self, shell: Shell) -> dict[str, Any]:
+    def _inspect_for_upgrade(self, shell: Shell, settings: Settings) -> dict[str, Any]:
         if self._task.check_mode:
             raise StopError("This play has no check mode. Nothing was changed.")
         result = shell.run("trialboot --version")
@@ -53,7 +62,11 @@ class ActionModule(NodeAction):
             progress.note_state(state)
         RECORDS.save(progress)
         has_files = bool(shell.run(f"ls -d {' '.join(_FILES_OF_SERVERS)}").out)
-        return {"is_server": has_files or bool(state and state.is_server)}
+        kubectl = Kubectl(settings, self._loader.get_basedir())
+        return {
+            "is_server": has_files or bool(state and state.is_server),
+            "is_drained": bool(settings.drain and state and kubectl.has_own_cordon(state.boot)),
+        }
 
 
 def _parse_release(text: str) -> list[int]:

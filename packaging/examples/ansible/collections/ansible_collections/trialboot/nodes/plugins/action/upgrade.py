@@ -42,7 +42,7 @@ class ActionModule(NodeAction):
             return {"failed": True, "has_stopped": True, "msg": str(error).partition("\n")[0]}
         finally:
             RECORDS.save(progress)
-        will_drain = settings.drain and progress.has_asked_to_upgrade
+        will_drain = settings.drain and progress.must_install
         return {
             "changed": progress.has_installed or progress.has_rebooted,
             "out_of_service": will_drain or progress.must_reboot,

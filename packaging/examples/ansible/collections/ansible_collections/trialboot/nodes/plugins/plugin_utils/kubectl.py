@@ -14,6 +14,7 @@ from .shell import poll
 
 CORDON_OWNER: Final = "upgrade.yml"
 """Kubernetes records who has set a cordon, and forgets that with the uncordon."""
+_OWN_MANAGER: Final = f'.metadata.managedFields[?(@.manager=="{CORDON_OWNER}")].manager'
 _REQUEST_TIMEOUT: Final = "--request-timeout=30s"
 _FIND_REPEATS: Final = 3
 _EMPTY_DIR: Final = "--delete-emptydir-data"
@@ -49,6 +50,12 @@ class Kubectl:
             "cluster's, and that the node's kubelet runs."
         )
 
+    def has_own_cordon(self, boot: str) -> bool:
+        """Return whether an earlier run has left the Node of this boot cordoned."""
+        template = f'jsonpath={{.items[?(@.status.nodeInfo.bootID=="{boot}")]{_OWN_MANAGER}}}'
+        words = ("get", "nodes", "--show-managed-fields", "--output", template)
+        return CORDON_OWNER in self._ask(*words, repeats=_FIND_REPEATS)
+
     def cordon(self, name: str) -> None:
         """Cordon a Node. A cordon that is there already keeps its owner."""
         patch = '{"spec": {"unschedulable": true}}'
@@ -75,8 +82,7 @@ class Kubectl:
 
     def remove_own_cordon(self, name: str) -> bool:
         """Uncordon a Node if the cordon is the play's. Return whether it takes pods now."""
-        owner = f'{{.metadata.managedFields[?(@.manager=="{CORDON_OWNER}")].manager}}'
-        template = f"jsonpath={owner} {{.spec.unschedulable}}"
+        template = f"jsonpath={{{_OWN_MANAGER}}} {{.spec.unschedulable}}"
         found = self._ask("get", "node", name, "--show-managed-fields", "--output", template)
         if CORDON_OWNER in found:
             self._ask("uncordon", name)

@@ -63,7 +63,7 @@ class NodeUpgrade:
     def install(self) -> None:
         """Drain the node, install its updates, and wait until it may reboot, if it has to."""
         progress = self.progress
-        if progress.packages and not progress.is_put_off:
+        if progress.must_install:
             self._install_packages()
         if progress.has_asked_to_upgrade:
             self.trialboot.end_upgrade()
@@ -128,13 +128,18 @@ class NodeUpgrade:
 
     def _decide_on_reboot(self) -> None:
         reply = self._turns.wait_until_reboot_is_safe()
-        is_wanted = self.trialboot.has_update()
-        if not (is_wanted or (self.settings.drain and self._notes.is_reboot_wanted())):
-            self.progress.must_reboot = self.progress.is_put_off = False
-            return
-        if not self._turns.is_final(reply):
+        needs_reboot = self._needs_reboot()
+        if needs_reboot and not self._turns.is_final(reply):
             reply = self._turns.wait_to_reboot(reserves=False, if_long=self._lend_to_pods)
-        self._accept(reply)
+            needs_reboot = self._needs_reboot()  # somebody may have rebooted it meanwhile
+        if needs_reboot:
+            self._accept(reply)
+        else:
+            self.progress.must_reboot = self.progress.is_put_off = False
+
+    def _needs_reboot(self) -> bool:
+        has_update = self.trialboot.has_update()
+        return has_update or (self.settings.drain and self._notes.is_reboot_wanted())
 
     def _lend_to_pods(self) -> None:
         """Uncordon a drained node for the rest of a long wait."""
@@ -180,8 +185,8 @@ class NodeUpgrade:
             raise StopError("Somebody else has cordoned it meanwhile.")
         if progress.is_url_checked:
             self._check_url()
-        if progress.is_changed:
-            self._notes.forget_faults()
+        if not progress.is_put_off:  # its reboot must be compared with how it was at first
+            self._notes.forget(url=progress.is_url_checked, faults=progress.is_changed)
         progress.result = self._describe_result(state, is_in_service=is_in_service)
         self.shell.say(progress.result)
 
@@ -193,7 +198,6 @@ class NodeUpgrade:
                 f"{settings.url} answered before, and no longer does. The node's own checks "
                 f"cannot see that. If it is no fault, delete {settings.url_note} on the node."
             )
-        self._notes.forget_url()
 
     def _describe_result(self, state: NodeState, *, is_in_service: bool) -> str:
         progress = self.progress
@@ -220,6 +224,7 @@ class NodeUpgrade:
         """Remove the play's own cordon, and return whether the node takes pods."""
         is_in_service = self.kubectl.remove_own_cordon(self.progress.node_name)
         self.progress.is_drained = False
+        self.progress.was_cordoned &= not is_in_service
         return is_in_service
 
     def _drain(self) -> None:

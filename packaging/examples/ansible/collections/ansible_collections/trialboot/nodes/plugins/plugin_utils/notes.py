@@ -48,13 +48,10 @@ class Notes:
             return []
         return found
 
-    def forget_faults(self) -> None:
-        """Delete the note on the faults."""
-        self.shell.check(f"rm -f {shlex.quote(self.settings.faults_note)}")
-
-    def forget_url(self) -> None:
-        """Delete the note on the URL."""
-        self.shell.check(f"rm -f {shlex.quote(self.settings.url_note)}")
+    def forget(self, *, url: bool, faults: bool) -> None:
+        """Delete the note on the URL, on the faults, or both."""
+        if paths := [self.settings.url_note] * url + [self.settings.faults_note] * faults:
+            self.shell.check(f"rm -f {shlex.join(paths)}")
 
     def _hash_url(self) -> str:
         return hashlib.sha256(self.settings.url.encode()).hexdigest()

@@ -49,6 +49,11 @@ class Progress:
     report: str = ""
     """What the operator is told of a stop."""
 
+    @property
+    def must_install(self) -> bool:
+        """Whether it has updates that this run has yet to install."""
+        return bool(self.packages) and not self.has_installed
+
     def note_state(self, state: NodeState) -> None:
         """Copy the kernel and the verdict into the row."""
         self.first_kernel = self.first_kernel or state.kernel
