@@ -133,8 +133,9 @@ def play(cluster: Cluster, code: int, **variables: object) -> Output:
 
 
 def row_of(output: Output, name: str) -> str:
-    """Return a node's row of the last table, without its name."""
-    return " ".join(re.findall(rf"(?m)^{address_of(name)}  (.*)", output.text)[-1].split())
+    """Return a node's row of the table, without its name."""
+    (row,) = re.findall(rf"(?m)^{address_of(name)} +([-\d].*)", output.text)
+    return " ".join(row.split())
 
 
 def offer_kernel(cluster: Cluster, fault: faults.Fault) -> str:
