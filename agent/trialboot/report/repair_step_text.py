@@ -19,8 +19,7 @@ from trialboot.core.packages.repair_step import (
 )
 from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, UPDATE_LISTS
 from trialboot.core.packages.suspect_packages import ChangedPackages
-from trialboot.report.accept_command_hint import REBOOT_IN_TURN
-from trialboot.report.advice import WATCH, WHY
+from trialboot.report.advice import REBOOT_IN_TURN, WATCH, WHY
 from trialboot.report.common_screen_rows import (
     Row,
     labeled_rows,

@@ -61,4 +61,4 @@ class Notes:
 
     def _write(self, path: str, text: str) -> None:
         file = shlex.quote(path)
-        self.shell.check(f"umask 077 && printf %s {shlex.quote(text)} >{file} && sync {file}")
+        self.shell.check(f"umask 077 && printf %s {shlex.quote(text)} >{file} && sync -d {file}")

@@ -78,12 +78,13 @@ class Turns:
         raise StopError(f"It has not got its turn to upgrade in time: {self._last_reason}")
 
     def _ask_for_reboot(self, repeats: int, pause: float, *, reserves: bool) -> Reply | None:
-        for _ in poll(repeats, pause):
+        for number in poll(repeats, pause):
             self._follow_other_nodes()
             reply = self.trialboot.ask_for_reboot(reserves=reserves)
             if self.is_final(reply):
                 return reply
-            self._report("waits with its reboot", reply.why)
+            if number:  # the board follows a verdict only some seconds later
+                self._report("waits with its reboot", reply.why)
         return None
 
     def _follow_other_nodes(self) -> None:
