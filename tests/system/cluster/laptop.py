@@ -72,6 +72,7 @@ class Laptop:
             "HOME": str(home),
             "LANG": "C.UTF-8",
             "KUBECONFIG": str(server.admin_config),
+            "ANSIBLE_PIPELINING": "true",
             # An operator is not root, so a task on this machine must not need sudo.
             "ANSIBLE_BECOME_ALLOW_SAME_USER": "true",
         }

@@ -72,6 +72,7 @@ def play_cluster(package: Path, folder: Path, *, servers: Sequence[str]) -> Iter
         made.wait_until_settled()
         made.set_board(soak="15s", servers_wait="1d")
         _point_kubeconfig_at(made, FIRST)
+        del made.laptop.environment["ANSIBLE_PIPELINING"]  # Ansible's default copies each module
         yield made
 
 
