@@ -314,7 +314,7 @@ def test_alert_for_a_held_update_names_the_applications(prometheus: Prometheus) 
         return next(x["alerts"] for x in prometheus.rules() if x["name"] == "TrialbootUpdateHeld")
 
     (alert,) = eventually(alerts)
-    assert "Failing there: shop/db, shop/web. Repair" in alert["annotations"]["description"]
+    assert "Failing there: shop/db, shop/web. Find out" in alert["annotations"]["description"]
 
 
 def test_alert_for_a_stopped_package_says_since_when(prometheus: Prometheus) -> None:
