@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from tests.vm.errors import InfrastructureError
@@ -91,11 +92,25 @@ def start(command: Sequence[str], log: Path) -> subprocess.Popen[bytes]:
 
 
 def run_for(seconds: float, command: Sequence[str], log: Path) -> None:
-    """Run a program that may hang: it is killed after so many seconds."""
+    """Run a program that may hang, and kill it after so many seconds.
+
+    The time in which it has waited for a core does not count. CI boots its first guest at the
+    lowest priority, beside other tests, and that guest is slow there without hanging.
+    """
     process = start(command, log)
-    if not ended(process, seconds):
-        process.kill()
-        process.wait()
+    end = time.monotonic() + seconds
+    while not ended(process, 1):
+        if time.monotonic() > end + _read_wait_for_a_core(process.pid):
+            process.kill()
+
+
+def _read_wait_for_a_core(pid: int) -> float:
+    """Return the most seconds that a thread of a process was ready to run, and did not."""
+    longest = 0
+    for path in Path(f"/proc/{pid}/task").glob("*/schedstat"):
+        with suppress(OSError):  # the thread has ended
+            longest = max(longest, int(path.read_text().split()[1]))
+    return longest / 1e9
 
 
 def ended(process: subprocess.Popen[bytes], timeout: float) -> bool:
