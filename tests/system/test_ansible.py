@@ -51,7 +51,9 @@ IN_FOLDER = """
 # A node's files list what it answers, a line for each question; the last line stays.
 #   life: a hold on reboots (1 or 4, otherwise 0), the phase, and the verdict unless it is due.
 #     After «worse» may follow the only check that fails; without one, the node's work fails.
-#   now: the exit status of may-reboot without such a hold.  upgrade: that of may-upgrade.
+#   now: the exit status of may-reboot without such a hold. With «rebooted», somebody else has
+#     just rebooted the node.
+#   upgrade: the exit status of may-upgrade.
 # The files «upgraded» and «trial» become its life after the upgrade and after a reboot.
 TRIALBOOT = """\
 #!/bin/sh
@@ -76,6 +78,7 @@ may-upgrade*)
 may-reboot*)
   code=$(cat hold)
   [ "$code" != 0 ] || code=$(take now)
+  [ "$code" != rebooted ] || { echo 0 | tee now >next; rm -f reboot-note; code=0; }
   case "$code $*" in *--no-reserve*) ;; 0*) log reserves ;; esac
   printf '{"reasons": ["answer %s", "and more"]}' "$code"
   exit "$code" ;;
@@ -241,7 +244,7 @@ def test_upgrade_playbook_has_no_check_mode(folders):
     assert folders.log() == []
 
 
-def test_upgrade_playbook_can_leave_the_packages_out(folders):
+def test_upgrade_playbook_only_reboots_without_the_tag_packages(folders):
     folders.add(a=PACKAGES)
     folders.play(0, "--skip-tags=packages")
     assert folders.log() == ["a reserves", "a reboots"]
@@ -532,10 +535,11 @@ def deeds(folders: Folders, name: str) -> str:
             HAS_PACKAGES | {"now": "3\n3\n3\n3\n0"},
             "asks drain asks installs done uncordon drain reserves reboots uncordon",
         ),
+        (HAS_PACKAGES | {"now": "3\n3\n3\n3\nrebooted"}, "asks drain asks installs done uncordon"),
     ],
     ids=[
         *("packages", "nothing to do", "a kernel from before", "a libc from before"),
-        *("a hold", "a short wait", "a long wait"),
+        *("a hold", "a short wait", "a long wait", "another's reboot during the wait"),
     ],
 )
 def test_node_is_drained_only_for_its_work(drained, server, node, expected):
@@ -608,6 +612,16 @@ def test_second_run_goes_on_after_an_interruption(drained, server, tmp_path, is_
         server.kubectl("cordon", "a")
     drained.play(0)
     assert (drained.who("reboots"), cordoned(server)) == (["a"], ["a"] * is_taken_over)
+
+
+def test_stop_reports_no_cordon_that_the_play_has_removed_for_a_wait(drained, server, tmp_path):
+    drained.add(a={})
+    write(tmp_path, "interrupt", "drain\n")
+    drained.play(99)
+    write(tmp_path, "a/now", "3\n")
+    write(tmp_path, "a/away-after", "a uncordon\n")
+    assert "The node is not cordoned" in drained.play(2).partition("has stopped at a")[2]
+    assert cordoned(server) == []
 
 
 @pytest.mark.parametrize("role", [FINE, SERVER], ids=["workers", "servers"])
