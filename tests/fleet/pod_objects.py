@@ -11,7 +11,7 @@ from tests.fleet.agenda import MINUTE
 from tests.fleet.faults import LONG_AGO
 from tests.fleet.pods import CRASHES, NO_SECRET, SEALED, Pod
 from tests.unit.core.checks.cluster_views import view
-from trialboot.cluster.read_node_and_pods import (
+from trialboot.cluster.parse_node_and_pods import (
     parse_never_restarting_pods,
     parse_node_agents,
     parse_pods_that_should_run,

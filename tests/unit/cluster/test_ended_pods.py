@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.cluster.read_node_and_pods import parse_pods_that_should_run
+from trialboot.cluster.parse_node_and_pods import parse_pods_that_should_run
 
 
 @pytest.mark.parametrize(

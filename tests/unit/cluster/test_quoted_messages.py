@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 
 from trialboot.cluster.api import ApiResponse, Body, parse_body
-from trialboot.cluster.read_node_and_pods import (
+from trialboot.cluster.parse_node_and_pods import (
     parse_never_restarting_pods,
     parse_node,
     parse_pods_that_should_run,
@@ -120,7 +120,7 @@ def test_masked_pod_still_waits_for_its_configuration(message: str) -> None:
         ("runc create failed: token=word: cannot apply cgroup configuration", True),
     ],
 )
-def test_masked_pod_still_tells_a_bad_image_from_a_bad_runtime(
+def test_masking_keeps_the_difference_between_a_bad_image_and_a_bad_runtime(
     message: str, *, is_runtimes_fault: bool
 ) -> None:
     assert is_refused(parse_waiting_pod(message, "StartError")) is is_runtimes_fault

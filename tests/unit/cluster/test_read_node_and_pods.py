@@ -8,17 +8,16 @@ from hypothesis import strategies as st
 
 from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.api import ApiClient, Body
-from trialboot.cluster.pod_list import MAX_PODS, PAGE_SIZE
-from trialboot.cluster.read_node_and_pods import (
+from trialboot.cluster.parse_node_and_pods import (
     parse_never_restarting_pods,
     parse_node,
     parse_node_agents,
     parse_pods_that_should_run,
     parse_service,
-    read_cluster_view,
-    read_node_and_pods,
     with_ready_endpoints,
 )
+from trialboot.cluster.pod_list import MAX_PODS, PAGE_SIZE
+from trialboot.cluster.read_node_and_pods import read_cluster_view, read_node_and_pods
 from trialboot.core.errors import ClusterAwayError, ClusterError
 from trialboot.core.sample.cluster_view import (
     ClusterView,

@@ -16,7 +16,7 @@ from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.rules.applications import app, seen
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, says
-from trialboot.cluster.read_node_and_pods import parse_pods_that_should_run
+from trialboot.cluster.parse_node_and_pods import parse_pods_that_should_run
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.cluster_items import ExtendedResource
 from trialboot.core.errors import ClusterAwayError
