@@ -97,7 +97,7 @@ def test_one_step_fits_a_failure(facts, waiting, newer, expected):
 
 
 @pytest.mark.parametrize("facts", [{}, {"serves": True}, {"serves": True, "applications": True}])
-def test_failed_node_is_not_told_of_itself_as_of_another_node(facts):
+def test_advice_on_the_failed_node_says_this_node_instead_of_its_name(facts):
     failure = replace(FAILED, unwell=True, **facts)
     step = choose_step(failure, ["b@2"], [], is_gone=False, is_here=True)
     assert ("w1" in step.text, "this node" in step.text) == (False, True)

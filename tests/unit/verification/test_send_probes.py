@@ -73,7 +73,7 @@ def test_probe_worker_fails_in_a_network_of_which_nothing_is_asked(tmp_path: Pat
     )
 
 
-def test_namespaces_wait_for_their_answers_together_and_leave_no_files(tmp_path: Path) -> None:
+def test_namespaces_are_probed_in_parallel_and_their_files_are_deleted(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     clock, ends = Clock(), {}
 

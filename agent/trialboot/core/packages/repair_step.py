@@ -48,7 +48,7 @@ class AddSnapshot:
 
 @dataclass(frozen=True, slots=True)
 class FetchSnapshot:
-    """Let apt read a snapshot archive that was added."""
+    """Run 'apt-get update', because apt has no lists yet of a snapshot archive that was added."""
 
     source: SourceChange
 

@@ -61,7 +61,7 @@ def test_lasting_loss_has_a_headline_even_if_it_stops_no_version():
 
 
 @pytest.mark.parametrize(
-    ("failure", "is_told", "has_command"),
+    ("failure", "has_advice", "has_command"),
     [
         (PACKAGE_FAILURE, True, True),
         (UNWELL, True, False),  # the repair may still free it
@@ -71,9 +71,9 @@ def test_lasting_loss_has_a_headline_even_if_it_stops_no_version():
         (replace(PACKAGE_FAILURE, doubts=1), False, False),
     ],
 )
-def test_users_of_the_play_are_told_to_hold_a_stopped_version(failure, is_told, has_command):
+def test_status_advises_to_hold_a_stopped_version_for_the_play(failure, has_advice, has_command):
     said = ask("status", failure)
-    assert ("hold the stopped ones before you run it again" in said) == is_told
+    assert ("hold the stopped ones before you run it again" in said) == has_advice
     assert ("apt-mark hold '?installed?source-package(^" in said) == has_command
     assert ("unhold it when a newer version is out" in said) == has_command
 
