@@ -8,10 +8,12 @@ from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
+from trialboot.core.packages.package_changes import SourceChange
 from trialboot.core.packages.package_commands import is_rpm
 from trialboot.core.packages.repair_progress import (
     RepairProgress,
     find_repair_progress,
+    find_start_of_repair,
     find_start_of_suspects,
     list_downgrades_in_effect,
 )
@@ -71,7 +73,7 @@ def _advise_by_records(
     is_repaired = is_sound
     if lasting or (state["other_packages"] and is_verdict_worse(state)):
         names = frozenset(source.name for source in blamed)
-        progress = replace(_read_progress(host, journal, lasting), blamed=names)
+        progress = replace(_read_progress(host, journal, lasting, blamed), blamed=names)
         # A loss that the node had before may keep the verdict worse.
         is_repaired = not (lasting or names.isdisjoint(progress.tried))
         if (progress.tried or progress.untried) and not is_repaired:
@@ -83,7 +85,7 @@ def _advise_by_records(
 
 
 def _read_progress(
-    host: Host, journal: Journal, lasting: Sequence[PackageFailure]
+    host: Host, journal: Journal, lasting: Sequence[PackageFailure], blamed: Sequence[SourceChange]
 ) -> RepairProgress:
     """Return the progress with the suspects that the node has reported, if it has any.
 
@@ -95,11 +97,13 @@ def _read_progress(
     last_sound = read_last_sound_boot_time_if_needed(host, trial, journal)
     if any(each.followed_boot for each in lasting):
         starts.append(last_sound)
+    repairs = (find_start_of_repair(journal, _split(x.suspects), x.at, blamed) for x in lasting)
+    start = min(repairs, default=NEVER)
     if since := min(filter(None, starts), default=NEVER):
-        found = find_repair_progress(journal, since, trial.boot, trial.judged)
+        found = find_repair_progress(journal, since, trial.boot, trial.judged, repair_start=start)
         if found.tried or found.untried or not last_sound:
             return found
-    return find_repair_progress(journal, last_sound, trial.boot, trial.judged)
+    return find_repair_progress(journal, last_sound, trial.boot, trial.judged, repair_start=start)
 
 
 def _advise_on_fault(

@@ -3,7 +3,6 @@
 The stories share a cluster, and each goes on from the one before.
 """
 
-import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -137,7 +136,7 @@ def test_containerd_that_crashes_an_application_stays_on_the_first_node(cluster:
 
     downgrade_first_node(cluster, f"apt-get install --allow-downgrades containerd={good}")
     wait_until_turns_end(cluster)
-    assert re.match(rf"STOPPED: containerd@2\S+ failed on {FIRST}\n", ask_plugin(cluster))
+    wait_until_plugin_says(cluster, rf"\ASTOPPED: containerd@2\S+ failed on {FIRST}\n")
 
 
 @pytest.mark.usefixtures("known_applications")

@@ -97,6 +97,31 @@ def test_older_upgrade_is_not_undone_with_the_failed_one(tmp_path: Path) -> None
     assert commands(node) == [f"{APT} runc=2"]
 
 
+def test_repair_of_an_earlier_fault_is_no_try_at_the_next_one(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "containerd", "sed")
+    node.record_run(row("containerd", "2", "1"))
+    node.judge(PROVEN)
+    node.judge(worse("mounts"))
+    lost = PackageFailure(at=node.now, why="w", suspects=("sed@2",), losses=("mount: a",))
+    node.results = replace(node.results, failures=(node.results.failures[0], lost))
+    assert commands(node) == [f"{APT} sed=1"]
+
+
+def test_downgrade_before_the_bad_package_came_is_no_try(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc", "sed", "vim", verdict=PROVEN)
+    node.record_run(row("vim", "2", "1"))
+    node.record_run(row("runc", "2", "3"))
+    node.judge(NO_CONTAINERS)
+    assert commands(node) == [f"{APT} runc=1"]
+
+
+def test_downgrade_before_the_verdict_is_a_try(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "libc6", "sed", verdict=PROVEN)
+    node.record_run(row("libc6", "2", "1"))
+    node.judge(NO_CONTAINERS)
+    assert commands(node) == [REBOOT]
+
+
 def test_culprit_is_not_installed_again_because_of_an_older_loss(tmp_path: Path) -> None:
     node, old = upgraded(tmp_path, "runc", verdict=PROVEN), worse("routes")
     node.results = replace(node.results, old_losses=old.checks[0].broken, first_verdict=node.now)

@@ -34,15 +34,23 @@ class RepairProgress:
 
 
 def find_repair_progress(
-    journal: Journal, since: Timestamp, boot: str, verdict: Verdict | None
+    journal: Journal,
+    since: Timestamp,
+    boot: str,
+    verdict: Verdict | None,
+    *,
+    repair_start: Timestamp = NEVER,
 ) -> RepairProgress:
-    """Return the progress of a repair, if the runs from `since` on are suspected."""
+    """Return the progress of a repair, if the runs from `since` on are suspected.
+
+    A downgrade up to `repair_start` was made for another reason, so it is no try at this fault.
+    """
     seen: set[str] = set()
     tried: set[str] = set()
     in_effect: dict[str, tuple[SourceChange, str]] = {}
     for run, source in _list_source_changes(journal, since):
         earlier, _ = in_effect.pop(source.name, (source, ""))
-        if source.name in seen and _is_downgrade(source):
+        if source.name in seen and run.time > repair_start and _is_downgrade(source):
             tried.add(source.name)
             in_effect[source.name] = (_join_downgrades(earlier, source), run.boot)
         seen.add(source.name)
@@ -65,6 +73,24 @@ def find_start_of_suspects(
         if run.time <= failed_at and (source.name, source.after) in versions
     }
     return min(brought.values(), default=NEVER)
+
+
+def find_start_of_repair(
+    journal: Journal,
+    versions: Collection[tuple[str, str]],
+    failed_at: Timestamp,
+    earlier_repairs: Collection[SourceChange],
+) -> Timestamp:
+    """Return the time of the last run before a failure that brought a suspect or was a repair.
+
+    The failure's own time would be too late, because an operator may downgrade before the verdict.
+    """
+    times = (
+        run.time
+        for run, source in _list_source_changes(journal, NEVER)
+        if (source.name, source.after) in versions or source in earlier_repairs
+    )
+    return max((time for time in times if time <= failed_at), default=NEVER)
 
 
 def list_downgrades_in_effect(

@@ -8,6 +8,7 @@ from tests.unit.core.packages.changed_packages import row, run
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.repair_progress import (
     find_repair_progress,
+    find_start_of_repair,
     find_start_of_suspects,
     list_downgrades_in_effect,
 )
@@ -59,6 +60,14 @@ def test_suspects_begin_with_the_last_run_that_brought_them_before_the_failure()
     journal = (run(row("runc"), time="1"), UPGRADE, DOWN, UP)
     assert find_start_of_suspects(journal, {("runc", "2")}, "4") == "3"
     assert find_start_of_suspects(journal, {("runc", "9")}, "4") == ""
+
+
+def test_repair_begins_after_the_last_suspect_or_earlier_repair_before_the_failure():
+    journal, tzdata = (run(row("sed"), time="1"), UPGRADE, DOWN), {("sed", "2"), ("tzdata", "2")}
+    repaired = list_downgrades_in_effect(journal, {("runc", "2")})
+    assert find_start_of_repair(journal, tzdata, "5", ()) == "3"
+    assert find_start_of_repair(journal, tzdata, "5", repaired) == "4"
+    assert find_start_of_repair(journal, tzdata, "3", repaired) == "3"
 
 
 def test_downgrade_is_in_effect_until_another_version_comes():
