@@ -97,13 +97,19 @@ def _read_progress(
     last_sound = read_last_sound_boot_time_if_needed(host, trial, journal)
     if any(each.followed_boot for each in lasting):
         starts.append(last_sound)
-    repairs = (find_start_of_repair(journal, _split(x.suspects), x.at, blamed) for x in lasting)
-    start = min(repairs, default=NEVER)
+    repair_start = min(
+        (find_start_of_repair(journal, _split(x.suspects), x.at, blamed) for x in lasting),
+        default=NEVER,
+    )
     if since := min(filter(None, starts), default=NEVER):
-        found = find_repair_progress(journal, since, trial.boot, trial.judged, repair_start=start)
+        found = find_repair_progress(
+            journal, since, trial.boot, trial.judged, repair_start=repair_start
+        )
         if found.tried or found.untried or not last_sound:
             return found
-    return find_repair_progress(journal, last_sound, trial.boot, trial.judged, repair_start=start)
+    return find_repair_progress(
+        journal, last_sound, trial.boot, trial.judged, repair_start=repair_start
+    )
 
 
 def _advise_on_fault(
