@@ -107,6 +107,35 @@ def test_repair_of_an_earlier_fault_is_no_try_at_the_next_one(tmp_path: Path) ->
     assert commands(node) == [f"{APT} sed=1"]
 
 
+def test_stopped_version_is_not_brought_back_for_a_fault_soon_after_its_repair(
+    tmp_path: Path,
+) -> None:
+    node = upgraded(tmp_path, "containerd", "runc", "sed", verdict=PROVEN, versions="123")
+    node.now = add_seconds(node.now, 86400)
+    node.record_run(row("containerd", "2", "3"))
+    node.judge(NO_CONTAINERS)
+    node.now = add_seconds(node.now, 86400)
+    node.record_run(row("containerd", "3", "2"))
+    node.judge(PROVEN)
+    node.record_run(row("runc", "2", "3"), row("sed", "2", "3"))
+    node.judge(NO_CONTAINERS)
+    assert commands(node) == [f"{APT} runc=2"]
+    assert "containerd: containerd 3 has failed on this node" in node.why()
+    node.record_run(row("runc", "3", "2"))
+    node.reboot(NO_CONTAINERS)
+    assert "for the next suspect, sed" in node.why()
+
+
+def test_repair_goes_on_when_a_second_failure_joins_the_first(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc", "sed")
+    node.record_run(row("runc", "2", "1"))
+    node.record_run(row("vim"))
+    node.judge(NO_CONTAINERS)
+    lost = PackageFailure(at=node.now, why="w", suspects=("vim@2",), losses=("mount: a",))
+    node.results = replace(node.results, failures=(*node.results.failures, lost))
+    assert commands(node) == [REBOOT]
+
+
 def test_downgrade_before_the_bad_package_came_is_no_try(tmp_path: Path) -> None:
     node = upgraded(tmp_path, "runc", "sed", "vim", verdict=PROVEN)
     node.record_run(row("vim", "2", "1"))

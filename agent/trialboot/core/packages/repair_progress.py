@@ -32,6 +32,10 @@ class RepairProgress:
         """The suspects that were never downgraded, the likeliest first."""
         return tuple(each for each in self.changed.sources if each.name not in self.tried)
 
+    def is_earlier_repair(self, source: SourceChange) -> bool:
+        """Return whether a suspect is itself the downgrade that has ended an earlier failure."""
+        return source.name in self.blamed and _is_downgrade(source)
+
 
 def find_repair_progress(
     journal: Journal,

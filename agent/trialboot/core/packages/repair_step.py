@@ -121,7 +121,7 @@ def _plan_reinstall(
 ) -> RepairStep | None:
     """Return the step that undoes the downgrades; None if they have to stay."""
     rows = _list_rows(in_vain)
-    safe = (x for x in progress.untried if not why_not_downgraded(x.packages, progress.changed))
+    safe = (x for x in progress.untried if not _why_not_put_back((x,), progress))
     following = next(safe, None)
     if why_not_only_upgraded(rows):
         return None
@@ -142,7 +142,7 @@ def _plan_downgrade(
 ) -> RepairStep | str:
     """Return the step that leads to the downgrade of these suspects, or why there is none."""
     rows = _list_rows(sources)
-    if why := why_not_downgraded(rows, progress.changed):
+    if why := _why_not_put_back(sources, progress):
         return why
     if apt is None:  # nothing simulates dnf, so no package may have replaced another one
         why = why_not_only_upgraded(progress.changed.rows)
@@ -156,6 +156,13 @@ def _plan_downgrade(
             if not _find_argument(row, rows, apt):
                 return _plan_snapshot(source, row, apt)
     return _plan_apt_downgrade(sources, others, progress, apt)
+
+
+def _why_not_put_back(sources: Sequence[SourceChange], progress: RepairProgress) -> str:
+    """Return why these suspects must not get their previous versions; empty if they may."""
+    if repair := next(filter(progress.is_earlier_repair, sources), None):
+        return f"{repair.name} {repair.before} has failed on this node"
+    return why_not_downgraded(_list_rows(sources), progress.changed)
 
 
 def _plan_apt_downgrade(

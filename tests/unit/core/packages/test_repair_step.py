@@ -146,6 +146,14 @@ def test_unsafe_suspect_is_skipped_with_its_reason(rows, apt, why):
     assert [(name, why in reason) for name, reason in skipped] == [("runc", True)]
 
 
+@pytest.mark.parametrize(("before", "after", "is_skipped"), [("2", "1", True), ("1", "2", False)])
+def test_downgrade_that_has_ended_a_failure_is_not_undone_as_a_suspect(before, after, is_skipped):
+    progress = replace(suspects(row("runc", before, after)), blamed=frozenset({"runc"}))
+    step, skipped = choose_repair_step(progress, Apt())
+    assert isinstance(step, NoSuspectLeft) is is_skipped
+    assert skipped == [("runc", "runc 2 has failed on this node")] * is_skipped
+
+
 def test_incomplete_list_gives_no_command():
     step, skipped = choose_repair_step(suspects(row("runc"), why="unread"), Apt())
     assert (step, skipped) == (NoSuspectLeft(), [("runc", "the list of changes is incomplete")])
