@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
@@ -84,6 +84,15 @@ def rank_changed_packages(
     )
 
 
+def keep_vital_changes(run: Transaction) -> Transaction:
+    """Return a run with only its vital packages, which are suspects even on weak evidence."""
+    if isinstance(run.changes, Unknown):
+        return run
+    sources = group_by_source(run.changes)
+    vital = (x for x in sources if _is_vital(x) or _is_c_library(x) or x.name in run.with_settings)
+    return replace(run, changes=tuple(row for source in vital for row in source.packages))
+
+
 def _why_incomplete(journal: Journal, runs: Sequence[Transaction], since: Timestamp) -> str:
     for run in runs:
         if isinstance(run.changes, Unknown):
@@ -110,6 +119,10 @@ def _list_names(source: SourceChange) -> set[str]:
 
 def _is_vital(source: SourceChange) -> bool:
     return any(map(is_vital_package, _list_names(source)))
+
+
+def _is_c_library(source: SourceChange) -> bool:
+    return not _list_names(source).isdisjoint(("glibc", "libc6"))
 
 
 def _rate_distance(source: SourceChange) -> tuple[bool, ...]:

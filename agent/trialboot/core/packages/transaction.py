@@ -82,6 +82,8 @@ class ClockReading:
 class Transaction:
     """One run of a package manager with all its cycles, or a change without notes."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"with_settings"})
+
     key: str
     """Unique in the journal, and never used again."""
     manager: str
@@ -104,6 +106,8 @@ class Transaction:
     changes: tuple[PackageChange, ...] | Unknown = ()
     changed: int | None = None
     """How many changes there were, if some of them were dropped; see `count_changed_packages`."""
+    with_settings: tuple[str, ...] = ()
+    """The changed source packages that have a setting for sysctl, udev or modprobe."""
     frontend: bool = False
     """A frontend reported the beginning, so notes of its dpkg runs belong to this transaction."""
     settled: bool = False
