@@ -31,10 +31,11 @@ class CommandMember(Member):
         """Run kured's command, unless a cheaper question shows that the sentinel says no."""
         if "--no-reserve" not in command:
             return self._run_for_kured(command)
-        if not self.is_reboot_requested:
+        if not (self.is_reboot_requested or self.wants_reboot_for_new_pods):
             return self.may_reboot() and self._run_for_kured(command)
         api, now = self._api, self._agenda.seconds
-        known = api.board.entries, [*api.ready.values()], api.volumes_seen, self.trial, now // HOUR
+        own = self.trial, self.asked and self.asked.package_wait
+        known = api.board.entries, [*api.ready.values()], api.volumes_seen, own, now // HOUR
         if known != self._refused and self._run_for_kured(command):
             return True
         self._refused = known

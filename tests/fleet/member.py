@@ -14,7 +14,11 @@ from tests.fleet.api import Api, list_digests
 from tests.fleet.node import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
-from trialboot.core.remembered_pods import KnownWorkloads, list_application_results
+from trialboot.core.remembered_pods import (
+    KnownWorkloads,
+    list_application_results,
+    list_recent_failures,
+)
 from trialboot.core.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
@@ -35,6 +39,7 @@ from trialboot.core.rollout.board_entries import (
     Proven,
     Soaking,
 )
+from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
@@ -177,10 +182,15 @@ class Member(Node):
         return is_yes
 
     def is_reboot_required(self) -> bool:
-        has_flag = self._has_flag or self.is_reboot_requested
+        is_due = is_reboot_due_for_new_pods(self.trial, self.asked)
+        has_flag = self._has_flag or self.is_reboot_requested or is_due
         if has_flag or not self.may_reboot():
             return has_flag
         return bool(self.trial.wants_reboot or (self._last and self._last.calls))
+
+    @property
+    def wants_reboot_for_new_pods(self) -> bool:
+        return bool(self.asked and self.asked.tests_new_pods)
 
     def _kind(self) -> Hashable:
         """Return a value that nodes share if the board cannot tell them apart."""
@@ -238,6 +248,7 @@ class Member(Node):
         known = {
             *self._list_own_losses(),
             *self.work.worked,
+            *list_recent_failures(self.work.usual, self._agenda.timestamp()),
             *list_application_results(self.work.usual),
             *list_application_results(self.work.earlier),
         }
@@ -276,6 +287,7 @@ class Member(Node):
             share=0.5,
             reservation=reserving.reservation_for_this_boot(self._reservation, self.trial),
             has_failing_application=self.work.has_failing_application,
+            failures_changed_at=self.work.failures_changed_at,
         )
 
     @property

@@ -71,6 +71,7 @@ def _outdated(site: Site) -> Iterator[Host]:
     for host in site.hosts:
         node = host.node
         is_asked_for = node.trial.wants_reboot or node.is_reboot_requested
+        is_asked_for = is_asked_for or getattr(node, "wants_reboot_for_new_pods", False)
         if host.is_up and (node.running is not node.wanted or is_asked_for):
             yield host
 

@@ -160,3 +160,22 @@ def test_timer_runs_between_six_and_seven_and_makes_up_for_a_missed_day(tmp_path
     world._restart(off, off.node.panics())
     world.agenda.run_for(2 * HOUR)
     assert world.installed[off][world.culprit] == NEW
+
+
+@pytest.mark.parametrize("size", [{"nodes": 6}, {"nodes": 3, "servers": 3}])
+@pytest.mark.parametrize("fault", [Fault.NO_NEW_PODS, Fault.RESTARTED_APP])
+def test_fault_of_new_pods_stays_within_the_budget_in_a_quiet_night(tmp_path, size, fault):
+    world = after_days(0, tmp_path, fault=fault, **size, **WITHOUT_REBOOTS)
+    for app in world.scheduler.apps:
+        app.is_sensitive = True
+    world.agenda.run_for(2 * DAY)
+    assert 1 <= sum(has[world.culprit] == NEW for has in world.installed.values()) <= 2
+
+
+@pytest.mark.parametrize(
+    ("rebooter", "reboots"), [(Rebooter.KURED, 2), (Rebooter.KURED_WINDOW, 0)]
+)
+def test_good_vital_package_costs_two_reboots_at_most(tmp_path, rebooter, reboots):
+    world = after_days(4, tmp_path, rebooter=rebooter, fault=None, has_libc=False)
+    assert list_lagging_hosts(world) == []
+    assert sum("reboots into" in text for *_, text in world.log) == reboots

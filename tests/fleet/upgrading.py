@@ -15,10 +15,15 @@ from trialboot.core.rollout.package_results import (
     PackageFacts,
     UpgradeRequest,
     UpgradeTurn,
+    continue_wait,
     find_open_turn,
     name_version,
 )
-from trialboot.core.rollout.upgrade_stops import UpgradeStops, select_versions_to_leave_out
+from trialboot.core.rollout.upgrade_stops import (
+    UpgradeStops,
+    find_remembered_stop,
+    select_versions_to_leave_out,
+)
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, Outcome
 from trialboot.core.timestamp import NEVER
@@ -173,10 +178,9 @@ class UpgradingMember(CommandMember):
     def ask_for_upgrade(self, versions: Mapping[str, int]) -> bool:
         """Ask once, as «may-upgrade» does."""
         plan = tuple(name_version(name, str(version)) for name, version in versions.items())
-        since = self._request and (self._request.since or self._request.at)
-        self._request = UpgradeRequest(
-            at=self._agenda.timestamp(), plan=plan, taker="timer", since=since or NEVER
-        )
+        request = UpgradeRequest(at=self._agenda.timestamp(), plan=plan, taker="timer")
+        is_stopped = find_remembered_stop(find_upgrade_stops(self._api.board), plan)
+        self._request = request if is_stopped else continue_wait(self._request, request)
         asked = self.poll()
         is_yes = asked.upgrade_wait is None and asked.permission.answer is not BoardAnswer.AWAY
         if is_yes:

@@ -81,23 +81,28 @@ def _read_for_sentinel(host: Host, read: Callable[[], StateJson]) -> StateJson:
 
 
 def _read_answer_for_kured(host: Host, *, reboot_required: bool) -> StateJson:
-    is_requested = reboot_required and is_reboot_requested(host)
-    return decide_if_kured_should_reboot(query_daemon_status(host), is_requested=is_requested)
+    state = query_daemon_status(host)
+    is_requested = reboot_required and (_tests_new_pods(state) or is_reboot_requested(host))
+    return decide_if_kured_should_reboot(state, is_requested=is_requested)
+
+
+def _tests_new_pods(state: StateJson) -> bool:
+    return bool(state["fleet"] and state["fleet"]["tests_new_pods"])
 
 
 def decide_if_kured_should_reboot(state: StateJson, *, is_requested: bool) -> StateJson:
     """Return the state with a yes only if the reboot changes what runs, or a package requests it.
 
     Such a request waits with a change that will get its turn, but not with one that has failed.
+    The reboot that tests new pods waits for neither, because other nodes wait for that test.
     """
     is_turn = state["may_reboot"]["refusal"] == RebootRefusal.TURN
     if state["may_reboot"]["answer"] or (is_turn and state["phase"] != Phase.ARMED):
         is_of_use = is_requested or (state["next"] and state["next"]["boots_another"])
         return state if is_of_use else with_reasons_against_reboot(state, CHANGES_NOTHING)
     fleet = state["fleet"]
-    will_come = state["phase"] == Phase.ARMED and not (
-        fleet and fleet["answer"] == BoardAnswer.FAILED
-    )
+    has_failed = fleet and fleet["answer"] == BoardAnswer.FAILED
+    will_come = state["phase"] == Phase.ARMED and not (has_failed or _tests_new_pods(state))
     if will_come or state["hold"] or not (is_requested and is_reboot_safe_but_not_a_trial(state)):
         return state
     return with_reasons_against_reboot(state)

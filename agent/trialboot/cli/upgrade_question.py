@@ -13,13 +13,14 @@ from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.package_results import (
     ASKER_WAITS,
     UpgradeRequest,
+    continue_wait,
     find_turn_to_give_back,
     get_source,
     name_version,
 )
-from trialboot.core.rollout.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.upgrade_stops import find_remembered_stop
 from trialboot.core.status_enums import BoardAnswer
-from trialboot.core.timestamp import NEVER, seconds_between
+from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host
 from trialboot.readers.package_hook_notes import read_package_hook_notes
 from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
@@ -114,10 +115,13 @@ def _store_question(host: Host, versions: tuple[str, ...] | Unknown, taker: str)
     before, done_at = REQUEST.load(host), DONE.load(host)
     if isinstance(before, UpgradeRequest) and before.at == host.timestamp():
         host.sleep(1.0)
-    since = (before.since or before.at) if isinstance(before, UpgradeRequest) else NEVER
-    if isinstance(stops := STOPS.load(host), UpgradeStops) and stops.pause:
-        since = NEVER  # no canary has had its chance yet
-    request = UpgradeRequest(at=host.timestamp(), plan=versions, taker=taker, since=since)
+    request, stops = (
+        UpgradeRequest(at=host.timestamp(), plan=versions, taker=taker),
+        STOPS.load(host),
+    )
+    # During a pause or a stop, no canary has had its chance.
+    if isinstance(before, UpgradeRequest) and not find_remembered_stop(stops, versions):
+        request = continue_wait(before, request)
     if isinstance(done_at, str) and done_at > request.at:  # the clock was set back
         DONE.remove(host)
     REQUEST.save(host, request)

@@ -5,10 +5,12 @@ from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.small_sha256 import sha256
-from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
 CONTAINERS_START: Final = "containers: start"
 """The subject that a node has lost if it starts no pod."""
+MOVE_LASTS: Final = 3600.0
+"""Seconds in which an application that has left a node fails on its next one, and is reported."""
 
 
 def digest_text(text: str) -> str:
@@ -72,7 +74,9 @@ class UsualApplicationHealth:
     """What a node ran while it was in service."""
 
     STORED_AS: ClassVar[str] = "UsualWork"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"remembered", "agents"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"remembered", "agents", "left_failing", "failures_changed_at"}
+    )
 
     at: Timestamp
     """When the applications were seen."""
@@ -83,6 +87,10 @@ class UsualApplicationHealth:
     """The node's agents that worked, or that may still come back from a drain or a reboot."""
     remembered: tuple[tuple[str, Timestamp], ...] = ()
     """The digests that had a good result and have none now, each with the time when that ended."""
+    left_failing: tuple[tuple[str, Timestamp], ...] = ()
+    """The digests that failed here until their pods left, each with the time of that."""
+    failures_changed_at: Timestamp = NEVER
+    """When an application has last begun to fail here, or a failing one has left."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -114,8 +122,30 @@ class KnownWorkloads:
     @property
     def has_failing_application(self) -> bool:
         """Whether an application failed, or had just crashed, when it was last seen."""
-        present = self.usual.applications if self.usual else ()
-        return any(e.revisions and (e.has_just_crashed or not e.works) for e in present)
+        return bool(list_failing_applications(self.usual))
+
+    @property
+    def failures_changed_at(self) -> Timestamp:
+        """As in `UsualApplicationHealth`."""
+        return self.usual.failures_changed_at if self.usual else NEVER
+
+
+def list_failing_applications(work: UsualApplicationHealth | None) -> set[str]:
+    """Return the digests of what failed, or had just crashed, when the node's pods were seen."""
+    present = [one for one in work.applications if one.revisions] if work else []
+    return {
+        *(one.digest for one in present if not one.works),
+        *(one.crash_digest for one in present if one.has_just_crashed),
+    }
+
+
+def list_recent_failures(work: UsualApplicationHealth | None, now: Timestamp) -> set[str]:
+    """Return the digests with a bad result here, and those that a drain has just taken away."""
+    left = work.left_failing if work else ()
+    return {
+        *(digest for digest, is_good in list_application_results(work).items() if not is_good),
+        *(digest for digest, at in left if abs(seconds_between(at, now)) < MOVE_LASTS),
+    }
 
 
 def list_application_results(work: UsualApplicationHealth | None) -> dict[str, bool]:

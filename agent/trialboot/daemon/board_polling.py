@@ -15,6 +15,7 @@ from trialboot.core.rollout.armed_update import (
     has_fleet_answer_for_candidate,
 )
 from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
@@ -236,6 +237,10 @@ class FleetPollScheduler:
                 )
             if repeats or returns or (calls and candidate_if_armed(trial) and self.is_member):
                 reboot_required_file.set_reboot_required(self._host)
+            elif is_reboot_due_for_new_pods(trial, self.last_answer):
+                reboot_required_file.set_reboot_required(
+                    self._host, reboot_required_file.FOR_NEW_PODS
+                )
             else:
                 reboot_required_file.clear_reboot_required(self._host)
         except HostError as error:

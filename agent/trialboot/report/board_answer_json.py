@@ -68,6 +68,7 @@ def fleet_answer_to_json(
         "lacks_budget": asked.lacks_budget,
         "soak_trouble": asked.soak_trouble,
         "failing_applications": list(asked.failing_applications),
+        "tests_new_pods": asked.tests_new_pods,
         "spacing": asked.spacing,
     }
 

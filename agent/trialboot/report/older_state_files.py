@@ -88,6 +88,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "spacing": 0,
         "storage_unknown": "",
         "storage_unread": False,
+        "tests_new_pods": False,
         "waits_until": None,
         "was_missed": False,
     },

@@ -457,6 +457,7 @@ class FleetJson(TypedDict):
     lacks_budget: bool
     soak_trouble: str
     failing_applications: list[str]
+    tests_new_pods: bool
     spacing: float
 
 

@@ -51,6 +51,9 @@ from trialboot.report.why_boot_failed import (
 )
 
 _UNTESTED: Final = "untested: no container has started since the last package run"
+_TO_BE_TESTED: Final = (
+    "untested: this node asks for a reboot, as one of the first with its upgrade"
+)
 _MAX_REASONS: Final = 3
 _NOTABLY_BEHIND: Final = 3600.0
 """Seconds after which a waiting update gets a row of its own."""
@@ -91,7 +94,7 @@ def build_status_screen(
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
-        *labeled_rows("new pods", [_UNTESTED] if state["new_pods_untested"] else []),
+        *_new_pod_rows(state),
         *(warning_rows(state, verbose=verbose) if is_full else ()),
         *labeled_rows("no reboot", [why for why in holds if why != situation.text]),
         *labeled_rows("no upgrade", [x["why"] for x in waits if x["what"] == "upgrade"]),
@@ -108,6 +111,13 @@ def build_status_screen(
     ]
     steps = (SuggestedCommand(x["command"], x["text"]) for x in waiting["steps"] if is_full)
     return Screen(situation.headline, body, [*situation.advice_blocks("trialboot status"), *steps])
+
+
+def _new_pod_rows(state: StateJson) -> Iterator[Row]:
+    if state["fleet"] and state["fleet"]["tests_new_pods"]:
+        yield "new pods", _TO_BE_TESTED
+    elif state["new_pods_untested"]:
+        yield "new pods", _UNTESTED
 
 
 def _skipped_upgrade_rows(state: StateJson) -> Iterator[Row]:

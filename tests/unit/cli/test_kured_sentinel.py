@@ -74,6 +74,26 @@ def test_option_reboots_for_libc_unless_a_trial_will_come(
     assert shell.run("kured", "reserve", "--reboot-required") == code
 
 
+@pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED])
+@pytest.mark.parametrize(("tests_new_pods", "code"), [(True, 0), (False, 1)])
+def test_reboot_for_new_pods_does_not_wait_for_a_kernels_turn(shell, phase, tests_new_pods, code):
+    asked = LastBoardAnswer(
+        at=shell.host.timestamp(),
+        permission=Permission(answer=BoardAnswer.WAIT, why="no"),
+        tests_new_pods=tests_new_pods,
+    )
+    shell.daemon = state(trial(phase), asked=asked)
+    if phase is Phase.ARMED:
+        armed = trial(phase, candidate=NEW)
+        shell.daemon = state(armed, asked=asked, no_permission="no", against_reboot=("no",))
+    shell.daemon["next"]["boots_another"] = False
+    assert shell.run("kured", "sentinel", "--no-reserve") == 1
+    assert shell.run("kured", "sentinel", "--no-reserve", "--reboot-required") == code
+    shell.knows(shell.daemon)
+    shell.run("status")
+    assert ("asks for a reboot" in shell.out) is tests_new_pods
+
+
 @pytest.mark.parametrize(("is_on_hold", "code"), [(False, 0), (True, 1)])
 def test_hold_also_keeps_back_a_reboot_for_libc(shell, is_on_hold, code):
     made = flat_replace(trial(Phase.STEADY), hold=HELD.hold if is_on_hold else None)

@@ -7,12 +7,14 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.new_pods import find_last_container_start
 from trialboot.core.remembered_pods import (
+    MOVE_LASTS,
     Application,
     KnownWorkloads,
     ReadyWorkload,
     UsualApplicationHealth,
     WorkingAgent,
     list_application_results,
+    list_failing_applications,
 )
 from trialboot.core.sample.cluster_view import ClusterView, ContainerCrash, NodePod
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
@@ -96,6 +98,7 @@ def learn_usual_application_health(
     )
     if before is None:
         return usual
+    usual = _with_moves_of_failures(before, usual)
     is_empty = not select_applications_that_count_as_load(applications, before.applications)
     if is_empty and seconds_between(before.at, now) < _KEPT_SECONDS:
         # A failure that is no longer seen may be over, or be another kernel's: it excuses nothing.
@@ -106,6 +109,22 @@ def learn_usual_application_health(
         )
         usual = replace(usual, at=before.at, applications=tuple(kept))
     return replace(usual, remembered=_remember_good_results(before, usual, now))
+
+
+def _with_moves_of_failures(
+    before: UsualApplicationHealth, usual: UsualApplicationHealth
+) -> UsualApplicationHealth:
+    """Remember the applications that have left while they failed. Their next node will ask."""
+    now, had = usual.at, list_failing_applications(before)
+    present = {x for one in usual.applications for x in (one.digest, one.crash_digest)}
+    left = {x: at for x, at in before.left_failing if abs(seconds_between(at, now)) < MOVE_LASTS}
+    left |= dict.fromkeys(sorted(had), now)
+    is_news = (had - present) or (list_failing_applications(usual) - had)
+    return replace(
+        usual,
+        left_failing=tuple((digest, at) for digest, at in left.items() if digest not in present),
+        failures_changed_at=now if is_news else before.failures_changed_at,
+    )
 
 
 def _remember_good_results(

@@ -225,9 +225,13 @@ class PackageWait:
 class PackageFinding:
     """What a poll has found out about this node's last package run, and its failures."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"shared", "is_right_after"})
+
     at: Timestamp
     excused: tuple[Timestamp, ...] = ()
-    """The failures whose losses other nodes have had too."""
+    """The failures whose reported losses other nodes have had too."""
+    shared: tuple[str, ...] = ()
+    """The digests of those losses."""
     run: Timestamp = NEVER
     """The `PackageWatch.since` for which it has seen the node in service; or empty."""
     failing: tuple[str, ...] = ()
@@ -235,8 +239,10 @@ class PackageFinding:
     holding: tuple[str, ...] = ()
     """Those that have worked, and did not fail before the run. `why` names them."""
     why: str = ""
+    is_right_after: bool = False
+    """A pod that worked here until the run has failed right after it."""
     is_blamed: bool = False
-    """They worked here until the run, and no other cause shows."""
+    """That is so, and no other cause shows."""
     is_first: bool = False
     """The node is soaking these versions."""
 
@@ -273,6 +279,7 @@ class LastBoardAnswer:
             "upgrade_asked_at",
             "package_finding",
             "failing_applications",
+            "tests_new_pods",
         }
     )
 
@@ -316,6 +323,8 @@ class LastBoardAnswer:
     upgrade_asked_at: Timestamp = NEVER
     """`upgrade_wait` answers the question that `may-upgrade` asked at this time."""
     package_finding: PackageFinding | None = None
+    tests_new_pods: bool = False
+    """This node is one of the first with a vital version, and asks for a reboot to test it."""
     has_given_up: bool = False
     """Reboots keep missing the candidate, so this node asks for no more."""
     lacks_budget: bool = False

@@ -38,6 +38,7 @@ class StoredEntry:
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
         | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
         | {"blamed_before", "suspects", "complete", "applications", "proven", "wanted"}
+        | {"unnamed", "overflows", "all_fail", "unmounted", "unmounted_at"}
     )
 
     node: str
@@ -77,6 +78,11 @@ class StoredEntry:
     applications: bool = False
     proven: tuple[str, ...] = ()
     wanted: tuple[str, ...] = ()
+    unnamed: tuple[str, ...] = ()
+    overflows: bool = False
+    all_fail: bool = False
+    unmounted: tuple[str, ...] = ()
+    unmounted_at: Timestamp = NEVER
     earlier: tuple[Entry, ...] = ()
 
 
@@ -306,8 +312,20 @@ class ApplicationComparisonReport(Entry):
     since: Timestamp = NEVER
     idle: bool = False
     """That soak had no load, as in `Proven`."""
+    all_fail: bool = False
+    """For `idle`: the node had applications, and all of them failed."""
     wanted: tuple[str, ...] = ()
     """The digests of the new versions for which this worker waits."""
+    unmounted: tuple[str, ...] = ()
+    """The applications whose pods wait here for their volumes, although they have worked."""
+    unmounted_at: Timestamp = NEVER
+    """When the last of them has come."""
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether it neither asks nor tells anything."""
+        asks = self.failing or self.wanted
+        return not (asks or any((self.worked, self.broken, self.proven, self.unmounted)))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -369,6 +387,10 @@ class PackagesFailed(PackageReport):
     """The digests of its losses. Other nodes answer if they have had them too."""
     blamed: tuple[str, ...] = ()
     """As in `Passed`."""
+    unnamed: tuple[str, ...] = ()
+    """The digests of the suspects for whose names there is no room."""
+    overflows: bool = False
+    """There are too many even for that, so that any version may be one."""
 
 
 def list_reports(entry: Entry | None) -> tuple[Entry, ...]:

@@ -143,6 +143,13 @@ def list_cluster_holds(
         yield WaitReason(WaitKind.PACKAGES, asked.package_wait.why)
 
 
+def is_reboot_due_for_new_pods(trial: Trial, asked: LastBoardAnswer | None) -> bool:
+    """Return whether a node asks for the reboot that tests new pods, and the cluster allows it."""
+    if not (asked and asked.tests_new_pods) or trial.phase not in AT_REST or trial.hold:
+        return False
+    return not any(list_cluster_holds(trial, asked))
+
+
 def _drain_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:
     """Yield the reasons for which kured would drain this node in vain."""
     drain = facts.drain

@@ -9,14 +9,13 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.check_table import CheckName
-from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.suspect_packages import list_changed_packages
-from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
-from trialboot.core.remembered_pods import CONTAINERS_START, UsualApplicationHealth, digest_text
+from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
 from trialboot.core.rollout.board import PackageFinding
 from trialboot.core.rollout.package_results import (
+    MAX_FAILING,
     PackageFailure,
     PackageResults,
     PackageWatch,
@@ -27,8 +26,15 @@ from trialboot.core.rollout.package_results import (
     with_retry,
     without_failures,
 )
+from trialboot.core.rollout.package_watch import update_watch
+from trialboot.core.rollout.suspect_runs import (
+    NO_VERDICT,
+    is_more_than_difference,
+    select_suspect_runs,
+    was_cut_short,
+)
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Trial, is_network_drill_active, summarize_verdict_reasons
 from trialboot.core.verdict import (
@@ -39,22 +45,11 @@ from trialboot.core.verdict import (
     names_of_broken_items,
 )
 
-MAX_FAILURES: Final = 3
-MAX_FAILING: Final = 16
-"""The most digests that a report asks about: entries are small."""
-AFTERMATH: Final = 1800.0
-"""Seconds for which a run stays a suspect, with or without a turn."""
-NO_VERDICT: Final = "no verdict"
-"""What a node has lost if its verdict is unsure."""
 _BRIEF: Final = 900.0
 """Seconds within which an outage ends without a repair. Other nodes may not even notice it."""
 _ANY_APPLICATION: Final = digest_text("any application")
 """The loss by which nodes compare an outage that has hit different applications on each."""
 _RECENT_RUNS: Final = 32
-_NEEDED_BY_PODS: Final = frozenset(
-    {CheckName.RESOURCES, CheckName.DEVICES, CheckName.MOUNTS, CheckName.WORKLOADS}
-    | {CheckName.CLUSTER, CheckName.PROOF, CheckName.UNITS, CheckName.OPERATOR}
-)
 
 
 def list_losses(verdict: Verdict | None) -> set[str]:
@@ -90,19 +85,9 @@ def with_package_runs(
     now: Timestamp,
 ) -> PackageResults:
     """Return the results with the journal's latest runs. `work` is what runs on the node now."""
-    last, watch = journal[-1].time if journal else NEVER, results.watch
+    last = journal[-1].time if journal else NEVER
     own = tuple(run for run in journal if run.boot == boot)
-    changed = list_changed_packages(journal, _find_start_of_last_runs(journal), last)
-    if results.unbooted and not own:
-        booted = results.unbooted
-        watch = PackageWatch(since=now, versions=booted, booted=booted, before=work)
-    elif own and last != results.last_run:
-        if not (watch and abs(seconds_between(watch.since, last)) < AFTERMATH):
-            watch = PackageWatch(since=last, versions=(), before=work)
-        watch = replace(watch, since=last)
-    if own and watch:
-        versions = tuple(dict.fromkeys((*list_versions(changed.rows), *watch.booted)))
-        watch = replace(watch, versions=versions, is_complete=not changed.why_incomplete)
+    watch = update_watch(results, journal, boot, work=work, now=now)
     if last != results.last_run:
         results = replace(results, last_run=last, sound_since=NEVER, first_verdict=NEVER)
     return replace(
@@ -117,16 +102,6 @@ def with_package_runs(
     )
 
 
-def _find_start_of_last_runs(journal: Journal) -> Timestamp:
-    last = journal[-1].time if journal else NEVER
-    return last and find_start_of_finished_runs(journal, add_seconds(last, -AFTERMATH), last)
-
-
-def _was_cut_short(run: Transaction) -> bool:
-    """Return whether a run's versions begin their work only with the run that finishes it."""
-    return run.state is PackageRunState.INTERRUPTED
-
-
 def _find_last_booted_run(journal: Journal, boot: str) -> Timestamp:
     return max((run.time for run in journal if run.boot != boot), default=NEVER)
 
@@ -139,6 +114,12 @@ def _list_versions_of_runs(runs: Journal) -> Iterator[str]:
 def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure:
     later = _list_versions_of_runs(tuple(run for run in journal if run.time > failure.at))
     now = {get_source(version): version for version in later}
+    replaced = (
+        each
+        for each in failure.suspects
+        if each in failure.replaced or _is_newer(now.get(get_source(each), each), each)
+    )
+    failure = replace(failure, replaced=tuple(replaced))
     put_back = (
         each
         for each in failure.suspects
@@ -160,6 +141,10 @@ def _is_put_back(suspect: str, now: str) -> bool:
     is_removal = name_version(get_source(suspect), "") in {suspect, now}
     is_older = is_older_version(now.partition("@")[2], suspect.partition("@")[2])
     return now != suspect and (is_removal or is_older)
+
+
+def _is_newer(now: str, suspect: str) -> bool:
+    return now != suspect and not _is_put_back(suspect, now)
 
 
 def with_package_verdict(
@@ -189,7 +174,7 @@ def with_package_verdict(
             results, old_losses=tuple(sorted(losses)), are_old_losses_unknown=is_blind
         )
     new = _find_new_losses(results, turn, verdict)
-    runs = _select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
+    runs = select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
     results = _with_new_losses(results, event, runs if trial.pinned else (), new)
     results = replace(
         results,
@@ -205,10 +190,10 @@ def with_package_verdict(
             booted_run=_find_last_booted_run(journal, event.boot),
         )
     # A run that has only failed may fail each night, so it must not keep its turn for good.
-    was_cut_short = any(map(_was_cut_short, journal[-1:]))
+    is_unfinished = is_half_installed and any(map(was_cut_short, journal[-1:]))
     has_failed = any(each.losses and not each.is_of_applications for each in results.failures)
     is_unused = turn and results.last_run < turn.at
-    if is_blind or has_failed or is_unused or (was_cut_short and is_half_installed):
+    if is_blind or has_failed or is_unused or is_unfinished:
         return replace(results, sound_since=NEVER)
     since = min(results.sound_since, event.at)  # the clock may have been set back
     is_due = turn and turn.at != results.passed_turn
@@ -230,39 +215,6 @@ def _find_new_losses(
     if losses <= old and is_verdict_without_api_server(verdict):
         losses = set() if results.are_old_losses_unknown else {NO_VERDICT}
     return losses.difference(old, *(each.losses for each in results.failures))
-
-
-def _select_suspect_runs(
-    results: PackageResults,
-    event: Judgement,
-    journal: Journal,
-    new: Collection[str],
-    last_start: Timestamp,
-    *,
-    has_turn: bool,
-) -> Journal:
-    """Return the runs against which new losses count. A mere difference must follow at once."""
-    verdict, first = event.verdict, results.first_verdict
-    matters = _is_more_than_difference(verdict, new)
-    is_fresh = has_turn or abs(seconds_between(first or results.last_run, event.at)) < AFTERMATH
-    since = _find_start_of_last_runs(journal)
-    if CONTAINERS_START in new and last_start < results.last_run:
-        is_fresh, since = True, min(since, last_start)
-    return tuple(
-        run
-        for run in journal
-        if (
-            run.time >= since and (first == NEVER or (matters and is_fresh))
-            if event.boot == (journal[-1].boot if _was_cut_short(run) else run.boot)
-            else matters and run.time > (results.booted_run or NEVER)
-        )
-    )
-
-
-def _is_more_than_difference(verdict: Verdict, losses: Collection[str]) -> bool:
-    """Return whether the node's work fails, or pods need one of these losses."""
-    needed = names_of_broken_items(x for x in verdict.checks if x.name in _NEEDED_BY_PODS)
-    return does_work_fail(verdict) or not {NO_VERDICT, *needed}.isdisjoint(losses)
 
 
 def _with_new_losses(
@@ -289,7 +241,7 @@ def _with_new_losses(
         suspects=list_versions(changed.rows),
         is_complete=not changed.why_incomplete,
         losses=losses,
-        digests=tuple(digest_text(x) for x in losses if x not in symptoms)[:MAX_FAILING],
+        digests=tuple(digest_text(x) for x in losses if x not in symptoms),
         is_certain=does_work_fail(verdict) or (has_own_loss(verdict) and not results.old_losses),
         stops_work=does_work_fail(verdict) or NO_VERDICT in new,
         followed_boot=any(run.boot != event.boot for run in runs),
@@ -303,7 +255,7 @@ def _with_onsets(results: PackageResults, digests: Iterable[str], at: Timestamp)
 
 
 def _add_failure(results: PackageResults, new: PackageFailure) -> PackageResults:
-    """Add a failure, or join it to one with the same suspects. What proves least makes room."""
+    """Add a failure, or join it to one with the same suspects. None is ever dropped."""
     others = []
     for old in results.failures:
         if {*old.suspects} != {*new.suspects} or old.is_of_applications != new.is_of_applications:
@@ -312,14 +264,13 @@ def _add_failure(results: PackageResults, new: PackageFailure) -> PackageResults
             new = replace(
                 old if old.is_certain and old.losses else new,
                 losses=tuple(sorted({*old.losses, *new.losses})),
-                digests=tuple(sorted({*old.digests, *new.digests}))[:MAX_FAILING],
+                digests=tuple(sorted({*old.digests, *new.digests})),
                 is_certain=old.is_certain or new.is_certain,
                 stops_work=old.stops_work or new.stops_work,
             )
         else:
             others.append(old)
-    kept = sorted((*others, new), key=lambda each: each.is_certain and not each.in_doubt)
-    return replace(results, failures=tuple(sorted(kept[-MAX_FAILURES:], key=lambda x: x.at)))
+    return replace(results, failures=tuple(sorted((*others, new), key=lambda each: each.at)))
 
 
 def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFailure | None:
@@ -328,7 +279,7 @@ def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFai
     is_only_elsewhere = failure.is_certain and not has_own_loss(event.verdict)
     left = list_losses(event.verdict).intersection(failure.losses)
     # A node without its uplink has lost each route, also one that somebody removes meanwhile.
-    works_again = failure.stops_work and not _is_more_than_difference(event.verdict, left)
+    works_again = failure.stops_work and not is_more_than_difference(event.verdict, left)
     is_back = is_only_elsewhere or works_again or not left
     return _end_failure(failure, event.at) if is_back else failure
 
@@ -370,20 +321,24 @@ def _clear_suspects(
 
 def with_finding(results: PackageResults, found: PackageFinding) -> PackageResults:
     """Return the results after a poll. It reports them at once, and the daemon stores them."""
-    results = without_failures(results, [x for x in results.failures if x.at in found.excused])
+    results = _without_shared_losses(results, found)
     watch = results.watch
     if watch is None or watch.since != found.run:
         return results
     failures = (_recover_by_finding(each, found) for each in results.failures)
     results = replace(results, failures=tuple(filter(None, failures)))
-    known = (
-        x for each in results.failures if each.is_certain >= found.is_blamed for x in each.losses
-    )
-    new = tuple(sorted({*found.holding}.difference(known, watch.released)))
+    new = _list_new_failing_applications(results, watch, found)
+    if not new:
+        return results
+    if not found.is_blamed:
+        results = _with_onsets(results, (_ANY_APPLICATION,), found.at)
+    suspects = watch.versions if found.is_right_after else watch.vital
+    if not suspects:
+        return replace(results, watch=replace(watch, unexplained=(*watch.unexplained, *new)))
     failure = PackageFailure(
         at=found.at,
         why=found.why,
-        suspects=watch.versions,
+        suspects=suspects,
         is_complete=watch.is_complete,
         losses=new,
         digests=new,
@@ -393,9 +348,30 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
         followed_boot=bool(watch.booted),
         was_first=found.is_first,
     )
-    if new and not found.is_blamed:
-        results = _with_onsets(results, (_ANY_APPLICATION,), found.at)
-    return _add_failure(results, failure) if new and watch.versions else results
+    return _add_failure(results, failure)
+
+
+def _list_new_failing_applications(
+    results: PackageResults, watch: PackageWatch, found: PackageFinding
+) -> tuple[str, ...]:
+    """Return what no failure covers. A hold can become a blame only right after its own run."""
+    known = {*watch.released, *(() if found.is_right_after else watch.unexplained)}
+    for each in results.failures:
+        may_grow = found.is_blamed and not each.is_certain and each.at >= watch.since
+        known.update(() if may_grow else each.losses)
+    return tuple(sorted({*found.holding} - known))
+
+
+def _without_shared_losses(results: PackageResults, found: PackageFinding) -> PackageResults:
+    """Withdraw the failures that other nodes have had too. A long one is asked about in parts."""
+    for each in [one for one in results.failures if one.at in found.excused]:
+        rest = tuple(digest for digest in each.digests if digest not in found.shared)
+        if not rest:
+            results = without_failures(results, [each])
+        else:
+            failures = (replace(x, digests=rest) if x is each else x for x in results.failures)
+            results = replace(results, failures=tuple(failures))
+    return results
 
 
 def _recover_by_finding(failure: PackageFailure, found: PackageFinding) -> PackageFailure | None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.accepted_losses import list_losses_not_accepted
@@ -18,11 +18,17 @@ UNUSED_TURN_LASTS: Final = 7200.0
 """Seconds from a yes to the package run, which include the download."""
 ASKER_WAITS: Final = 120.0
 """Seconds for which `may-upgrade` may still be there to use a yes."""
+AFTERMATH: Final = 1800.0
+"""Seconds for which a run stays a suspect, with or without a turn."""
+MAX_FAILING: Final = 16
+"""The most digests that a report asks about at a time: entries are small."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PackageFailure:
     """A loss that came with changed packages."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"replaced"})
 
     at: Timestamp
     why: str
@@ -31,6 +37,8 @@ class PackageFailure:
     is_complete: bool = False
     put_back: tuple[str, ...] = ()
     """Those that the node has downgraded or removed since."""
+    replaced: tuple[str, ...] = ()
+    """Those of which it has installed a newer version since."""
     likely: tuple[str, ...] = ()
     """Only records of 0.9.0 have it."""
     losses: tuple[str, ...] = ()
@@ -54,14 +62,20 @@ class PackageFailure:
 class PackageWatch:
     """The last runs, or the first boot after them, which failing applications count against."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"vital", "unexplained"})
+
     since: Timestamp
     versions: tuple[str, ...]
     is_complete: bool = True
     booted: tuple[str, ...] = ()
     """Those of them that this boot is the first to load."""
+    vital: tuple[str, ...] = ()
+    """The vital ones of the last runs. Weak evidence counts only against these."""
     before: UsualApplicationHealth | None = None
     released: tuple[str, ...] = ()
-    """The applications that a control or the operator has cleared."""
+    """The applications that failed before those runs, or that a control or `retry` has cleared."""
+    unexplained: tuple[str, ...] = ()
+    """The applications that have begun to fail since, without a suspect."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -98,6 +112,8 @@ class PackageResults:
 class UpgradeRequest:
     """The last question of `may-upgrade` that has had no yes."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"later"})
+
     at: Timestamp
     plan: tuple[str, ...] | Unknown
     """What the upgrade would install. What has waited longest comes first."""
@@ -105,6 +121,13 @@ class UpgradeRequest:
     """The run of the service that asks; empty for a person, a script or a play."""
     since: Timestamp = NEVER
     """When the first question without a yes was asked; empty if that is this one."""
+    later: tuple[tuple[str, Timestamp], ...] = ()
+    """The versions that have joined the plan since then, each with its first question."""
+
+    def measure_wait(self, versions: Collection[str]) -> float:
+        """Return the seconds for which the node has waited for each of these versions."""
+        joined = (at for version, at in self.later if version in versions)
+        return abs(seconds_between(max((self.since or self.at, *joined)), self.at))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -136,6 +159,8 @@ class PackageFacts:
     """The versions whose soak has ended well in this poll."""
     was_idle: bool = False
     """That soak has not seen the node's usual applications, or any."""
+    did_all_fail: bool = False
+    """It has seen applications, and none of them has worked."""
 
 
 def name_version(source: str, version: str) -> str:
@@ -157,6 +182,16 @@ def split_version(name: str) -> tuple[str, str]:
 def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
     """Return the versions that changes have brought, in their order."""
     return tuple(name_version(source.name, source.after) for source in group_by_source(changes))
+
+
+def continue_wait(before: UpgradeRequest | None, request: UpgradeRequest) -> UpgradeRequest:
+    """Return a question with the time for which the one before it has waited for each version."""
+    if before is None or isinstance(before.plan, Unknown):
+        return request
+    plan, joined = () if isinstance(request.plan, Unknown) else request.plan, dict(before.later)
+    joined |= dict.fromkeys({*plan}.difference(before.plan), request.at)
+    later = tuple((version, joined[version]) for version in plan if version in joined)
+    return replace(request, since=before.since or before.at, later=later)
 
 
 def find_open_turn(

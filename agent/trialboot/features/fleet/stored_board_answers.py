@@ -5,7 +5,6 @@ from typing import Final
 from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.armed_update import wanted_update_as_named_on_board
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -24,7 +23,7 @@ from trialboot.host.records import Record
 from trialboot.records import fleet_records, next_and_past_boot_records
 from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.waiting_package_records import load_waiting_packages
-from trialboot.records.workload_records import WORK
+from trialboot.records.workload_records import load_known_workloads
 
 LOOKED: Final = Record(f"{daemon_paths.STATE}/looked.json", PollState)
 """The result of the last poll of the board."""
@@ -36,7 +35,7 @@ def read_local_fleet_state(
     host: Host, trial: Trial, next_boot: NextBoot | None
 ) -> LocalFleetState:
     """Return the state that determines when this node polls the board next."""
-    last, work = LOOKED.load(host), WORK.load(host)
+    last, work = LOOKED.load(host), load_known_workloads(host)
     return LocalFleetState(
         trial=trial,
         wanted=wanted_update_as_named_on_board(next_boot) if next_boot else None,
@@ -47,7 +46,8 @@ def read_local_fleet_state(
         share=jitter_fraction(_read_machine_or_boot_id(host)),
         reservation=read_reservation(host, trial),
         packages=load_package_facts(host, trial),
-        has_failing_application=isinstance(work, KnownWorkloads) and work.has_failing_application,
+        has_failing_application=work.has_failing_application,
+        failures_changed_at=work.failures_changed_at,
         has_waiting_packages=bool(load_waiting_packages(host).packages),
     )
 

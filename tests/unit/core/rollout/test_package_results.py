@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY, TRYING, UNSURE, WORSE
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
+from trialboot.core.remembered_pods import Application, UsualApplicationHealth, digest_text
 from trialboot.core.rollout.board import PackageFinding
 from trialboot.core.rollout.package_failures import (
-    MAX_FAILURES,
     has_turn_brought_loss,
     list_losses,
     weaken_if_packages_explain,
@@ -21,7 +21,9 @@ from trialboot.core.rollout.package_failures import (
 from trialboot.core.rollout.package_results import (
     UNUSED_TURN_LASTS,
     PackageResults,
+    UpgradeRequest,
     UpgradeTurn,
+    continue_wait,
     find_open_turn,
     name_version,
     split_version,
@@ -85,7 +87,7 @@ class Node:
         self.boot += "+"
         self._follow_journal()
 
-    def sees(self, *failing, is_blamed=False):
+    def sees(self, *failing, is_blamed=False, is_right_after=True):
         """Take what a poll has seen of the applications."""
         self.wait()
         found = PackageFinding(
@@ -93,6 +95,7 @@ class Node:
             run=self.results.watch.since,
             failing=failing,
             holding=failing,
+            is_right_after=is_right_after,
             is_blamed=is_blamed,
         )
         self.results = with_finding(self.results, found)
@@ -349,14 +352,14 @@ def test_loss_that_came_with_packages_is_no_conclusive_failure_of_a_kernel(verdi
     assert weaken_if_packages_explain(node.results, verdict).in_doubt is in_doubt
 
 
-def test_only_the_last_failures_are_kept():
+def test_no_failure_is_dropped_for_a_later_one():
     node = Node()
     for version in range(1, 6):
         node.wait(3600)
         node.install(systemd=(version - 1, version))
         node.judge(NO_ROUTES)
         node.judge(SOUND)
-    assert [x for x, _ in node.failures] == [(f"systemd@{n}",) for n in range(6)][-MAX_FAILURES:]
+    assert [x for x, _ in node.failures] == [(f"systemd@{n}",) for n in range(1, 6)]
 
 
 def count_minutes_of_turn(node, verdict=SOUND, **more):
@@ -614,18 +617,43 @@ def test_results_of_0_9_0_blame_no_run_that_has_been_booted():
     assert node.failures == []
 
 
-@pytest.mark.parametrize(
-    ("last_start", "suspects"), [(START, [BOTH]), ("2026-01-01T09:00:00Z", [])]
+STUCK = replace(
+    WORSE,
+    checks=(Check(name="workloads", answer=CheckAnswer.FAIL, broken=("containers: start",)),),
 )
-def test_pods_that_cannot_start_count_against_all_runs_since_one_has_started(last_start, suspects):
+
+
+@pytest.mark.parametrize(
+    ("names", "pause", "last_start", "suspects"),
+    [
+        ("systemd tzdata", 3600, START, [("systemd@2",)]),
+        ("glibc runc", 3600, START, [("runc@2", "glibc@2")]),
+        ("sed tzdata", 3600, START, []),
+        ("systemd tzdata", 3600, "2026-01-01T09:00:00Z", []),
+        ("systemd tzdata", 60, START, [BOTH]),
+        ("sed runc", 60, START, [("runc@2",)]),
+    ],
+)
+def test_pods_that_get_stuck_later_count_against_vital_packages_since_one_has_started(
+    names, pause, last_start, suspects
+):
     node = Node()
-    for name in ("systemd", "tzdata"):
+    for name in names.split():
+        node.wait(3600)
         node.install(**{name: (1, 2)})
         node.judge(SOUND)
-        node.wait(3600)
-    check = Check(name="workloads", answer=CheckAnswer.FAIL, broken=("containers: start",))
-    node.judge(replace(WORSE, checks=(check,)), last_start=last_start)
+    node.wait(pause)
+    node.judge(STUCK, last_start=last_start)
     assert [x for x, _ in node.failures] == suspects
+
+
+def test_package_with_a_setting_for_the_kernel_is_vital():
+    node = Node()
+    node.install(tuned=(1, 2), vim=(1, 2))
+    node.journal = (replace(node.journal[0], with_settings=("tuned",)),)
+    node.reboot()
+    node.sees("db", is_right_after=False)
+    assert node.failures == [(("tuned@2",), "uncertain")]
 
 
 def test_loss_that_comes_and_goes_in_one_turn_is_one_failure():
@@ -785,3 +813,79 @@ def test_withdrawn_application_is_no_loss_of_the_node_even_without_a_watch():
 @pytest.mark.parametrize("version", ["1:2-3", ""])
 def test_name_of_a_version_is_split_into_its_parts(version):
     assert split_version(name_version("a", version)) == ("a", version)
+
+
+def test_weak_evidence_without_a_vital_package_is_only_remembered_for_other_nodes():
+    node = Node()
+    node.install(tzdata=(1, 2))
+    node.sees("db", is_right_after=False)
+    once = node.results
+    node.sees("db", is_right_after=False)
+    assert (once.failures, len(once.onsets), node.results) == ((), 1, once)
+    node.sees("db", is_blamed=True)
+    assert node.failures == [(("tzdata@2",), "open")]
+
+
+def test_weak_evidence_after_a_boot_counts_only_against_the_last_runs():
+    node = upgraded()
+    node.wait(86400)
+    node.install(runc=(1, 2), vim=(1, 2))
+    node.reboot()
+    node.sees("db", is_right_after=False)
+    assert node.failures == [(("runc@2",), "uncertain")]
+
+
+@pytest.mark.parametrize(("then", "state"), [(Node.wait, "open"), (Node.reboot, "uncertain")])
+def test_hold_grows_into_a_blame_only_right_after_its_own_run(then, state):
+    node = upgraded()
+    node.sees("db")
+    then(node)
+    node.sees("db", is_blamed=True)
+    assert node.failures == [(BOTH, state)]
+
+
+DB = Application(name="db", revisions=("1",), works=False, has_volumes=False)
+
+
+@pytest.mark.parametrize(("works", "failures"), [(False, []), (True, [(BOTH, "uncertain")])])
+def test_application_that_failed_before_the_run_stays_cleared_until_it_has_worked(works, failures):
+    node = Node()
+    node.work = UsualApplicationHealth(at=START, applications=(DB,))
+    node.install(systemd=(1, 2), tzdata=(1, 2))
+    node.work = UsualApplicationHealth(at=START, applications=(replace(DB, works=True),) * works)
+    node.reboot()
+    node.sees(DB.digest)
+    assert node.failures == failures
+
+
+def test_failure_stands_until_other_nodes_have_had_all_its_losses():
+    node = upgraded()
+    node.sees("db", "web")
+    found = PackageFinding(at=node.now, excused=(node.now,), shared=("db",))
+    node.results = with_finding(with_finding(node.results, found), found)
+    assert [each.digests for each in node.results.failures] == [("web",)]
+    assert with_finding(node.results, replace(found, shared=("web",))).failures == ()
+
+
+def test_failure_remembers_which_suspects_have_been_replaced():
+    node = undone()
+    node.install(systemd=(1, 3))
+    node.journal = ()
+    node.install(vim=(1, 2))
+    assert node.results.failures[0].replaced == ("systemd@2",)
+
+
+def ask(before, hours, plan):
+    at = add_seconds(START, hours * 3600)
+    return continue_wait(before, UpgradeRequest(at=at, plan=plan))
+
+
+def test_wait_is_counted_for_each_version():
+    request = ask(ask(ask(None, 0, ("a@1",)), 2, ("a@1", "b@1")), 3, ("a@1", "b@1", "c@1"))
+    hours = [request.measure_wait(some) / 3600 for some in (["a@1"], ["a@1", "b@1"], ["c@1"])]
+    assert hours == [3, 1, 0]
+
+
+def test_question_without_a_plan_has_waited_for_no_version():
+    blind = ask(ask(None, 0, ("a@1",)), 1, Unknown("apt has failed"))
+    assert ask(blind, 2, ("a@1",)).measure_wait(["a@1"]) == 0

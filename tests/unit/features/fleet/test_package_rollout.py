@@ -138,12 +138,35 @@ def nodes(tmp_path, keys, second_key, server, monkeypatch):
 def test_first_node_soaks_alone_and_the_next_needs_only_five_minutes(nodes):
     first, second = nodes
     first.upgrade()
+    first.server.cluster.pods.change(first.pod, {"status": {"startTime": first.host.timestamp()}})
     first.live(1200)
     assert second.answer == (3, False, "node-a tries it first")
     first.live(300)
     assert not first.list_reports(Upgrading)
     second.upgrade()
     assert not second.list_reports(Upgrading)
+
+
+@pytest.mark.parametrize(("seconds", "is_stopped"), [(0, False), (2 * 3600, True)])
+def test_application_that_a_drain_has_just_moved_brings_its_past_along(nodes, seconds, is_stopped):
+    first, second = nodes
+    pods = first.server.cluster.pods
+    second.crash()
+    second.live(600)
+    first.upgrade()
+    pods.end(second.pod)
+    second.run_apt("1", "2", "systemd", "tzdata")
+    second.live(60)
+    first.live(seconds)
+    pods.add(second.pod, first.name)
+    pods.change(second.pod, {"status": {"startTime": first.host.timestamp()}})
+    for _ in range(4):
+        report_crash_loop(pods, second.pod, first.host.timestamp())
+        first.live(300)
+        second.live(1)
+    assert [each.suspects for each in first.list_reports(PackagesFailed)] == [
+        BOTH[:1]
+    ] * is_stopped
 
 
 def test_crashing_pod_stops_the_versions_and_a_downgrade_makes_that_lasting(nodes):
@@ -190,7 +213,7 @@ def test_application_that_the_operator_ignores_holds_nothing(nodes):
     assert (first.list_reports(PackagesFailed), second.ask()) == ([], 0)
 
 
-@pytest.mark.parametrize(("has_started", "suspects"), [(False, [BOTH]), (True, [])])
+@pytest.mark.parametrize(("has_started", "suspects"), [(False, [BOTH[:1]]), (True, [])])
 def test_pods_that_cannot_start_count_against_a_run_only_if_none_has_started_since(
     nodes, has_started, suspects
 ):

@@ -257,6 +257,16 @@ def test_node_sets_reboot_required_flag_only_while_it_has_its_turn(desk: FleetDe
     assert not flag.exists()
 
 
+@pytest.mark.parametrize("then", [{}, {"tests_new_pods": True, "storage_waits": "a replica"}])
+def test_flag_for_new_pods_lasts_only_while_that_reboot_is_due(desk: FleetDesk, then) -> None:
+    desk.more = {"tests_new_pods": True}
+    desk.later(20)
+    assert "new pods" in desk.host.read_text(reboot_required_file.FLAG)
+    desk.more = then
+    desk.later(2 * DAY)
+    assert not desk.host.exists(reboot_required_file.FLAG)
+
+
 def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
     records.save(desk.host, LOOKED, PollState(boot=trials.LATER, calls=True))
     desk.remembers(BoardMembership(seen=True, looked_at=at(719)))

@@ -13,7 +13,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.remembered_pods import digest_text, list_application_results
+from trialboot.core.remembered_pods import (
+    digest_text,
+    list_application_results,
+    list_recent_failures,
+)
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import (
     CONTROL,
@@ -23,8 +27,8 @@ from trialboot.core.rollout.board_entries import (
     Passed,
     Soaking,
 )
-from trialboot.core.rollout.package_failures import MAX_FAILING
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.rollout.package_results import MAX_FAILING
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.evidence_on_update import (
@@ -34,6 +38,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     is_entry_about_any_part,
     list_blamed_applications,
 )
+from trialboot.features.fleet.rules.failing_volumes import do_volumes_fail_without
 from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
 
 MAX_ANSWERS: Final = 32
@@ -52,10 +57,12 @@ def compare_with_nodes_without_update(
     seen: SoakObservation,
     *,
     is_past_stale: bool = False,
+    installed_at: Timestamp = NEVER,
 ) -> SoakObservation:
     """Return an observation with what its failing applications say about the update.
 
-    With `is_past_stale`, what only this node remembers is too old to blame the update.
+    With `is_past_stale`, what only this node remembers is too old to blame the update. Nor does a
+    pod blame it that has come after `installed_at`, if that is given.
     """
     if not seen.failing:
         return seen
@@ -64,28 +71,33 @@ def compare_with_nodes_without_update(
     same = (each for each in board.reports if is_entry_about_any_part(each, candidate.parts))
     worked |= {digest + update for each in same for digest in list_blamed_applications(each)}
     ever, void = {*this.work.worked, *(key[:8] for key in worked)}, _list_blamed(board, this.node)
-    reported = [one for one in seen.failing if one.worked_before or one.digest in ever]
+    known = [one for one in seen.failing if one.worked_before or one.digest in ever]
+    # Their order must not depend on `broken`, or an answer would displace its own question.
+    asked = sorted(seen.failing, key=lambda one: (one.failed_before, one not in known))
+    unasked = [one for one in asked[MAX_FAILING:] if not (one in known or one.failed_before)]
     holding = [
         one
-        for one in reported
+        for one in known
         if one.digest + update not in broken and (not one.failed_before or one.digest in void)
     ]
+    do_volumes_fail = not installed_at and do_volumes_fail_without(board, this.node, candidate)
     blamed = [
         one
         for one in holding
         if one.digest + update in worked or (one.worked_before and not is_past_stale)
         if not (one.has_other_cause or one.failed_before)
+        if not (one.awaits_volume and do_volumes_fail)
+        if not (installed_at and one.bound_at >= installed_at)
     ]
-    # Their order must not depend on `broken`, or an answer would displace its own question.
-    asked = sorted(seen.failing, key=lambda one: (one.failed_before, one not in reported))
     return replace(
         seen,
         trouble=seen.trouble or _describe_failures(blamed),
-        reported=_list_names(reported),
-        holding=tuple(one.digest for one in holding[:MAX_FAILING]),
-        risk=_describe_failures(holding),
-        failing=tuple(asked[:MAX_FAILING]),
+        reported=_list_names([*known, *unasked]),
+        holding=tuple(one.digest for one in (*holding, *unasked)),
+        risk=_describe_failures(holding) or _describe_unasked(unasked),
+        failing=tuple(asked),
         blamed=tuple(sorted(one.digest for one in blamed[:MAX_FAILING])),
+        unmounted=tuple(one for one in known if one.awaits_volume),
     )
 
 
@@ -162,9 +174,15 @@ def _list_losses_without(this: OwnNodeFacts, report: PackagesFailed) -> list[str
         return [
             x for x, at in results.onsets if abs(seconds_between(at, report.at)) < SAME_MINUTES
         ]
-    present = list_application_results(work.usual).items()
-    is_control = {*results.recent}.isdisjoint(report.suspects)
-    return [x for x, works in present if is_control and not works and x in work.worked]
+    failing = list_recent_failures(work.usual, report.at)
+    if report.blamed:  # what has never worked here may lack something that the other node has
+        failing &= {*work.worked}
+    watch, had = results.watch, {*results.recent}.intersection(report.suspects)
+    if not had:
+        return [*failing]
+    # The application must have failed before this node got those versions with its last runs.
+    is_of_last_runs = watch and had <= {*watch.vital, *{*watch.versions}.difference(watch.booted)}
+    return [*failing.intersection(watch.released)] if watch and is_of_last_runs else []
 
 
 def _list_results_without(
@@ -201,6 +219,11 @@ def _digest_update(parts: Iterable[str]) -> str:
 
 def _list_names(applications: list[FailingApplication]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(one.name for one in applications))[:_MAX_NAMES]
+
+
+def _describe_unasked(applications: list[FailingApplication]) -> str:
+    names = ", ".join(_list_names(applications))
+    return names and f"more applications fail than the nodes can compare, such as {names}"
 
 
 def _describe_failures(applications: list[FailingApplication]) -> str:

@@ -184,7 +184,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
     reboots = (
         own_report_on_non_trial_reboot(board, node, trial, now),
         *build_boot_reports(board, node, trial, now),
-        *build_package_reports(node, this.packages, trial),
+        *build_package_reports(board, node, this.packages, trial),
     )
     kept = list(select_still_valid_reports(said, new, board, trial, now))
     resumed = find_resumed_success(said, trial, this.claim)
@@ -229,7 +229,7 @@ def build_entry_for_permitted_trial(
         entry,
         new_control_plane_turn(node, trial, claim.at) if this.is_control_plane else None,
         *(e for e in board.reports_by(node) if isinstance(e, ApplicationComparisonReport)),
-        *build_package_reports(node, this.packages, trial),
+        *build_package_reports(board, node, this.packages, trial),
         *select_still_valid_reports(before, (entry,), board, trial, claim.at),
     )
 

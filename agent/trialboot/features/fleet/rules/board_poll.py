@@ -16,6 +16,7 @@ from trialboot.core.rollout.board import (
     Permission,
 )
 from trialboot.core.rollout.board_entries import (
+    ApplicationComparisonReport,
     Entry,
     Passed,
     Proven,
@@ -48,7 +49,10 @@ from trialboot.features.fleet.rules.etcd_quorum import (
 from trialboot.features.fleet.rules.evidence_on_update import gather_evidence
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
-from trialboot.features.fleet.rules.package_soak import with_notes_on_packages
+from trialboot.features.fleet.rules.package_soak import (
+    is_reboot_wanted_for_new_pods,
+    with_notes_on_packages,
+)
 from trialboot.features.fleet.rules.package_turns import ask_for_reboot, must_reserve_for_packages
 from trialboot.features.fleet.rules.poll_state import (
     CONTROL_PLANE,
@@ -126,7 +130,8 @@ def decide_entry_and_permission(
     why = place.storage or (package.why if package else "")
     if why:  # it asks for nothing, because the node that it waits for may need the turn
         this = replace(this, must_call=False, reserved=NEVER, is_undrainable=True)
-    result = _decide_candidate_permission(board, this, now)
+    notes = with_notes_on_packages(build_comparison_report(board, this, now), board, this, now)
+    result = _decide_candidate_permission(board, this, notes, now)
     settled, is_server = _with_own_failures(board, this, result.entry), bool(this.is_control_plane)
     turn, report = decide_non_trial_reboot_permission(
         settled, this.node, this.trial, now, control_plane=is_server
@@ -134,14 +139,19 @@ def decide_entry_and_permission(
     entry = result.entry
     if report:
         entry = _with_report_replaced(entry, report, is_report_on_non_trial_reboot)
-    notes = with_notes_on_packages(build_comparison_report(board, this, now), board, this, now)
-    if notes.worked or notes.broken or notes.failing or notes.proven or notes.wanted:
+    if not notes.is_empty:
         entry = _with_report_replaced(entry, notes, is_comparison_report)
     if this.is_undrainable:  # no other node must wait for its reboot
         entry = _with_report_replaced(
             entry, None, lambda e: isinstance(e, RebootRequested | RollbackRequested)
         )
-    result = replace(result, entry=entry, return_turn=turn, quorum_waits=place.servers)
+    result = replace(
+        result,
+        entry=entry,
+        return_turn=turn,
+        quorum_waits=place.servers,
+        tests_new_pods=is_reboot_wanted_for_new_pods(board, this, now),
+    )
     if place.budget and find_broken_nodes(board, now) and not _has_place(this, result):
         result = replace(result, reboot_waits=place.budget)
     if why:
@@ -177,13 +187,14 @@ def _with_reboot_announced(
 def _may_reboot_follow(result: PollDecision, trial: Trial) -> bool:
     """Return whether the cluster lets a node reboot, with its update or without it.
 
-    A failed update holds no reboot that a package asks for, and no update holds a broken node.
+    A failed update holds no reboot that a package asks for. No update holds a broken node, or the
+    test of new pods, for which the other nodes wait.
     """
     if any(list_cluster_holds(trial, result)):
         return False
     if result.return_turn:
         return result.return_turn.is_granted
-    awaits_turn = result.permission.answer is BoardAnswer.WAIT
+    awaits_turn = result.permission.answer is BoardAnswer.WAIT and not result.tests_new_pods
     return not awaits_turn or is_exempt_from_permission(trial) or bool(trial.broken)
 
 
@@ -227,7 +238,9 @@ def _with_quorum_turn(
     return replace(result, entry=entry)
 
 
-def _decide_candidate_permission(board: Board, this: OwnNodeFacts, now: Timestamp) -> PollDecision:
+def _decide_candidate_permission(
+    board: Board, this: OwnNodeFacts, notes: ApplicationComparisonReport, now: Timestamp
+) -> PollDecision:
     node, wanted, entry = this.node, this.wanted, build_own_entry(board, this, now=now)
     if candidate_if_armed(this.trial) is None:
         permission = Permission(answer=BoardAnswer.GO, why="no change waits here")
@@ -235,7 +248,9 @@ def _decide_candidate_permission(board: Board, this: OwnNodeFacts, now: Timestam
     if isinstance(wanted, Unknown):
         permission = Permission(answer=BoardAnswer.WAIT, why=wanted.why)
         return PollDecision(entry=entry, permission=permission)
-    settled = board.with_entry(node, entry)  # withdrawn reports must not block this node
+    # Withdrawn reports must not block this node, but its own volumes do.
+    told = _with_report_replaced(entry, notes, is_comparison_report) if notes.unmounted else entry
+    settled = board.with_entry(node, told)
     may = partial(
         decide_permission,
         settled,

@@ -11,6 +11,7 @@ from trialboot.core.rollout.board_entries import (
     ApplicationComparisonReport,
     Entry,
     PackageReport,
+    PackagesFailed,
     Soaking,
     Undecided,
 )
@@ -43,12 +44,27 @@ def merge_reports_into_entry(*said: Entry | None) -> Entry | None:
     first, *rest = sorted((each for each in newest if each not in surplus), key=_report_sort_key)
     if not rest:
         return first
+    earlier = _fit_reports(first, rest)
+    left_out = [each for each in rest if isinstance(each, PackagesFailed) and each not in earlier]
+    if stops := [each for each in left_out if not each.doubts]:
+        earlier = _fit_reports(first, [_stand_in_for(stops[0]), *rest])
+    return replace(first, earlier=earlier)
+
+
+def _fit_reports(first: Entry, rest: list[Entry]) -> tuple[Entry, ...]:
     room, earlier = MAX_BYTES - _size(first) - len(',"earlier":[]'), []
     for each in sorted(rest, key=lambda each: not _is_about_no_update(each)):
         if (size := _size(each)) <= room:
             earlier.append(each)
             room -= size + 1
-    return replace(first, earlier=tuple(earlier))
+    return tuple(earlier)
+
+
+def _stand_in_for(failure: PackagesFailed) -> PackagesFailed:
+    """Return a short report that holds all upgrades, in place of one that does not fit."""
+    return PackagesFailed(
+        node=failure.node, at=failure.at, candidate=failure.candidate, overflows=True
+    )
 
 
 def _is_about_no_update(report: Entry) -> bool:

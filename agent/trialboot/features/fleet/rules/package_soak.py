@@ -24,6 +24,7 @@ from trialboot.core.rollout.package_failures import with_finding
 from trialboot.core.rollout.package_results import (
     ASKER_WAITS,
     PackageFacts,
+    PackageWatch,
     UpgradeRequest,
     UpgradeTurn,
 )
@@ -34,12 +35,18 @@ from trialboot.features.fleet.rules.application_comparison import (
 )
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.failing_volumes import (
+    find_node_whose_volumes_hold_drains,
+    with_unmounted_applications,
+)
 from trialboot.features.fleet.rules.package_reports import (
+    MAX_DIGESTS,
     build_report_on_failure,
     digest_version,
+    is_suspect,
     list_package_failures,
 )
-from trialboot.features.fleet.rules.soak import advance_soak
+from trialboot.features.fleet.rules.soak import SoakObservation, advance_soak
 from trialboot.features.fleet.rules.turn_decision import is_named_as_canary
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
@@ -48,8 +55,8 @@ LONGEST_SOAK: Final = 3 * HOUR
 """Seconds. With a longer soak, each night's new versions would keep all but one node waiting."""
 CANARY_AWAITED: Final = 6 * HOUR
 """Seconds for which a node leaves a version to one that has not begun: half of a timer's wait."""
-_MAX_NEW: Final = 64
-"""The longest list that the board takes."""
+_FIRST_NODES: Final = 2
+"""The nodes that reboot for a version. The second one's drain gives the first one new pods."""
 _AGENTS: Final = "agents"
 """Stands for a DaemonSet or an agent that does not work at the end of a soak."""
 
@@ -57,18 +64,50 @@ _AGENTS: Final = "agents"
 def list_new_versions(board: Board, plan: Iterable[str]) -> tuple[str, ...]:
     """Return the versions that no node has soaked since their last failure. One node is alone.
 
-    It takes two soaks without load: the last drain has usually left one node empty.
+    It takes two soaks without load: the last drain has usually left one node empty. A soak in
+    which all applications failed proves nothing.
     """
+    if board.nodes.count == 1:
+        return ()
+    soaks = _find_soaks(board, sorted(plan, key=digest_version))
+    counting = {version: [x for x in some if not x.all_fail] for version, some in soaks.items()}
+    return tuple(
+        version
+        for version, some in counting.items()
+        if len(some) < _FIRST_NODES and all(each.idle for each in some)
+    )
+
+
+def _find_soaks(
+    board: Board, versions: Iterable[str]
+) -> dict[str, list[ApplicationComparisonReport]]:
+    """Return for each version the reports of its soaks since its last failure."""
     failures = list_package_failures(board)
-    notes = [each for each in board.reports if isinstance(each, ApplicationComparisonReport)]
+    notes = [x for x in board.reports if isinstance(x, ApplicationComparisonReport) and x.proven]
+    found = {}
+    for version in versions:
+        failed = max((each.at for each in failures if is_suspect(version, each)), default=NEVER)
+        digest = digest_version(version)
+        found[version] = [x for x in notes if x.since > failed and digest in x.proven]
+    return found
 
-    def is_proven(version: str) -> bool:
-        failed = max((each.at for each in failures if version in each.suspects), default=NEVER)
-        soaks = [x for x in notes if x.since > failed and digest_version(version) in x.proven]
-        return len(soaks) > 1 or any(not each.idle for each in soaks)
 
-    sample = sorted(plan, key=digest_version)[:_MAX_NEW] if board.nodes.count != 1 else ()
-    return tuple(version for version in sample if not is_proven(version))
+def is_reboot_wanted_for_new_pods(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a node soaks a vital version as one of the first, and has not booted it.
+
+    Pods from before the run say nothing about new ones, and a drain is what starts those.
+    """
+    soaks = _find_soaks(board, _list_unbooted_vital_versions(this) if board.rules.soak else ())
+    is_first = any(len(some) < _FIRST_NODES for some in soaks.values())
+    return is_first and not find_node_whose_volumes_hold_drains(board, now)
+
+
+def _list_unbooted_vital_versions(this: OwnNodeFacts) -> set[str]:
+    """Return the vital versions that a node soaks beside the pods that it had before them."""
+    turn, results = this.packages.turn, this.packages.results
+    if not (turn and results.watch) or results.last_run < turn.at:
+        return set()
+    return {*results.watch.vital}.intersection(turn.new, results.unbooted)
 
 
 def why_other_node_goes_first(
@@ -84,7 +123,7 @@ def why_other_node_goes_first(
             has_them = not (turn.complete and {*new}.isdisjoint(turn.suspects))
             if has_them and abs(seconds_between(turn.at, now)) < DAY:
                 return BoardWaitReason.TRYING.describe(turn.node)
-    waited = abs(seconds_between(request.since or request.at, request.at))
+    waited = request.measure_wait(new)
     if waited >= CANARY_AWAITED or is_named_as_canary(board.rules, this.node):
         return ""
     if board.rules.first:
@@ -120,14 +159,19 @@ def follow_packages(
     """Return a node's facts after one more poll, and what its daemon has to store."""
     facts, seen, watch = this.packages, this.upgraded, this.packages.results.watch
     reports = (build_report_on_failure(this.node, each) for each in facts.results.failures)
+    shared = [each for each in reports if is_loss_shared(board, each)]
     found = PackageFinding(
-        at=clock, excused=tuple(each.at for each in reports if is_loss_shared(board, each))
+        at=clock,
+        excused=tuple(each.at for each in shared),
+        shared=tuple(digest for each in shared for digest in each.failing),
     )
     turn = facts.turn and _advance_soak(board, this, facts.turn, now)
     if seen and watch and board.rules.soak and not seen.out_of_service:
-        is_late = not turn and abs(seconds_between(watch.since, clock)) > HOUR / 4
-        trouble = seen.trouble
-        seen = compare_with_nodes_without_update(board, this, UPGRADE, seen, is_past_stale=is_late)
+        right_after = HOUR / 4 + (min(board.rules.soak, LONGEST_SOAK) if turn else 0)
+        is_late, trouble = abs(seconds_between(watch.since, clock)) > right_after, seen.trouble
+        seen = compare_with_nodes_without_update(
+            board, this, UPGRADE, seen, is_past_stale=is_late, installed_at=watch.since
+        )
         is_stalled = bool(turn and isinstance(turn.soak, Stalled) and trouble)
         kernels = {*this.observed.blamed} if this.observed else set()
         found = replace(
@@ -136,17 +180,24 @@ def follow_packages(
             failing=(*(one.digest for one in seen.failing), *(_AGENTS,) * bool(trouble)),
             holding=seen.holding or (_AGENTS,) * is_stalled,
             why=seen.risk or trouble,
+            is_right_after=is_stalled or (not is_late and _has_old_pod_failed(seen, watch)),
             is_blamed=is_stalled or not kernels.issuperset(seen.blamed),
             is_first=bool(turn and turn.new),
         )
     results = with_finding(facts.results, found)
-    after = _end_soak(replace(facts, results=results, turn=turn))
+    after = _end_soak(replace(facts, results=results, turn=turn), seen)
     return replace(
         this, upgraded=seen, packages=after
     ), None if results == facts.results else found
 
 
-def _end_soak(facts: PackageFacts) -> PackageFacts:
+def _has_old_pod_failed(seen: SoakObservation, watch: PackageWatch) -> bool:
+    """Return whether a pod that worked here until the run is among those that hold it."""
+    holding = (one for one in seen.failing if one.digest in seen.holding)
+    return any(one.worked_before and one.bound_at < watch.since for one in holding)
+
+
+def _end_soak(facts: PackageFacts, seen: SoakObservation | None) -> PackageFacts:
     """End a soak that has passed or failed, and a turn that has only lasted for it."""
     turn, results = facts.turn, facts.results
     if turn is None:
@@ -155,7 +206,8 @@ def _end_soak(facts: PackageFacts) -> PackageFacts:
         turn = replace(turn, new=(), soak=None)
     elif isinstance(turn.soak, Proven):
         # That includes what apt has kept back, or each node would soak for it each night.
-        facts = replace(facts, proven=turn.new, was_idle=turn.soak.idle)
+        did_all_fail = bool(seen and seen.do_all_fail)
+        facts = replace(facts, proven=turn.new, was_idle=turn.soak.idle, did_all_fail=did_all_fail)
         turn = replace(turn, new=(), soak=None)
     return replace(facts, turn=turn if turn.new or turn.at != results.passed_turn else None)
 
@@ -167,10 +219,13 @@ def _advance_soak(
     results, soak = this.packages.results, min(board.rules.soak, LONGEST_SOAK)
     if not turn.new or results.last_run < turn.at:
         return turn
+    seen = this.upgraded
+    if seen and _list_unbooted_vital_versions(this) and seen.loaded_since < results.last_run:
+        seen = replace(seen, missing_work="no application has started since the upgrade")
     begun = Soaking(node=this.node, at=now, candidate=UPGRADE)
     report = turn.soak if isinstance(turn.soak, Passed) else begun
     has_passed, rules = turn.at == results.passed_turn, replace(board.rules, soak=soak)
-    after = advance_soak(report, this.trial, this.upgraded, rules, now, has_passed=has_passed)
+    after = advance_soak(report, this.trial, seen, rules, now, has_passed=has_passed)
     if isinstance(after, Proven) and not has_passed:
         after = report
     if isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR:
@@ -184,20 +239,26 @@ def with_notes_on_packages(
     """Add the versions that this node has soaked or waits for, and the applications that fail."""
     facts, request = this.packages, this.packages.request
     if facts.proven:
-        proven = _digest_versions(facts.proven)
-        report = replace(report, proven=proven, since=now, idle=facts.was_idle)
+        # The vital ones first, so that the nodes which soak the rest of a large run do not reboot.
+        vital = facts.results.watch.vital if facts.results.watch else ()
+        proven = _digest_versions(sorted(facts.proven, key=lambda version: version not in vital))
+        report = replace(
+            report, proven=proven, since=now, idle=facts.was_idle, all_fail=facts.did_all_fail
+        )
     wanted: tuple[str, ...] = ()
     is_waiting = request and abs(seconds_between(request.at, now)) < 5 * ASKER_WAITS
     if request and is_waiting and not (facts.turn or this.is_control_plane):
         new = list_new_versions(board, () if isinstance(request.plan, Unknown) else request.plan)
         wanted = () if _find_waiting_worker(board, this.node, new) else new
-    failing = (one.digest for one in (this.upgraded.failing if this.upgraded else ()))
+    failing = this.upgraded.questions if this.upgraded else ()
+    unmounted = (one for seen in (this.observed, this.upgraded) if seen for one in seen.unmounted)
     return replace(
-        report,
+        with_unmounted_applications(report, board, unmounted, this.trial.forgiven_at),
         wanted=_digest_versions(wanted),
         failing=tuple(sorted({*failing}.difference(this.work.worked))),
     )
 
 
-def _digest_versions(versions: Iterable[str]) -> tuple[str, ...]:
-    return tuple(sorted({*map(digest_version, versions)}))[:_MAX_NEW]
+def _digest_versions(versions: Sequence[str]) -> tuple[str, ...]:
+    """Return the digests of the first versions. The others stay new, and the next node soaks."""
+    return tuple(sorted({*map(digest_version, versions[:MAX_DIGESTS])}))

@@ -19,6 +19,7 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.rollout.package_failures import list_losses
 from trialboot.core.rollout.package_results import (
+    AFTERMATH,
     ASKER_WAITS,
     SOUND_FOR,
     PackageFacts,
@@ -36,10 +37,12 @@ from trialboot.features.fleet.rules.budget import (
 from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.package_reports import (
     find_failures_by_version,
+    is_mere_hold,
     is_version_stopped,
     list_package_failures,
 )
 from trialboot.features.fleet.rules.package_soak import (
+    is_reboot_wanted_for_new_pods,
     list_new_versions,
     why_other_node_goes_first,
 )
@@ -72,7 +75,9 @@ def ask_for_reboot(
     )
     if wait := _find_stop(found):
         return place, wait
-    why = place.budget if is_new else ""
+    is_downgraded = any(each.losses and each.put_back for each in results.failures)
+    pause = _why_paused(board) if versions and not is_downgraded else ""
+    why = pause or (place.budget if is_new else "")
     if versions and turn and turn.at != results.passed_turn:
         # A reboot might cure a fault, and its drain hide one, before anybody has seen it.
         is_in_service = turn.new and not (isinstance(turn.soak, Soaking) and turn.soak.why)
@@ -104,6 +109,8 @@ def _awaits_trial(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a node's next reboot needs a turn for a trial. A failed update gets none."""
     if not candidate_if_armed(this.trial) or isinstance(this.wanted, Unknown):
         return False
+    if is_reboot_wanted_for_new_pods(board, this, now):  # that reboot does not wait for the trial
+        return False
     return (
         decide_permission(board, this.node, this.wanted, now=now).answer is not BoardAnswer.FAILED
     )
@@ -130,10 +137,7 @@ def decide_upgrade(
     if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
         return facts, None
     plan = () if isinstance(request.plan, Unknown) else request.plan
-    wait = _find_stop(find_failures_by_version(board, plan or _list_suspects(board)))
-    if wait and isinstance(request.plan, Unknown):
-        blind = f"what the upgrade would install is not known: {request.plan.why}"
-        wait = replace(wait, why=f"{wait.why}; {blind}")
+    wait = _find_stop_of_upgrade(board, this.node, request.plan, now)
     # A node that has failed may need these versions, and could not show that they work.
     new = () if _has_failed(this) or this.trial.broken else list_new_versions(board, plan)
     why = _why_paused(board) or ("" if facts.turn else _why_upgrade_has_no_verdict(this))
@@ -164,12 +168,49 @@ def decide_upgrade(
     return replace(facts, turn=turn), None
 
 
+def _find_stop_of_upgrade(
+    board: Board, node: str, plan: Sequence[str] | Unknown, now: Timestamp
+) -> PackageWait | None:
+    """Return the failure that an upgrade waits for, or whose versions it has to leave out.
+
+    A new hold is only waited for: the node that an application has come from may yet lift it.
+    """
+    known = () if isinstance(plan, Unknown) else plan
+    if why := _why_any_version_is_suspect(board, node):
+        return PackageWait(why, get_source(known[0]) if known else "unknown", is_stopped=True)
+    found = find_failures_by_version(board, known or _list_suspects(board))
+    patience = min(board.rules.soak, AFTERMATH)
+    settled = {
+        version: [x for x in some if not _is_new_hold(x, patience, now)]
+        for version, some in found.items()
+    }
+    wait = _find_stop(settled)
+    if not wait and (wait := _find_stop(found)):
+        wait = replace(wait, is_stopped=False)
+    if wait and isinstance(plan, Unknown):
+        blind = f"what the upgrade would install is not known: {plan.why}"
+        return replace(wait, why=f"{wait.why}; {blind}")
+    return wait
+
+
+def _why_any_version_is_suspect(board: Board, node: str = "") -> str:
+    """Return why no upgrade is safe, except on the node that has failed and may need one."""
+    failed = (x.node for x in list_package_failures(board) if x.overflows and x.node != node)
+    name = next(failed, "")
+    return name and f"more versions have failed on {name} than the board can name"
+
+
+def _is_new_hold(failure: PackagesFailed, seconds: float, now: Timestamp) -> bool:
+    return is_mere_hold(failure) and abs(seconds_between(failure.at, now)) < seconds
+
+
 def find_upgrade_stops(board: Board) -> UpgradeStops | None:
     """Return the pause and the stopped versions of a board; None if it has neither."""
     found = find_failures_by_version(board, _list_suspects(board))
     stopped = tuple(version for version, failures in found.items() if is_version_stopped(failures))
     incomplete = tuple(x for x in stopped if not all(each.complete for each in found[x]))
-    stops = UpgradeStops(pause=_why_paused(board), versions=stopped, incomplete=incomplete)
+    pause = _why_paused(board) or _why_any_version_is_suspect(board)
+    stops = UpgradeStops(pause=pause, versions=stopped, incomplete=incomplete)
     return None if stops == UpgradeStops() or board.rules.gate is Gate.OPEN else stops
 
 

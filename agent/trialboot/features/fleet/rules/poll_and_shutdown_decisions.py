@@ -173,7 +173,7 @@ def decide_poll(
     this, finding = follow_packages(board, this, clock=clock, now=now)
     if finding:  # it counts in this poll's own answers
         rest = (e for e in board.reports_by(this.node) if not isinstance(e, PackageReport))
-        own = build_package_reports(this.node, this.packages, trial)
+        own = build_package_reports(board, this.node, this.packages, trial)
         board = board.with_entry(this.node, merge_reports_into_entry(*own, *rest))
     packages, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
     this = replace(this, packages=packages)

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.remembered_pods import MOVE_LASTS
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.rollout.board import (
     BoardMembership,
@@ -39,7 +40,7 @@ from trialboot.core.status_enums import (
     Phase,
     short_fingerprint,
 )
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_machine.second_trial import (
@@ -87,6 +88,8 @@ class LocalFleetState:
     packages: PackageFacts = field(default_factory=PackageFacts)
     has_failing_application: bool = False
     """An application failed here at the last poll, and other nodes may yet say why."""
+    failures_changed_at: Timestamp = NEVER
+    """As in `UsualApplicationHealth`."""
     has_waiting_packages: bool = False
 
 
@@ -163,6 +166,9 @@ def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iter
         yield max(_spacing(known), RARELY)
         if known.has_failing_application and seconds_between(results.watch.since, now) < DAY:
             yield SOON
+    changed_at = known.failures_changed_at
+    if results.watch and changed_at and abs(seconds_between(changed_at, now)) < MOVE_LASTS:
+        yield SOON  # the node before or after this one knows more about that application
     for each in results.failures:  # other nodes may yet say that they have had the loss too
         if each.losses or (each.in_doubt and seconds_between(each.at, now) < DAY):
             yield SOON if seconds_between(each.at, now) < DAY / 4 else RARELY

@@ -10,9 +10,10 @@ from typing import Final, TypeVar
 
 from trialboot.core.rollout.board import Board, BoardSettings, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry, Passed, Proven, Soaking, Stalled
+from trialboot.core.rollout.package_results import MAX_FAILING
 from trialboot.core.small_sha256 import sha256
 from trialboot.core.status_enums import Outcome, short_fingerprint
-from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
@@ -43,6 +44,8 @@ class FailingApplication:
     """`digest` and `worked_before` are about running without crashes."""
     failed_before: bool = False
     """It also failed on this node before the update."""
+    bound_at: Timestamp = NEVER
+    """When the oldest of its pods has come to this node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,18 +60,30 @@ class SoakObservation:
     """Which of the node's usual work was not seen; empty if all was, or it never had any."""
     is_vacant: bool = False
     """No application works here, and none usually does."""
+    do_all_fail: bool = False
+    """The node has applications, and none of them works."""
+    loaded_since: Timestamp = NEVER
+    """The latest time since which new pods do each kind of the usual work; empty if none do."""
     working: tuple[str, ...] = ()
     """The digests of the applications that work, and of those that are steady."""
     working_agents: tuple[str, ...] = ()
     failing: tuple[FailingApplication, ...] = ()
+    """After `compare_with_nodes_without_update`, those to ask other nodes about come first."""
     blamed: tuple[str, ...] = ()
-    """As in `Passed`. `compare_with_nodes_without_update` sets it, and the next three."""
+    """As in `Passed`. `compare_with_nodes_without_update` sets it, and the next four."""
     reported: tuple[str, ...] = ()
     """The names of the first failing applications that have worked on any node."""
     holding: tuple[str, ...] = ()
     """The digests of those that are not known to fail without the update."""
     risk: str = ""
     """The same in words."""
+    unmounted: tuple[FailingApplication, ...] = ()
+    """Those that have worked on any node, and whose pods wait for their volumes."""
+
+    @property
+    def questions(self) -> tuple[str, ...]:
+        """The digests of the failing applications for which a report has room."""
+        return tuple(sorted(one.digest for one in self.failing[:MAX_FAILING]))
 
 
 def advance_soak(
@@ -121,8 +136,7 @@ def _end_soak(report: Passed, why: str, seen: SoakObservation, one_soak_ago: Tim
 
 
 def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Report:
-    failing = tuple(sorted(one.digest for one in seen.failing))
-    return replace(report, failing=failing, blamed=seen.blamed, unwell=bool(seen.risk))
+    return replace(report, failing=seen.questions, blamed=seen.blamed, unwell=bool(seen.risk))
 
 
 def finalize_success_report(report: Proven) -> Proven:

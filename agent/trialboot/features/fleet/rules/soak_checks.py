@@ -114,6 +114,8 @@ def check_workloads_during_soak(
         trouble=next(iter(troubles), ""),
         missing_work="" if is_vacant else _describe_missing_work(load, had),
         is_vacant=is_vacant,
+        do_all_fail=not load and any(not one.is_crash for one in failing),
+        loaded_since=_find_newest_load({one: present[one] for one in load}, had),
         working=(
             *(one.digest for one in present if one.works),
             *(one.crash_digest for one in present if one.is_steady),
@@ -170,6 +172,18 @@ def _describe_missing_work(load: Collection[Application], usual: Collection[Appl
     return ""
 
 
+def _find_newest_load(
+    load: Mapping[Application, list[NodePod]], usual: Collection[Application]
+) -> Timestamp:
+    """Return since when ready pods have come that do each kind of a node's usual work."""
+    newest = {
+        one: max((pod.bound_at for pod in pods if pod.is_ready), default=NEVER)
+        for one, pods in load.items()
+    }
+    needs_volume = any(one.has_volumes for one in usual)
+    return max((at for x, at in newest.items() if x.has_volumes >= needs_volume), default=NEVER)
+
+
 def _list_failures(
     present: Mapping[Application, list[NodePod]],
     before: Mapping[str, bool],
@@ -190,6 +204,7 @@ def _list_failures(
             worked_before=before.get(one.digest, False),
             has_other_cause=bool(why_workload_excused(expected, pods)) or one.digest in passed,
             awaits_volume=one.has_volumes and all(map(_has_only_uncreated_containers, pods)),
+            bound_at=min(pod.bound_at for pod in pods),
         )
 
 
@@ -210,6 +225,7 @@ def _list_crashes(
                 has_other_cause=one.crash_digest in passed
                 or max(count_recent_crashes(pod, now, booted) for pod in pods) == 1,
                 is_crash=True,
+                bound_at=min(pod.bound_at for pod in pods),
             )
 
 

@@ -53,6 +53,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     list_tested_parts,
     select_successes_of_healthy_nodes,
 )
+from trialboot.features.fleet.rules.failing_volumes import find_node_whose_volumes_hold_drains
 from trialboot.features.fleet.rules.failures_that_stop_update import (
     PAUSE,
     find_inconclusive_failures,
@@ -242,6 +243,8 @@ def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
     cures = find_rollbacks_of_broken_nodes(asked.board, asked.node, asked.now)
     if cures and asked.board.rules.budget:
         yield BoardWaitReason.REQUESTED.answer(cures[0].node)
+    if node := find_node_whose_volumes_hold_drains(asked.board, asked.now):
+        yield BoardWaitReason.VOLUMES.answer(node)
 
 
 def _is_unwell_in_soak(report: Entry) -> bool:

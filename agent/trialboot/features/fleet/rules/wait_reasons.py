@@ -24,6 +24,7 @@ class BoardWaitReason(Enum):
     SOAK = "{node} has passed its trial, and is still in its soak"
     STALLED = "{node} cannot confirm its soak: {why}"
     UNHEALTHY = "{node} has got it, and is unhealthy: {why}"
+    VOLUMES = "pods with volumes do not start on {node}, and a drain could take more of them down"
     SILENT = "{node} is not reporting: it has not confirmed its soak, and may hang"
     NOT_BACK = "{node} is not reporting: it is not back from its trial, and may hang"
     BUDGET = "the budget is in use by {node}: {why}"

@@ -12,7 +12,7 @@ from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled, Trying
-from trialboot.core.rollout.package_failures import MAX_FAILING
+from trialboot.core.rollout.package_results import MAX_FAILING
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.trial_settings import TrialSettings

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.checks.cluster_views import view
 from tests.unit.core.trial.samples import WORSE
-from tests.unit.features.fleet.rules.applications import FALL, apps, broken
+from tests.unit.features.fleet.rules.applications import FALL, broken
 from tests.unit.features.fleet.rules.package_polls import (
     ASKS,
     HEALTHY,
@@ -21,19 +21,27 @@ from tests.unit.features.fleet.rules.package_polls import (
     wait,
 )
 from tests.unit.features.fleet.rules.samples import at
+from tests.unit.features.fleet.rules.soaking_node import (
+    DB,
+    FAILING,
+    RESULTS,
+    TURN,
+    VITAL,
+    WATCH,
+    WORKED,
+    Node,
+    answer,
+    fresh,
+)
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
-from trialboot.core.rollout.package_failures import with_finding
 from trialboot.core.rollout.package_results import (
     PackageFacts,
     PackageFailure,
     PackageResults,
-    PackageWatch,
     UpgradeRequest,
-    UpgradeTurn,
 )
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
@@ -54,10 +62,6 @@ from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 
 HOUR = 3600
-
-
-def fresh(*entries, **more):
-    return fleet(*entries, proof=(), **more)
 
 
 def asks(*, hours=0.0, taker=""):
@@ -140,50 +144,6 @@ def test_timer_of_a_server_waits_an_hour_for_those_of_the_workers(facts, nodes, 
 
 # --- the soak -----------------------------------------------------------------------------------
 
-WORKED, FAILING = (
-    learn_usual_application_health(view(*x), at(50)) for x in (apps("d"), broken("d"))
-)
-DB = WORKED.applications[0].digest
-TURN = UpgradeTurn(at=at(50), plan=PLAN, takers=("",), new=PLAN)
-WATCH = PackageWatch(since=at(51), versions=PLAN, before=WORKED)
-RESULTS = PackageResults(
-    last_run=at(51), unbooted=PLAN, recent=PLAN, watch=WATCH, passed_turn=TURN.at
-)
-
-
-class Node:
-    """Polls a board, and stores what the poll and its daemon would."""
-
-    def __init__(self, turn=TURN, trial=HEALTHY, rules=TWO, **results):
-        self.facts = PackageFacts(results=replace(RESULTS, **results), turn=turn)
-        self.trial, self.board = trial, fresh(rules=rules)
-
-    def poll(self, minute, pods=None, seen=None, **more):
-        seen = seen or check_workloads_during_soak(
-            view(*(apps("d") if pods is None else pods)),
-            SoakBaseline(),
-            usual=self.facts.results.watch.before,
-            ignored=(),
-            soak=1800,
-            now=at(minute),
-        )
-        found = poll(
-            self.board, self.facts, self.trial, now=at(minute), renews=False, upgraded=seen, **more
-        )
-        results, finding = self.facts.results, found.asked.package_finding
-        results = with_finding(results, finding) if finding else results
-        self.facts = PackageFacts(results=results, turn=found.upgrade_turn)
-        self.board, self.asked = self.board.with_entry("x", found.entry), found.asked
-        return [type(each) for each in self.board.reports_by("x")]
-
-    @property
-    def failure(self):
-        return next(x for x in self.board.reports_by("x") if isinstance(x, PackagesFailed))
-
-    @property
-    def has_proof(self):
-        return not list_new_versions(self.board, PLAN)
-
 
 @pytest.mark.parametrize("trial", [HEALTHY, replace(HEALTHY, judged=WORSE)])
 def test_turn_of_the_first_node_lasts_one_soak_even_beside_an_old_loss(trial):
@@ -252,10 +212,27 @@ def test_application_that_has_failed_after_a_boot_goes_on_counting_against_reboo
 
 
 def test_application_that_fails_later_holds_the_versions_only_while_it_fails():
-    node = Node(turn=None)
+    node = Node(turn=None, watch=VITAL)
     node.poll(200, broken("d"))
     assert (node.failure.unwell, node.failure.blamed) == (True, ())
     assert node.poll(210) == []
+
+
+@pytest.mark.parametrize("turn", [None, TURN])
+@pytest.mark.parametrize(("minute", "bound"), [(200, 20), (58, 52)], ids=["later", "moved in"])
+def test_weak_evidence_holds_only_vital_packages_and_is_reported_without_any(turn, minute, bound):
+    vital, plain = Node(turn=turn, watch=VITAL), Node(turn=turn)
+    for node in (vital, plain):
+        node.poll(minute, broken("d", bound_at=at(bound)))
+        assert node.asked.failing_applications == ("d",)
+    assert (vital.failure.suspects, vital.failure.blamed) == (("systemd@2",), ())
+    assert (plain.facts.results.failures, plain.asked.soak_trouble) == ((), "")
+
+
+def test_pod_that_worked_until_the_run_and_fails_right_after_it_stops_all_versions():
+    node = Node(watch=VITAL)
+    node.poll(90, broken("d"))
+    assert (set(node.failure.suspects), node.failure.blamed) == (set(PLAN), (DB,))
 
 
 def test_application_that_failed_before_the_run_holds_nothing():
@@ -265,7 +242,7 @@ def test_application_that_failed_before_the_run_holds_nothing():
 
 
 def test_application_that_is_new_here_holds_once_another_node_has_seen_it_work():
-    node = Node(turn=None, watch=replace(WATCH, before=None))
+    node = Node(turn=None, watch=replace(VITAL, before=None))
     node.poll(52, broken("d"))
     other = replace(this(PackageFacts()), node="b", work=KnownWorkloads(worked=(DB,)))
     node.board = node.board.with_entry("b", build_comparison_report(node.board, other, at(53)))
@@ -289,11 +266,6 @@ def test_agent_that_does_not_come_back_fails_the_soak_at_its_end():
     assert (node.poll(82, seen=seen), node.failure.why) == ([PackagesFailed], seen.trouble)
 
 
-def answer(node, results, work):
-    other = replace(this(PackageFacts(results=results)), node="b", work=work)
-    node.board = node.board.with_entry("b", build_comparison_report(node.board, other, at(53)))
-
-
 @pytest.mark.parametrize(
     ("recent", "worked", "is_released"), [((), (DB,), True), (PLAN, (DB,), False), ((), (), False)]
 )
@@ -304,6 +276,32 @@ def test_failure_on_a_node_without_the_versions_releases_them(recent, worked, is
     for minute in (54, 64):
         assert (PackagesFailed not in node.poll(minute, broken("d"))) is is_released
     assert node.asked.failing_applications == ("d",)
+
+
+CLEARED = replace(VITAL, released=(DB,))
+LEFT = replace(WORKED, applications=(), left_failing=((DB, at(150)),))
+
+
+@pytest.mark.parametrize(
+    ("results", "usual", "is_released"),
+    [
+        (PackageResults(), FAILING, True),
+        (PackageResults(), LEFT, True),
+        (PackageResults(), replace(LEFT, left_failing=((DB, at(130)),)), False),
+        (PackageResults(recent=PLAN, watch=CLEARED), LEFT, True),
+        (PackageResults(recent=PLAN, watch=replace(CLEARED, booted=PLAN)), LEFT, True),
+        (PackageResults(recent=PLAN, watch=CLEARED), WORKED, False),
+        (PackageResults(recent=PLAN, watch=VITAL), LEFT, False),
+        (PackageResults(recent=PLAN, watch=replace(CLEARED, vital=(), booted=PLAN)), LEFT, False),
+    ],
+)
+def test_hold_ends_if_the_application_failed_on_any_node_before_the_versions(
+    results, usual, is_released
+):
+    node = Node(turn=None, watch=VITAL)
+    node.poll(200, broken("d"))
+    answer(node, results, KnownWorkloads(usual=usual))
+    assert (PackagesFailed not in node.poll(210, broken("d"))) is is_released
 
 
 OUTAGE = PackageFailure(at=at(60), why="no peer", suspects=PLAN, digests=("1", "2"), in_doubt=True)
@@ -392,6 +390,23 @@ def test_node_polls_while_its_soak_or_a_failure_may_change(facts, is_failing, ho
     )
     seconds = seconds_until_next_poll(known, now=now)
     assert seconds == pause if pause else seconds > RARELY
+
+
+@pytest.mark.parametrize(("minutes", "pause"), [(59, SOON), (60, RARELY)])
+def test_node_polls_soon_after_a_failing_application_has_come_or_gone(minutes, pause):
+    now, facts = at(1000), PackageFacts(results=RESULTS)
+    found = poll(fresh(), facts, now=now, renews=False)
+    known = LocalFleetState(
+        trial=HEALTHY,
+        wanted=None,
+        membership=BoardMembership(seen=True, looked_at=now),
+        asked=found.asked,
+        last=found.looked,
+        share=0.9,
+        packages=facts,
+        failures_changed_at=at(1000 - minutes),
+    )
+    assert seconds_until_next_poll(known, now=now) == pause
 
 
 @pytest.mark.parametrize(

@@ -178,7 +178,7 @@ HOLD = replace(failed("a"), unwell=True, serves=True, applications=True, failing
 
 
 def test_failing_application_holds_upgrades_but_needs_a_control_to_hold_reboots():
-    assert wait(fleet(HOLD), ASKS).is_stopped
+    assert wait(fleet(replace(HOLD, at=add_seconds(NOW, -1800))), ASKS).is_stopped
     assert wait(fleet(HOLD), HAS) is None
     assert wait(fleet(replace(HOLD, blamed=HOLD.failing)), HAS).is_stopped
 
@@ -259,7 +259,25 @@ def test_trials_and_boards_without_a_budget_keep_their_pace():
     assert wait(fleet(*busy), HAS, WAITING) is None
     assert wait(fleet(*busy, Failed(node="c", at=at(0), candidate=NEW)), HAS, WAITING)
     assert wait(fleet(*busy, rules=BoardSettings()), HAS) is None
-    assert wait(fleet(rules=BoardSettings(budget=Budget(0))), HAS) is None
+
+
+@pytest.mark.parametrize(
+    "pause", [{"gate": Gate.CLOSED}, {"gate": Unknown("misspelt")}, {"budget": Budget(0)}]
+)
+def test_pause_holds_a_reboot_into_new_packages_but_no_other(pause):
+    on, repair = fleet(rules=replace(TWO, **pause)), replace(FAILURE, losses=("routes",))
+    downgraded = PackageFacts(results=PackageResults(unbooted=("systemd@1",)))
+    assert not wait(on, HAS).is_stopped
+    assert wait(on, PackageFacts()) is None
+    for failure in (repair, replace(repair, is_of_applications=True, put_back=repair.suspects)):
+        assert wait(on, with_failures(downgraded, failure)) is None
+    assert wait(on, HAS, flat_replace(HEALTHY, wants_reboot="recalled")) is None
+
+
+def test_upgrade_leaves_nothing_out_while_other_nodes_may_yet_lift_a_hold():
+    assert wait(fleet(HOLD), ASKS).is_stopped is False
+    assert wait(fleet(replace(HOLD, blamed=HOLD.failing)), ASKS).is_stopped
+    assert wait(fleet(HOLD, failed("b", version="tzdata@2")), ASKS).package == "tzdata"
 
 
 @pytest.mark.parametrize(

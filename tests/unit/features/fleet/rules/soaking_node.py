@@ -1,0 +1,83 @@
+"""A node that has just got new packages, and polls a board."""
+
+from dataclasses import replace
+
+from tests.unit.core.checks.cluster_views import view
+from tests.unit.features.fleet.rules.applications import apps, broken
+from tests.unit.features.fleet.rules.package_polls import (
+    HEALTHY,
+    PLAN,
+    TWO,
+    fleet,
+    poll,
+    this,
+)
+from tests.unit.features.fleet.rules.samples import at
+from trialboot.core.checks.application_health import learn_usual_application_health
+from trialboot.core.rollout.board_entries import PackagesFailed
+from trialboot.core.rollout.package_failures import with_finding
+from trialboot.core.rollout.package_results import (
+    PackageFacts,
+    PackageResults,
+    PackageWatch,
+    UpgradeTurn,
+)
+from trialboot.features.fleet.rules.application_comparison import build_comparison_report
+from trialboot.features.fleet.rules.package_soak import (
+    list_new_versions,
+)
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+
+WORKED, FAILING = (
+    learn_usual_application_health(view(*x), at(50)) for x in (apps("d"), broken("d"))
+)
+DB = WORKED.applications[0].digest
+TURN = UpgradeTurn(at=at(50), plan=PLAN, takers=("",), new=PLAN)
+WATCH = PackageWatch(since=at(51), versions=PLAN, before=WORKED)
+VITAL = replace(WATCH, vital=("systemd@2",))
+RESULTS = PackageResults(
+    last_run=at(51), unbooted=PLAN, recent=PLAN, watch=WATCH, passed_turn=TURN.at
+)
+
+
+class Node:
+    """Polls a board, and stores what the poll and its daemon would."""
+
+    def __init__(self, turn=TURN, trial=HEALTHY, rules=TWO, **results):
+        self.facts = PackageFacts(results=replace(RESULTS, **results), turn=turn)
+        self.trial, self.board = trial, fresh(rules=rules)
+
+    def poll(self, minute, pods=None, seen=None, **more):
+        seen = seen or check_workloads_during_soak(
+            view(*(apps("d") if pods is None else pods)),
+            SoakBaseline(),
+            usual=self.facts.results.watch.before,
+            ignored=(),
+            soak=1800,
+            now=at(minute),
+        )
+        found = poll(
+            self.board, self.facts, self.trial, now=at(minute), renews=False, upgraded=seen, **more
+        )
+        results, finding = self.facts.results, found.asked.package_finding
+        results = with_finding(results, finding) if finding else results
+        self.facts = PackageFacts(results=results, turn=found.upgrade_turn)
+        self.board, self.asked = self.board.with_entry("x", found.entry), found.asked
+        return [type(each) for each in self.board.reports_by("x")]
+
+    @property
+    def failure(self):
+        return next(x for x in self.board.reports_by("x") if isinstance(x, PackagesFailed))
+
+    @property
+    def has_proof(self):
+        return not list_new_versions(self.board, PLAN)
+
+
+def fresh(*entries, **more):
+    return fleet(*entries, proof=(), **more)
+
+
+def answer(node, results, work):
+    other = replace(this(PackageFacts(results=results)), node="b", work=work)
+    node.board = node.board.with_entry("b", build_comparison_report(node.board, other, at(53)))
