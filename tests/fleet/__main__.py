@@ -1,7 +1,8 @@
 """Simulates drawn worlds, years of clusters and single rollouts. It fails if a law is broken.
 
-`python3 -m tests.fleet world SEED` shows what happens in one world, and
-`python3 -m tests.fleet trace NODES REBOOTER SEED KERNEL` in one year.
+`world SEED` shows what happens in one world, `ordinary-year SEED` in one ordinary year, and
+`trace NODES REBOOTER SEED KERNEL` in one of `years`. `summary FILE` and `compare OLD NEW` read
+what `--results` has stored.
 """
 
 import argparse
@@ -11,15 +12,15 @@ from collections.abc import Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
-from tests.fleet.drawing import draw_mixed_layout
-from tests.fleet.figures import summarize_results
-from tests.fleet.mixed_world import play_mixed_layout, play_world
 from tests.fleet.rebooters import Rebooter
+from tests.fleet.runs import REBOOTERS, Variant, load_results, play_seeds, select_seeds
+from tests.fleet.summary import compare_results, summarize_results
 from tests.fleet.traffic import describe_traffic
 from tests.fleet.year import PERIOD, STRAY, Year, draw_plans
 
@@ -90,26 +91,61 @@ def _print_years(pool: Executor, count: int) -> bool:
     return bool(broken)
 
 
-def _print_worlds(pool: Executor, asked: argparse.Namespace) -> bool:
+def _list_variants(asked: argparse.Namespace, *, is_year: bool) -> list[Variant]:
+    usual = ("kured", "fridays") if is_year else ("",)
+    return [
+        Variant(is_year=is_year, rebooter=one, leaves_out=not asked.skip_whole)
+        for one in ([asked.rebooter] if asked.rebooter else usual)
+    ]
+
+
+def _print_worlds(pool: Executor, asked: argparse.Namespace, variant: Variant) -> bool:
     """Print each broken law, and then the figures; return whether there is a broken law."""
-    results, seeds = [], range(asked.first_seed, asked.first_seed + asked.worlds)
+    results, count = [], asked.years if variant.is_year else asked.worlds
     try:
-        for result in pool.map(partial(play_world, leaves_out=not asked.skip_whole), seeds):
+        seeds = select_seeds(variant, asked.first_seed, count, asked.only)
+    except ValueError as error:
+        sys.exit(f"--only: {error}")
+    try:
+        for result in play_seeds(
+            variant, seeds, asked.results, map if asked.jobs == 1 else pool.map
+        ):
             results.append(result)
             for law in result.laws:
                 print(f"world {result.seed}: {law}", flush=True)
     except KeyboardInterrupt:
         pool.shutdown(wait=False, cancel_futures=True)
-    print(f"\n{len(results)} of {len(seeds)} simulated worlds, from seed {seeds.start}")
+    print(f"\n{len(results)} of {count} simulated {variant.name}, from seed {asked.first_seed}")
     print(*summarize_results(results), sep="\n", flush=True)
-    return len(results) < len(seeds) or any(result.laws for result in results)
+    if len(results) < count:
+        sys.exit(1)
+    return any(result.laws for result in results)
 
 
-def _print_world(seed: int, *, leaves_out: bool) -> bool:
-    layout = draw_mixed_layout(seed)
-    result, trace = play_mixed_layout(layout, leaves_out=leaves_out)
-    print(trace, layout, *result.answers.items(), *result.notes, *result.laws, sep="\n")
+def _print_world(variant: Variant, seed: int) -> bool:
+    result, trace = variant.play_with_trace(seed)
+    lines = (*result.answers.items(), *result.persons, *result.notes, *result.laws)
+    print(trace, variant.draw(seed), *lines, sep="\n")
     return bool(result.laws)
+
+
+def _print_summary(file: Path) -> None:
+    for variant, results in load_results(file).items():
+        print(f"{len(results)} simulated {variant}")
+        print(*summarize_results([*results.values()]), "", sep="\n")
+
+
+def _print_comparison(old: Path, new: Path) -> None:
+    """Compare the variants that both files have, or else the only one of each."""
+    before, after = load_results(old), load_results(new)
+    pairs = [(one, one) for one in before if one in after]
+    if not pairs and len(before) == len(after) == 1:
+        pairs = [(*before, *after)]
+    if not pairs:
+        sys.exit(f"{old} and {new} have no kind of run in common")
+    for first, second in pairs:
+        print(f"simulated {first} in {old} -> {second} in {new}")
+        print(*compare_results(before[first], after[second]), "", sep="\n")
 
 
 def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None:
@@ -127,13 +163,28 @@ def _parse_arguments() -> argparse.Namespace:
     )
     parser.add_argument("--first-seed", type=int, default=0, help="of the drawn worlds")
     parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
+    parser.add_argument("--years", type=int, default=30, help="ordinary years for each rebooter")
+    parser.add_argument("--rebooter", choices=REBOOTERS, help="in place of the drawn one")
+    parser.add_argument(
+        "--only",
+        action="append",
+        default=[],
+        metavar="FIELD=VALUE,...",
+        help="play only seeds with such a layout, as in nodes=20 or bad.fault=NO_NEW_PODS",
+    )
+    parser.add_argument(
+        "--results", type=Path, metavar="FILE", help="add each result, and skip those that it has"
+    )
     parts = parser.add_subparsers(dest="part")
-    for name in ("worlds", "years", "rollouts", "late"):
+    for name in ("worlds", "ordinary-years", "years", "rollouts", "late"):
         parts.add_parser(name)
     trace = parts.add_parser("trace")
     for name in ("nodes", "rebooter", "seed", "kernel"):
         trace.add_argument(name, type=Rebooter if name == "rebooter" else int)
-    parts.add_parser("world").add_argument("seed", type=int)
+    for name in ("world", "ordinary-year"):
+        parts.add_parser(name).add_argument("seed", type=int)
+    parts.add_parser("summary").add_argument("file", type=Path)
+    parts.add_parser("compare").add_argument("files", type=Path, nargs=2)
     parts.add_parser("traffic").add_argument("nodes", type=int)
     return parser.parse_args()
 
@@ -145,22 +196,29 @@ def _print_many(asked: argparse.Namespace) -> bool:
             if asked.part in {None, name}:
                 _print_stories(pool, dict(stories()))
         has_failed = asked.part in {None, "years"} and _print_years(pool, asked.seeds)
-        has_failed |= asked.part in {None, "worlds"} and _print_worlds(pool, asked)
+        for name, is_year in (("ordinary-years", True), ("worlds", False)):
+            for variant in _list_variants(asked, is_year=is_year) * (asked.part in {None, name}):
+                has_failed |= _print_worlds(pool, asked, variant)
     return has_failed
 
 
 def main() -> int:
     asked = _parse_arguments()
     gc.set_threshold(200_000)
+    if asked.part in {"world", "ordinary-year"}:
+        variant = _list_variants(asked, is_year=asked.part != "world")[0]
+        return int(_print_world(variant, asked.seed))
     if asked.part == "traffic":
         print(describe_traffic(asked.nodes))
-        return 0
-    if asked.part == "world":
-        return int(_print_world(asked.seed, leaves_out=not asked.skip_whole))
-    if asked.part == "trace":
+    elif asked.part == "trace":
         _print_trace(asked.nodes, asked.rebooter, asked.seed, asked.kernel)
-        return 0
-    return int(_print_many(asked))
+    elif asked.part == "summary":
+        _print_summary(asked.file)
+    elif asked.part == "compare":
+        _print_comparison(*asked.files)
+    else:
+        return int(_print_many(asked))
+    return 0
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any, Final, TypeAlias
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.ansible_play import DrainingPlay
 from tests.fleet.hosts import Host
 from tests.fleet.rebooters import NIGHT
 from tests.fleet.site import REPEAT
@@ -16,6 +17,12 @@ from tests.fleet.upgrading import UpgradingMember
 Versions: TypeAlias = dict[str, int]
 """A version for each source package."""
 LIBC, KERNEL = "glibc", "linux-image-amd64"
+VITAL: Final = frozenset(
+    {"netplan.io", "nfs-utils", "lvm2", "systemd", "runc", "containerd", LIBC}
+)
+"""The sources that new pods depend on, decided apart from the product."""
+DRAINING_PLAY: Final = "a play that drains"
+"""This rebooter also installs the packages, in place of apt's timer."""
 OLD, NEW, FIXED = 1, 2, 3
 APT_TIMER: Final = NIGHT + 4 * HOUR
 """The first 06:00. apt-daily-upgrade.timer adds up to an hour, and makes up for a missed day."""
@@ -31,6 +38,7 @@ class AptSite(TrueSite):
     """The daily upgrade asks «may-upgrade»."""
     leaves_out = True
     """It installs the rest of a plan that has stopped versions. dnf skips the whole upgrade."""
+    play_run: DrainingPlay | None = None
 
     def __init__(self, *arguments: Any, sources: tuple[str, ...], **site: Any) -> None:
         self.archive: Versions = dict.fromkeys((*sources, LIBC, KERNEL), OLD)
@@ -50,6 +58,12 @@ class AptSite(TrueSite):
         node.verify_after = partial(self._verify_after, host)
         self.installed[host] = dict.fromkeys(self.archive, OLD)
         return node
+
+    def start_rebooter(self, rebooter: str, *, has_prometheus: bool = False) -> None:
+        if rebooter == DRAINING_PLAY:
+            self.play_run, self.leaves_out = DrainingPlay(self, APT_TIMER), False
+        else:
+            super().start_rebooter(rebooter, has_prometheus=has_prometheus)
 
     def _begin_boot(self, host: Host) -> None:
         if host in self._missed_timer:
@@ -98,7 +112,7 @@ class AptSite(TrueSite):
         return {x: version for x, version in self.archive.items() if version > has.get(x, version)}
 
     def _start_timer(self, host: Host) -> None:
-        if self.list_upgradable(host):
+        if self.list_upgradable(host) and not self.play_run:
             self.soon(0, HOUR, partial(self._run_daily_upgrade, host))
 
     def _run_daily_upgrade(self, host: Host) -> None:

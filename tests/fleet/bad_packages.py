@@ -126,6 +126,11 @@ class BadPackageSite(AptSite):
         if Fault.NO_NEW_PODS in host.faults and self._verified.get(host) != self.scene(host):
             self._stir(host)
 
+    def on_repair_failed(self, host: Host) -> None:
+        super().on_repair_failed(host)
+        if any(pod.is_broken_by_package for pod in host.pods):
+            self._count_as_broken(host)
+
     def _count_as_broken(self, host: Host) -> None:
         self.broken_in_all.add(host)
         if host not in self._noticed and self.bad.repair is not Repair.NONE:

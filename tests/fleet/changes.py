@@ -50,4 +50,6 @@ OF_THE_CLUSTER: Final[Mapping[str, _Change]] = {
     **{f"DaemonSet {x} is deleted": _remove("daemonsets", x) for x in _PARTS["daemonsets"]},
 }
 """Changes that act at once."""
+CARD_LEAVES: Final = "link storage is removed"
+"""The one change of hardware: that link is a physical card."""
 CHANGES: Final = {**OF_EACH_HOST, **OF_ALL_HOSTS, **OF_THE_CLUSTER}

@@ -7,13 +7,13 @@ from typing import Final, NamedTuple
 
 from tests.fleet.accidents import ACCIDENTS
 from tests.fleet.agenda import DAY, HOUR, MINUTE, WEEK
-from tests.fleet.apt import LIBC
+from tests.fleet.apt import DRAINING_PLAY, LIBC
 from tests.fleet.bad_packages import AT_BOOT, AT_ONCE, BadPackage, Repair
-from tests.fleet.changes import OF_EACH_HOST, OF_THE_CLUSTER
+from tests.fleet.changes import CARD_LEAVES, OF_EACH_HOST, OF_THE_CLUSTER
 from tests.fleet.faults import Fault
 from tests.fleet.rebooters import WITH_WINDOW, Rebooter
 from tests.fleet.true_node import Outage, Setup
-from tests.fleet.true_site import SCRIPT
+from tests.fleet.true_site import FRIDAYS, SCRIPT
 from tests.fleet.worlds import Bug, Layout, draw_layout
 
 CULPRITS: Final = ("systemd", "pam", "runc", "containerd")
@@ -31,7 +31,8 @@ _USUAL: Final = Setup(
     mounts=frozenset({"/data", "/shared"}),
     daemonsets=frozenset({"agent", "exporter", "device-plugin"}),
 )
-_SETUPS: Final = (_USUAL, _USUAL, replace(_USUAL, cni="cilium"), replace(_USUAL, is_k3s=True))
+K3S: Final = replace(_USUAL, is_k3s=True)
+_SETUPS: Final = (_USUAL, _USUAL, replace(_USUAL, cni="cilium"), K3S)
 """There are few, so that worlds share their verifications."""
 _OF_KERNELS_ONLY: Final = (Fault.VOLUMES, Fault.ONE_APP, Fault.NOW_AND_THEN)
 _IN_PODS: Final = (Fault.APPS_CRASH, Fault.APPS_CRASH, Fault.NO_NEW_PODS, Fault.RESTARTED_APP)
@@ -86,6 +87,22 @@ class MixedLayout(Layout):
     def reboots_for_packages(self) -> bool:
         return self.rebooter is not Rebooter.TIMER and self.rebooter is not Rebooter.WEEKLY
 
+    @property
+    def reboots_weekly(self) -> bool:
+        return self.rebooter in {*WITH_WINDOW, FRIDAYS}
+
+    @property
+    def has_bad_update(self) -> bool:
+        return bool(self.bad.fault or self.bad_kernels)
+
+    @property
+    def loses_card(self) -> bool:
+        return any(one.name == CARD_LEAVES for one in self.changes)
+
+    def with_rebooter(self, rebooter: str) -> "MixedLayout":
+        """Return the same world with another rebooter. The play leaves no version out."""
+        return replace(self, rebooter=rebooter, has_apt=self.has_apt and rebooter != DRAINING_PLAY)
+
 
 def draw_mixed_layout(seed: int) -> MixedLayout:
     dice = random.Random(f"mixed {seed}")  # noqa: S311  it is no secret
@@ -94,7 +111,7 @@ def draw_mixed_layout(seed: int) -> MixedLayout:
     nights = [_draw_night(dice) if dice.random() < 5 / 7 else () for _ in range(count)]
     bad_night, setup = dice.randrange(count // 2), dice.choice(_SETUPS)
     nights[bad_night] = _draw_night(dice)
-    bad = _draw_bad_package(dice) if dice.random() < 3 / 5 else BadPackage(fault=None)
+    bad = draw_bad_package(dice) if dice.random() < 3 / 5 else BadPackage(fault=None)
     if bad.fault and not bad.acts_at_once:
         nights[bad_night] = tuple(dict.fromkeys((*nights[bad_night], LIBC)))
     return MixedLayout(
@@ -146,7 +163,7 @@ def _draw_night(dice: random.Random) -> tuple[str, ...]:
     return tuple(dict.fromkeys((dice.choice(COMMON), *others, *[LIBC] * (dice.random() < 1 / 12))))
 
 
-def _draw_bad_package(dice: random.Random) -> BadPackage:
+def draw_bad_package(dice: random.Random) -> BadPackage:
     acts_at_once = dice.random() < 3 / 4
     fault = dice.choice(_AT_ONCE if acts_at_once else AT_BOOT)
     repairs = [one for one in Repair if one is not Repair.RESTART or fault is Fault.NO_ROUTES]
@@ -162,19 +179,23 @@ def _draw_bad_package(dice: random.Random) -> BadPackage:
     )
 
 
-def _draw_changes(dice: random.Random, setup: Setup, days: int) -> tuple[Change, ...]:
-    """Draw changes in working hours. A link or a rule may also be removed on running hosts."""
-    names = [
+def list_possible_changes(setup: Setup) -> list[str]:
+    return [
         name
         for name, change in (*OF_EACH_HOST.items(), *OF_THE_CLUSTER.items())
         if change(setup) != setup and not any(word in name for word in _NEEDED)
     ]
-    changes = []
-    for name in dice.sample(names, dice.choice((0, 0, 0, 1, 1, 2))):
-        is_live = name in OF_THE_CLUSTER or (name.endswith("removed") and dice.random() < 1 / 2)
-        at = dice.randrange(1, days) * DAY + dice.uniform(-4 * HOUR, 5 * HOUR)
-        changes.append(Change(at, name, is_live))
-    return tuple(changes)
+
+
+def draw_change(dice: random.Random, name: str, days: int) -> Change:
+    """Draw a change in working hours. A link or a rule may also be removed on running hosts."""
+    is_live = name in OF_THE_CLUSTER or (name.endswith("removed") and dice.random() < 1 / 2)
+    return Change(dice.randrange(1, days) * DAY + dice.uniform(-4 * HOUR, 5 * HOUR), name, is_live)
+
+
+def _draw_changes(dice: random.Random, setup: Setup, days: int) -> tuple[Change, ...]:
+    names = dice.sample(list_possible_changes(setup), dice.choice((0, 0, 0, 1, 1, 2)))
+    return tuple(draw_change(dice, name, days) for name in names)
 
 
 def _draw_mishaps(dice: random.Random, nights: list[int]) -> tuple[AfterUpgrade, ...]:

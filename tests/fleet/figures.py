@@ -1,9 +1,9 @@
-"""The figures of many drawn worlds: the laws that they break, and the rows that they answer."""
+"""What drawn worlds are measured by: the laws that they may break, and the rows of figures."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from statistics import median
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from statistics import fmean, median
 from typing import Final, NamedTuple
 
 LAWS: Final[Mapping[str, str]] = {
@@ -13,6 +13,8 @@ LAWS: Final[Mapping[str, str]] = {
     "again": "a node installs again, by itself, the stopped version that broke it",
     "unrelated": "an unrelated fix takes over two nights, although the budget has room",
     "change": "a harmless change stops a good package",
+    "innocent": "one harmless change, accident or broken application stops a good update",
+    "kernel": "a good package that is stopped keeps the good kernel from the nodes",
     "cordon": "a node without a fault counts as broken",
     "progress": "the last updates do not reach all nodes, even with a person",
     "bound": "a kernel's fault in the trial or soak breaks more nodes at once than the budget",
@@ -21,6 +23,7 @@ LAWS: Final[Mapping[str, str]] = {
     "resets": "a node that hangs in its soak is not back after two resets",
     "quorum": "two servers hang at once",
     "replica": "a reboot that asks takes the last good replica of a volume in use",
+    "error": "the product or the simulation raises an exception",
 }
 """What must happen in no world."""
 
@@ -34,6 +37,8 @@ class Result:
     """What has happened that no law counts."""
     answers: dict[str, list[float]]
     """By the name of a row, which may be followed by a colon and a part of it."""
+    persons: list[str] = field(default_factory=list)
+    """What each person was needed for."""
     cpu_seconds: float = 0.0
 
 
@@ -47,11 +52,19 @@ def _hours(values: Sequence[float]) -> str:
 
 
 def _counts(values: Sequence[float]) -> str:
-    return ", ".join(f"{value} in {count}" for value, count in sorted(Counter(values).items()))
+    return ", ".join(f"{value:.0f} in {count}" for value, count in sorted(Counter(values).items()))
 
 
 def _sum(values: Sequence[float]) -> str:
     return f"{sum(values):.0f}"
+
+
+def _nodes(values: Sequence[float]) -> str:
+    return f"{sum(values):.0f}, in {sum(map(bool, values))} of {len(values)} worlds"
+
+
+def _mean(values: Sequence[float]) -> str:
+    return f"mean {fmean(values):.1f}, most {max(values):.0f}"
 
 
 class Row(NamedTuple):
@@ -61,6 +74,8 @@ class Row(NamedTuple):
 
 ROWS: Final = (
     UNTOLD := Row("worlds in which an update breaks an application, and no alert fires"),
+    NODES_HIT := Row("nodes that a bad update breaks", _nodes),
+    KEEP_BAD_KERNEL := Row("nodes that keep a bad kernel until a good one comes out", _nodes),
     NODES_WITH_CRASHES := Row("nodes that get a package which crashes all applications", _counts),
     PACKAGE_HOURS := Row("hours until 20 nodes have a good package", _hours),
     LATE_PACKAGES := Row("good packages that take over two nights, while no bad update is out"),
@@ -69,29 +84,38 @@ ROWS: Final = (
     ROLLBACK_CAUSES := Row("the causes of those rollbacks", _sum),
     NEEDS_PERSON := Row("rollouts of a good update that need a person"),
     RESCUE_CAUSES := Row("what had stopped those rollouts", _sum),
+    NEEDS_DISK := Row("rollouts of a good update that wait until a person replaces a disk"),
+    PACKAGE_STOPS_KERNEL := Row("good kernels that need a person because a package is stopped"),
+    STANDSTILLS := Row("worlds in which updates stand still"),
+    HELD_OVERNIGHT := Row("worlds in which a good package is stopped overnight, by cause", _sum),
+    YEARS_TYPED := Row("years in which somebody must type"),
+    REBOOTS := Row("reboots of a cluster", _mean),
+    EXTRA_REBOOTS := Row("extra reboots of a cluster for one night's vital packages", _counts),
     OVER_BUDGET := Row("bad packages that break more nodes in all than the budget"),
+    NEW_PODS_BREAK := Row("faults of new pods that break more nodes than the budget"),
+    NEW_PODS_SPREAD := Row("faults of new pods that reach more nodes than the budget"),
+    HIDDEN_OVER_BUDGET := Row("faults of pods over the budget, if pods that failed before count"),
     UNRELATED_ARRIVES := Row("unrelated fixes that arrive within two nights beside a stop"),
     CHANGE_STOPS := Row("worlds in which a harmless change stops updates"),
     SWITCH_STOPS := Row("outages of a switch that stop a good package"),
 )
 
 
-def summarize_results(results: Sequence[Result]) -> Iterator[str]:
-    """Yield the worlds that break each law, each row with its parts, and the notes."""
-    yield "worlds in which this happens, which the laws forbid:"
-    for law, words in LAWS.items():
-        seeds = [one.seed for one in results if any(x.startswith(f"{law}:") for x in one.laws)]
-        yield f"{len(seeds):6} {words} ({' '.join(map(str, (law, *seeds[:4])))})"
-    answers = defaultdict(list)
-    for name, values in (pair for one in results for pair in one.answers.items()):
-        answers[name] += values
-    yield ""
-    for name, summarize in ROWS:
-        parts = sorted(key for key in answers if key.startswith(f"{name}: "))
-        yield f"{name}: {summarize(answers[name]) if name in answers else '' if parts else 'none'}"
-        yield from (f"    {key[len(name) + 2 :]}: {summarize(answers[key])}" for key in parts)
-    yield "\nworlds in which this happens, which no law forbids:"
-    notes = Counter(note for one in results for note in one.notes)
-    yield from (f"{count:6} {note}" for note, count in notes.most_common())
-    seconds = sum(one.cpu_seconds for one in results) / max(1, len(results))
-    yield f"\n{seconds:.2f} CPU seconds for each world"
+class Score:
+    """The laws that one world breaks, and its answers: 1 or 0 for yes or no, a count, or hours."""
+
+    def __init__(self, note: Callable[[str], None]) -> None:
+        self._note = note
+        self._laws: dict[str, str] = {}
+        self.answers: defaultdict[str, list[float]] = defaultdict(list)
+
+    def break_law(self, law: str, how: str) -> None:
+        if law not in self._laws:
+            self._note(f"breaks the law «{law}»: {how}")
+            self._laws[law] = how
+
+    def list_broken_laws(self) -> list[str]:
+        return [f"{law}: {how}" for law, how in self._laws.items()]
+
+    def answer(self, row: Row, value: float, part: str = "") -> None:
+        self.answers[f"{row.name}: {part}" if part else row.name].append(value)

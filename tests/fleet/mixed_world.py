@@ -14,12 +14,13 @@ from tempfile import TemporaryDirectory
 from time import process_time
 from typing import Final
 
-from tests.fleet import verdicts
+from tests.fleet import causes, figures, verdicts
 from tests.fleet.accidents import ACCIDENTS
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.alerts import OF_VERDICTS
-from tests.fleet.apt import APT_TIMER, KERNEL, NEW, OLD, Versions
+from tests.fleet.apt import APT_TIMER, FIXED, KERNEL, NEW, OLD, Versions
 from tests.fleet.bad_packages import BadPackageSite
+from tests.fleet.causes import Cause
 from tests.fleet.changes import CHANGES
 from tests.fleet.drawing import (
     COMMON,
@@ -35,9 +36,8 @@ from tests.fleet.faults import OF_APPLICATIONS, Fault, Scene
 from tests.fleet.figures import Result
 from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import CRASHES, App
-from tests.fleet.rebooters import WITH_WINDOW
 from tests.fleet.shapes import deploy_drawn_applications
-from tests.fleet.tally import ACCIDENT, CHANGE, OUTAGE, Tally
+from tests.fleet.tally import Tally
 from tests.fleet.troubles import TROUBLES
 from tests.fleet.true_node import Outage
 from tests.fleet.worlds import World
@@ -46,6 +46,8 @@ from trialboot.core.trial.state_types import BootSetWithEntry
 
 _EVENING: Final = APT_TIMER - 8 * HOUR
 """When the first night's versions come out."""
+NEW_DISK: Final = "a person replaced a disk"
+ACCEPT: Final = "a person ran «accept» and «retry»"
 _SWITCH_REBOOTS: Final = 12 * MINUTE
 _USERS_COMPLAIN: Final = DAY
 """Seconds after which the operator learns of a broken node without an alert."""
@@ -73,9 +75,10 @@ class MixedWorld(BadPackageSite, World):
                 del versions[name]
         self._last_news = 0.0
         """When the last planned thing happens."""
-        self._plan_updates()
+        self._plan_packages()
+        self._plan_kernels()
         self._plan_life()
-        self.agenda.every(DAY, APT_TIMER - MINUTE, self.tally.look_at_stops)
+        self.agenda.every(DAY, APT_TIMER - MINUTE, self.tally.good.look_at_stops)
 
     def _make_dice(self, name: str) -> random.Random:
         """Return dice whose throws do not depend on what the product has done."""
@@ -93,15 +96,18 @@ class MixedWorld(BadPackageSite, World):
 
     # --- updates --------------------------------------------------------------------------------
 
-    def _plan_updates(self) -> None:
+    def _plan_packages(self) -> None:
         layout = self.layout
         for number, sources in enumerate(layout.nights):
             if sources:
                 self._at(_EVENING + number * DAY, partial(self._publish, sources))
         if layout.bad.fault:
             at = _EVENING + layout.bad_night * DAY
-            self._at(at, partial(self.archive.update, {self.culprit: NEW}))
+            self._at(at, self._publish_bad_package)
             self._at(at + layout.bad.fixed_after, self.publish_fix)
+
+    def _plan_kernels(self) -> None:
+        layout = self.layout
         for number in range(layout.bad_kernels + 1):
             at = _EVENING + layout.first_kernel * DAY + number * layout.period
             self._at(at, self._publish_kernel)
@@ -113,14 +119,24 @@ class MixedWorld(BadPackageSite, World):
         self.updates[-1].at = self.agenda.seconds  # kured asks more often while updates are new
         self.tally.begin_rollout(versions)
 
-    def _publish_kernel(self) -> None:
+    def _publish_bad_package(self) -> None:
+        self.archive[self.culprit] = NEW
+        self.tally.reboots.note_release({self.culprit: NEW})
+
+    def publish_fix(self) -> None:
+        super().publish_fix()
+        self.tally.reboots.note_release({self.culprit: FIXED})
+
+    def _publish_kernel(self, *, is_rescue: bool = False) -> None:
         update = Update(len(self.updates), at=self.agenda.seconds)
         self.note("cluster", f"kernel {update.number} comes out")
         self.updates.append(update)
         self.scheduler.proxy += 1
         self.archive[KERNEL] = OLD + update.number
         self._kernel_at = update.at
-        if update.number == self.layout.bad_kernels + 1:
+        if not (is_rescue or self.has_bug(update)):
+            if self.has_bug(self.updates[-2]):
+                self.tally.count_kept_kernels()
             self.tally.begin_rollout({KERNEL: self.archive[KERNEL]})
 
     def list_upgradable(self, host: Host) -> Versions:
@@ -133,6 +149,14 @@ class MixedWorld(BadPackageSite, World):
     def install(self, host: Host) -> None:
         """Let a new host catch up with the archive."""
         self._start_timer(host)
+
+    def is_healthy(self, host: Host) -> bool:
+        """Return whether no update has given a host a fault that it still has."""
+        return host.is_up and not host.runs.fault and self.bad.fault not in host.faults
+
+    def _install(self, host: Host, versions: Versions) -> None:
+        self.tally.reboots.note_install(host, versions)
+        super()._install(host, versions)
 
     def on_turn(self, host: Host, plan: Versions) -> None:
         self.tally.check_turn(host, plan)
@@ -147,6 +171,11 @@ class MixedWorld(BadPackageSite, World):
             if (one.night, min(one.upgrades, self.layout.nodes)) == (night, self._upgrades[night]):
                 self.agenda.after(one.pause, partial(self._meet, one.name, host))
 
+    def reboot_at_rest(self, host: Host) -> None:
+        if host.is_at_rest:
+            self.tally.reboots.note_planned(host)
+        super().reboot_at_rest(host)
+
     def _restart(self, host: Host, boots: BootSetWithEntry) -> None:
         self.tally.check_boot(host, host.menu[boots.entry])
         super()._restart(host, boots)
@@ -154,22 +183,28 @@ class MixedWorld(BadPackageSite, World):
     def _begin_trial(self, host: Host) -> None:
         self._begin_troubles(f"kernel {host.runs.number}", HOUR + self.layout.nodes * 30 * MINUTE)
         if self._accident and not self.has_bug(host.runs):
-            self.tally.note_cause(ACCIDENT, [host], DAY)
+            self._note_accident(Cause(causes.ACCIDENT, self._accident), [host])
         super()._begin_trial(host)
 
     def _begin_boot(self, host: Host) -> None:
         if self.setups[host] != (setup := replace(self.setup, has_unused_tunnel=False)):
             self.setups[host] = setup
-            self.tally.note_cause(CHANGE, [host], inf)
+            self.tally.mishaps.add(causes.CHANGE)
         self._plan_end(host)
         super()._begin_boot(host)
 
     def _judge(self, host: Host, found: verdicts.Verified, scene: Scene) -> None:
         was_broken = host.node.trial.broken
+        self.tally.causes.note_verdict(host, found.verdict, scene)
         super()._judge(host, found, scene)
-        self.tally.count_arrivals()
+        self.tally.good.count_arrivals()
+        self.tally.look_at_pods(host)
         if host.node.trial.broken and not was_broken:
             self.tally.check_cordon(host, scene)
+
+    def on_pods_changed(self, host: Host) -> None:
+        super().on_pods_changed(host)
+        self.tally.look_at_pods(host)
 
     def _on_write(self, name: str, text: str) -> None:
         self.tally.explain_failures(name)
@@ -228,25 +263,34 @@ class MixedWorld(BadPackageSite, World):
         self.setup = CHANGES[change.name](self.setup)
         for host in self.hosts if change.is_at_once else ():
             self.setups[host] = CHANGES[change.name](self.setups[host])
-            self.tally.note_cause(CHANGE, [host], inf)
+            self.tally.mishaps.add(causes.CHANGE)
             self._stir(host)
 
     def _meet(self, name: str, host: Host) -> None:
         self.note(host.name, f"then: {getattr(name, 'value', name)}")
         if name in {SWITCH, SWITCH_AND_API}:
-            self.tally.note_cause(SWITCH, self.hosts, 2 * HOUR)
+            self._note_accident(Cause(causes.SWITCH_OUTAGE), self.hosts)
             for one in self.hosts:
                 self.afflict(one, Fault.PEERS_SILENT, _SWITCH_REBOOTS)
             if name == SWITCH_AND_API:
                 self.away_until = self.agenda.seconds + _SWITCH_REBOOTS
                 self.changed(None)
         elif isinstance(name, Outage):
-            self.tally.note_cause(OUTAGE, self.hosts, 5 * HOUR)
+            self._note_accident(Cause(causes.OUTAGE, name.value), self.hosts)
             self._set_outages(frozenset({name}))
             self.agenda.after(3 * HOUR, partial(self._set_outages, frozenset()))
         elif host.is_up:
-            self.tally.note_cause(ACCIDENT, [host], DAY)
+            self._note_accident(Cause(causes.ACCIDENT, name), [host])
             ACCIDENTS[name](self, host)
+
+    def _note_accident(self, cause: Cause, hosts: list[Host]) -> None:
+        self.tally.mishaps.add(cause.kind)
+        self.tally.causes.note_accident(cause, hosts)
+
+    def afflict(self, host: Host, fault: Fault, seconds: float) -> None:
+        super().afflict(host, fault, seconds)
+        if fault is Fault.DEAD_DISK:
+            self.agenda.after(seconds, partial(self._replace_disk, host))
 
     def _set_outages(self, outages: frozenset[Outage]) -> None:
         self.outages = outages
@@ -275,6 +319,12 @@ class MixedWorld(BadPackageSite, World):
 
         self.harm.prometheus.listen(is_sent)
 
+    def _replace_disk(self, host: Host) -> None:
+        if host in self.hosts:
+            self.note(host.name, NEW_DISK)
+            self.excuses.add(NEW_DISK)
+            self.tally.good.count_new_disk()
+
     def _accept_and_retry(self) -> None:
         """Run both on each node, after making the changes that still wait for its boot.
 
@@ -285,7 +335,7 @@ class MixedWorld(BadPackageSite, World):
         for host in (one for one in self.hosts if one.is_at_rest):
             differs = host.node.trial.judged.outcome is Outcome.WORSE or self.layout.changes
             is_unseen = host.runs.fault in OF_APPLICATIONS and self.bad.fault not in host.faults
-            if differs and (self.tally.is_healthy(host) or is_unseen):
+            if differs and (self.is_healthy(host) or is_unseen):
                 host.learned, self.setups[host] = (), replace(self.setup, has_unused_tunnel=False)
                 self._verify_after(host, 1)
             self.in_this_boot(host, 30 * MINUTE, partial(self._retry, host))
@@ -310,11 +360,19 @@ class MixedWorld(BadPackageSite, World):
         """Return whether a package has asked for a reboot, and the rebooter obeys packages."""
         return host.node.is_reboot_requested and self.layout.reboots_for_packages
 
+    @property
+    def patience(self) -> int:
+        """The days for which updates stand still before a person comes."""
+        return 9 if self.layout.reboots_weekly else 4
+
+    @property
+    def has_dead_disk(self) -> bool:
+        return any(self._has_fault(one, Fault.DEAD_DISK) for one in self.hosts)
+
     def _run_while_updates_move(self) -> bool:
         """Play until nothing is lacking, or nothing has arrived for days; return which."""
-        patience = 9 if self.layout.rebooter in WITH_WINDOW else 4
         still, before = 0, None
-        while still < patience:
+        while still < self.patience:
             if self.updates[-1].number > self.layout.bad_kernels:
                 self.run_day_with_resets()
             else:
@@ -326,34 +384,38 @@ class MixedWorld(BadPackageSite, World):
             is_over = self.agenda.seconds > self._last_news
             if is_over and not self.list_lacking():
                 return True
-            has_dead_disk = any(self._has_fault(one, Fault.DEAD_DISK) for one in self.hosts)
-            still = still + 1 if is_over and now == before and not has_dead_disk else 0
+            still = still + 1 if is_over and now == before and not self.has_dead_disk else 0
             before = now
         return False
 
     def play(self) -> Result:
-        accept = ("a person ran «accept» and «retry»", self._accept_and_retry)
         # A loss that comes with a boot shows on further nodes only after the first rescue.
+        next_kernel = partial(self._publish_kernel, is_rescue=True)
         rescues = (
-            accept,
-            accept,
-            ("updates went on only with the next kernel", self._publish_kernel),
+            ("1, without a person", ACCEPT, self._accept_and_retry),
+            ("2, after one rescue", ACCEPT, self._accept_and_retry),
+            ("3, after two", "updates went on only with the next kernel", next_kernel),
         )
         is_done = self._run_while_updates_move()
-        for words, rescue in rescues:
+        for stage, words, rescue in rescues:
+            self.tally.score.answer(figures.STANDSTILLS, not is_done, stage)
             if not is_done:
                 self.note("cluster", words)
-                self.tally.count_rescue(words)
+                self.excuses.add(words)
+                self.tally.good.count_rescue(self.tally.good.list_open())
                 rescue()
                 is_done = self._run_while_updates_move()
+        self.tally.count_late_persons()
         return self.tally.conclude()
 
 
-def play_mixed_layout(layout: MixedLayout, *, leaves_out: bool = True) -> tuple[Result, str]:
+def play_mixed_layout(
+    layout: MixedLayout, *, leaves_out: bool = True, kind: type[MixedWorld] = MixedWorld
+) -> tuple[Result, str]:
     """Return the result of a world, and its trace."""
     begin = process_time()
     with TemporaryDirectory(dir=verdicts.MEMORY) as folder:
-        world = MixedWorld(layout, Path(folder), leaves_out=leaves_out)
+        world = kind(layout, Path(folder), leaves_out=leaves_out)
         result = world.play()
     return replace(result, cpu_seconds=process_time() - begin), world.trace()
 

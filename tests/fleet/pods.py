@@ -122,6 +122,11 @@ class Pod:
         return bool(self.package_trouble) and not self.own_trouble
 
     @property
+    def is_hit_by_kernel(self) -> bool:
+        """Whether the kernel breaks it, or would if it did not fail already."""
+        return bool(self.kernel_trouble) or self.is_killed_now_and_then
+
+    @property
     def own_trouble(self) -> str:
         return self.trouble or self.app.trouble * (self.started >= self.app.breaks_from)
 
@@ -188,6 +193,8 @@ class Scheduler:
         app.trouble, app.breaks_from = trouble, since
         self._touched.update(pod.host for pod in app.pods if pod.host)
         self.place()
+        for pod in (one for one in app.pods if one.host and one.state and not trouble):
+            self._site.on_repair_failed(pod.host)
 
     def set_exits(self, app: App, period: float) -> None:
         """Let the containers of an application be killed now and then; with 0, no longer."""

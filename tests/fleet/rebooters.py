@@ -67,12 +67,22 @@ def start(rebooter: Rebooter, site: Site) -> None:
     site.agenda.every(period, first, lambda: [visit(site, host) for host in _outdated(site)])
 
 
+def wants_reboot_for_new_pods(host: Host) -> bool:
+    """Return whether a node asks for a reboot after a vital package. One of 0.10.0 never does."""
+    return getattr(host.node, "wants_reboot_for_new_pods", False)
+
+
+def is_reboot_due(host: Host) -> bool:
+    """Return whether a host has a kernel to try or to leave, or a package asks for a reboot."""
+    node = host.node
+    is_asked_for = node.trial.wants_reboot or node.is_reboot_requested
+    return host.is_up and bool(
+        node.running is not node.wanted or is_asked_for or wants_reboot_for_new_pods(host)
+    )
+
+
 def _outdated(site: Site) -> Iterator[Host]:
-    for host in site.hosts:
-        node = host.node
-        is_asked_for = node.trial.wants_reboot or node.is_reboot_requested
-        if host.is_up and (node.running is not node.wanted or is_asked_for):
-            yield host
+    return filter(is_reboot_due, site.hosts)
 
 
 def _reboot_if_allowed(site: Site, host: Host, wait: float = 0.0) -> None:

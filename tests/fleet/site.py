@@ -346,6 +346,9 @@ class Site:
             self._plan_looks(host)
         self.changed(host)
 
+    def on_repair_failed(self, host: Host) -> None:
+        """Called if a pod goes on failing after its own trouble, which has hidden another."""
+
     def _plan_looks(self, host: Host) -> None:
         """Play the verifications after the next four crashes. Later ones would show the same."""
         now, host.looks = self.agenda.seconds, host.looks + 1

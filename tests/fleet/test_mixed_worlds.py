@@ -3,8 +3,9 @@
 import pytest
 
 from tests.fleet.drawing import draw_mixed_layout
-from tests.fleet.figures import LAWS, ROWS, Result, summarize_results
+from tests.fleet.figures import LAWS, ROWS, Result
 from tests.fleet.mixed_world import play_world
+from tests.fleet.summary import summarize_results
 
 _SEEDS_BY_FAILURE = {
     # An update spreads.

@@ -5,19 +5,20 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from tests.fleet import rebooters, verdicts
+from tests.fleet import maintenance, rebooters, verdicts
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.api import Api
 from tests.fleet.commands import CommandMember
 from tests.fleet.faults import STARTS_NO_POD, Fault, Scene
 from tests.fleet.hosts import Host
 from tests.fleet.pods import UNMOUNTED
-from tests.fleet.rebooters import NIGHT, Kured, Rebooter
+from tests.fleet.rebooters import NIGHT, Kured, Rebooter, wants_reboot_for_new_pods
 from tests.fleet.site import Site
 from tests.fleet.true_node import Outage, Peer, Setup, TrueScene
 
 SCRIPT: Final = "a script"
 """Each night it reboots node after node if «may-reboot» agrees, and ignores their verdicts."""
+FRIDAYS: Final = "by hand on Fridays"
 PEERS: Final = 4
 """How many other nodes a node pings. The DNS pods are on two of the first so many."""
 _CUTS_OFF_PODS: Final = STARTS_NO_POD | {
@@ -142,6 +143,8 @@ class TrueSite(Site):
     def start_rebooter(self, rebooter: str, *, has_prometheus: bool = False) -> None:
         if rebooter == SCRIPT:
             self.agenda.every(DAY, NIGHT, lambda: self.reboot_in_turn([*self.hosts], asks=True))
+        elif rebooter == FRIDAYS:
+            maintenance.reboot_on_fridays(self)
         elif rebooter in {Rebooter.KURED, Rebooter.KURED_WINDOW}:
             has_window = rebooter is Rebooter.KURED_WINDOW
             kured = Kured(self, has_window=has_window, has_prometheus=has_prometheus)
@@ -155,9 +158,10 @@ class TrueSite(Site):
             host = hosts.pop(0)
             node = host.node
             is_due = node.is_reboot_requested or node.running is not node.wanted
+            is_due = is_due or wants_reboot_for_new_pods(host)
             is_reached = host.is_at_rest and not host.is_cut_off
             if is_reached and (not asks or (is_due and node.run_may_reboot() == 0)):
-                self.reboot(host)
+                self.reboot_at_rest(host)
                 go_on = partial(self.reboot_in_turn, hosts, asks=asks)
                 self._await_verdict(host, go_on, self.agenda.seconds + HOUR)
                 return

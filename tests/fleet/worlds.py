@@ -304,6 +304,11 @@ class World(Site):
         super().on_pods_changed(host)
         self.harm.watch_pods(host)
 
+    def on_repair_failed(self, host: Host) -> None:
+        super().on_repair_failed(host)
+        self._measure(None)
+        self.harm.watch_pods(host)
+
     def _learn_work(self, host: Host) -> None:
         super()._learn_work(host)
         self.harm.note_working_pods(host)

@@ -1,0 +1,85 @@
+"""What a person or a play does to one node after the other: ask, drain, reboot, and wait."""
+
+from collections.abc import Generator, Iterator
+from functools import partial
+from typing import Any, Final, TypeAlias
+
+from tests.fleet.agenda import HOUR, MINUTE, WEEK
+from tests.fleet.hosts import Host
+from tests.fleet.rebooters import NIGHT, is_reboot_due
+from tests.fleet.site import Site
+from trialboot.cli.may_reboot import may_reboot_command
+
+Step: TypeAlias = Generator[float, None, bool]
+"""It yields the seconds of each pause, and returns whether it has succeeded."""
+FRIDAY_AT_NINE: Final = NIGHT + 7 * HOUR
+WORKING_DAY: Final = 8 * HOUR
+_DRAIN_TIMEOUT: Final = 30 * MINUTE
+
+
+def follow(site: Site, pauses: Iterator[float]) -> None:
+    """Run a generator on a site's agenda. It yields the seconds for which it pauses."""
+    if (pause := next(pauses, None)) is not None:
+        site.agenda.after(pause, partial(follow, site, pauses))
+
+
+def is_reached(site: Site, host: Host) -> bool:
+    return host in site.hosts and host.is_up and not host.is_cut_off
+
+
+def ask_for_reboot(host: Host, *, reserves: bool) -> int:
+    """Return the exit code of «may-reboot --detailed»."""
+    node: Any = host.node
+    options = {"as_json": True, "wait": 0, "no_reserve": not reserves, "detailed": True}
+    return node._run(partial(may_reboot_command, **options))
+
+
+def drain(site: Site, host: Host) -> Step:
+    """Drain as kubectl does, which gives up if a disruption budget keeps a pod for too long."""
+    until = site.agenda.seconds + _DRAIN_TIMEOUT
+    if host.is_drained and not host.pods:
+        return True
+    while host in site.hosts and not site.api.is_away() and site.agenda.seconds < until:
+        if not site.drain(host):
+            yield MINUTE
+            return True
+        yield 5 * MINUTE
+    site.note(host.name, "is not drained in time")
+    return False
+
+
+def await_verdict(site: Site, host: Host) -> Step:
+    """Wait until a host is at rest and its verdict is in, for an hour at most."""
+    until = site.agenda.seconds + HOUR
+    while not host.is_at_rest or host.is_verifying or host.node.is_going_back:
+        if site.agenda.seconds >= until:
+            return False
+        yield MINUTE
+    return is_reached(site, host)
+
+
+def uncordon(site: Site, host: Host) -> None:
+    if host.is_drained and host in site.hosts:
+        site.uncordon(host)
+
+
+def reboot_on_fridays(site: Site) -> None:
+    """Send a person each Friday from 9 to 17, who reboots each node that «may-reboot» allows."""
+    site.agenda.every(WEEK, FRIDAY_AT_NINE, lambda: follow(site, _work_for_a_day(site)))
+
+
+def _work_for_a_day(site: Site) -> Iterator[float]:
+    until = site.agenda.seconds + WORKING_DAY
+    while site.agenda.seconds < until and any(map(is_reboot_due, site.hosts)):
+        for host in [*site.hosts]:
+            if site.agenda.seconds < until and _may_reboot(site, host, reserves=False):
+                if (yield from drain(site, host)) and _may_reboot(site, host, reserves=True):
+                    site.reboot_at_rest(host)
+                    yield from await_verdict(site, host)
+                uncordon(site, host)
+        yield 30 * MINUTE
+
+
+def _may_reboot(site: Site, host: Host, *, reserves: bool) -> bool:
+    is_ready = is_reached(site, host) and host.is_at_rest and is_reboot_due(host)
+    return is_ready and ask_for_reboot(host, reserves=reserves) == 0
