@@ -24,6 +24,7 @@ BAD_PACKAGE, BAD_KERNEL, CARD = "the bad package", "a bad kernel", "a card leave
 ACCIDENT, OUTAGE, CHANGE = "an accident", "an outage", "a harmless change"
 SWITCH_OUTAGE, APPLICATION = "an outage of the switch", "an application's own trouble"
 UNEXPLAINED: Final = "nothing that the world has done"
+BLOCKED_DRAIN: Final = "a disruption budget blocks a drain"
 REAL_FAULTS: Final = frozenset({BAD_PACKAGE, BAD_KERNEL, CARD})
 HARMLESS: Final = frozenset({ACCIDENT, OUTAGE, CHANGE, SWITCH_OUTAGE, APPLICATION, UNEXPLAINED})
 _AFTER_A_TRIAL: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
@@ -65,11 +66,22 @@ class CauseFinder:
         """What each host had at its last sound verdict."""
         self._of_verdicts: dict[Host, dict[str, Causes]] = {}
         """By the beginning of their first reason."""
+        self._blocked: set[Host] = set()
+        """The hosts whose last drain has left a pod."""
         self._of_reports: dict[tuple[str, str], Causes] = {}
         """By their node and their time."""
 
     def note_accident(self, cause: Cause, hosts: Iterable[Host]) -> None:
         self._accidents.append((self._world.agenda.seconds, cause, frozenset(hosts)))
+
+    def note_drain(self, host: Host) -> None:
+        (self._blocked.add if host.pods else self._blocked.discard)(host)
+
+    def note_reboot(self, host: Host) -> None:
+        self._blocked.discard(host)
+
+    def explain_blocked_drains(self, hosts: Iterable[Host]) -> Causes:
+        return frozenset(Cause(BLOCKED_DRAIN) for one in hosts if one in self._blocked)
 
     def note_verdict(self, host: Host, verdict: Verdict, scene: TrueScene) -> None:
         if verdict.outcome is Outcome.SOUND:

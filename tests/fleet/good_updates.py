@@ -169,13 +169,15 @@ class GoodUpdates:
         world = self._world
         lacking = [x for x in world.hosts if not self.has(x, rollout.versions)]
         stops: Causes = frozenset()
-        for host in lacking or filter(world.awaits_reboot, world.hosts):
+        behind = lacking or [*filter(world.awaits_reboot, world.hosts)]
+        for host in behind:
             stops |= self._explain_stops(self._list_obstacles(host, rollout))
         standing = (x for x in world.api.board.reports if is_about_kernel(x, rollout.kernel))
         names = {x.name for x in lacking} | {x.node for x in standing if isinstance(x, Failed)}
         others = self._causes.list_causes(x for x in rollout.failures if x.node in names)
         if not (stops or others):
-            others = frozenset().union(*map(self._causes.list_causes_of_verdict, world.hosts))
+            losses = frozenset().union(*map(self._causes.list_causes_of_verdict, world.hosts))
+            others = self._causes.explain_blocked_drains(behind) or losses
         if not (stops or others):
             stops = self._explain_stops(world.archive)
         return stops, others or (frozenset() if stops else self._explain_silent_standstill())

@@ -6,7 +6,7 @@ from typing import Any, Final, TypeAlias
 
 from tests.fleet.agenda import HOUR, MINUTE, WEEK
 from tests.fleet.hosts import Host
-from tests.fleet.rebooters import NIGHT, is_reboot_due
+from tests.fleet.rebooters import NIGHT, is_reboot_due, may_reboot_repair
 from tests.fleet.site import Site
 from trialboot.cli.may_reboot import may_reboot_command
 
@@ -73,11 +73,17 @@ def _work_for_a_day(site: Site) -> Iterator[float]:
     while site.agenda.seconds < until and any(map(is_reboot_due, site.hosts)):
         for host in [*site.hosts]:
             if site.agenda.seconds < until and _may_reboot(site, host, reserves=False):
-                if (yield from drain(site, host)) and _may_reboot(site, host, reserves=True):
-                    site.reboot_at_rest(host)
-                    yield from await_verdict(site, host)
-                uncordon(site, host)
+                yield from _reboot_by_hand(site, host)
         yield 30 * MINUTE
+
+
+def _reboot_by_hand(site: Site, host: Host) -> Iterator[float]:
+    if not (yield from drain(site, host)) and host.is_drained and may_reboot_repair(host):
+        site.free_drain(host)
+    if host.is_drained and not host.pods and _may_reboot(site, host, reserves=True):
+        site.reboot_at_rest(host)
+        yield from await_verdict(site, host)
+    uncordon(site, host)
 
 
 def _may_reboot(site: Site, host: Host, *, reserves: bool) -> bool:

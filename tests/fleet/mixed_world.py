@@ -35,7 +35,7 @@ from tests.fleet.drawing import (
 from tests.fleet.faults import OF_APPLICATIONS, Fault, Scene
 from tests.fleet.figures import Result
 from tests.fleet.hosts import Host, Update
-from tests.fleet.pods import CRASHES, App
+from tests.fleet.pods import CRASHES, App, Pod
 from tests.fleet.shapes import deploy_drawn_applications
 from tests.fleet.tally import Tally
 from tests.fleet.troubles import TROUBLES
@@ -170,6 +170,11 @@ class MixedWorld(BadPackageSite, World):
         for one in self.layout.mishaps:
             if (one.night, min(one.upgrades, self.layout.nodes)) == (night, self._upgrades[night]):
                 self.agenda.after(one.pause, partial(self._meet, one.name, host))
+
+    def drain(self, host: Host) -> list[Pod]:
+        left = super().drain(host)
+        self.tally.causes.note_drain(host)
+        return left
 
     def reboot_at_rest(self, host: Host) -> None:
         if host.is_at_rest:

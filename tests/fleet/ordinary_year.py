@@ -33,6 +33,7 @@ from tests.fleet.hosts import Update
 from tests.fleet.mixed_world import ACCEPT, NEW_DISK, MixedWorld
 from tests.fleet.pods import CRASHES
 from tests.fleet.rebooters import Rebooter
+from tests.fleet.site import FREED_DRAIN
 from tests.fleet.troubles import TROUBLES
 from tests.fleet.true_node import Outage
 from tests.fleet.worlds import Bug
@@ -64,6 +65,7 @@ _BUGS: Final = (
     *map(Bug, (Fault.LOST_DRIVER, Fault.APPS_CRASH, Fault.ONE_APP, Fault.VOLUMES)),
     *(Bug(after=25 * MINUTE, panics=True), Bug(after=2 * HOUR)),
 )
+_OF_DRAINS: Final = (FREED_DRAIN, f"after {causes.BLOCKED_DRAIN}")
 _LAST_DAYS: Final = 60
 """For so long after the year at most, the last updates may still arrive."""
 
@@ -231,5 +233,8 @@ class OrdinaryYear(MixedWorld):
         for is_real, part in words.items():
             has_typed = any(real is is_real for real, _ in visits)
             self.tally.score.answer(figures.YEARS_TYPED, has_typed, part)
+        is_blamed = any(not real and not why.endswith(_OF_DRAINS) for real, why in visits)
+        part = f"{words[False]}, for more than a drain that a disruption budget blocks"
+        self.tally.score.answer(figures.YEARS_TYPED, is_blamed, part)
         persons = [f"{words[is_real]}: {why}" for is_real, why in visits]
         return replace(self.tally.conclude(), persons=persons)

@@ -81,6 +81,11 @@ def is_reboot_due(host: Host) -> bool:
     )
 
 
+def may_reboot_repair(host: Host) -> bool:
+    """Return whether a person would override a disruption budget to get a host rebooted."""
+    return bool(host.node.trial.wants_reboot) or any(pod.state for pod in host.pods)
+
+
 def _outdated(site: Site) -> Iterator[Host]:
     return filter(is_reboot_due, site.hosts)
 
@@ -282,10 +287,7 @@ class Kured:
         waited = site.agenda.seconds - since
         left = (parse_duration(self._values.get("drainTimeout", "")) or inf) - waited
         if site.drain(host) and host in self._freed:
-            site.excuses.add("a person freed a drain from a disruption budget")
-            for pod in [*host.pods]:
-                site.scheduler.evict(pod)
-            site.scheduler.place()
+            site.free_drain(host)
         if not host.pods:
             self._blocked.pop(host, None)
             self._freed.discard(host)
@@ -322,7 +324,7 @@ class Kured:
         site = self._site
         if self._blocked.get(host) != since or host not in site.hosts:
             return
-        if not (host.node.trial.wants_reboot or any(pod.state for pod in host.pods)):
+        if not may_reboot_repair(host):
             self._call_person(host, since)
             return
         self._freed.add(host)

@@ -29,6 +29,7 @@ from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workl
 
 REPEAT: Final = 10 * MINUTE
 """Seconds between two verifications. Only those after a change are played."""
+FREED_DRAIN: Final = "a person freed a drain from a disruption budget"
 _STEADY_AFTER: Final = 6 * HOUR + REPEAT
 """A verification is played this long after a pod's start, to learn that it does not crash."""
 _NOT_READY_AFTER: Final = 50.0
@@ -316,6 +317,13 @@ class Site:
         host.is_drained = True
         self.scheduler.drain(host)
         return host.pods
+
+    def free_drain(self, host: Host) -> None:
+        """Let a person delete the pods that a disruption budget keeps on a host."""
+        self.excuses.add(FREED_DRAIN)
+        for pod in [*host.pods]:
+            self.scheduler.evict(pod)
+        self.scheduler.place()
 
     def uncordon(self, host: Host) -> None:
         host.is_drained = False

@@ -14,6 +14,7 @@ from tests.fleet.good_updates import GoodUpdates, is_about_kernel, name_versions
 from tests.fleet.hosts import Host, Update
 from tests.fleet.reboot_count import RebootCount
 from tests.fleet.rebooters import Rebooter
+from tests.fleet.site import FREED_DRAIN
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.package_results import name_version
 from trialboot.core.status_enums import Phase
@@ -22,10 +23,7 @@ if TYPE_CHECKING:
     from tests.fleet.mixed_world import MixedWorld
 
 _RESCUES_OF_KERNELS: Final = frozenset(
-    {
-        "a person freed a drain from a disruption budget",
-        "a person attached a volume, so that it was rebuilt",
-    }
+    {FREED_DRAIN, "a person attached a volume, so that it was rebuilt"}
 )
 _DRAINS_AT_ONCE: Final = {Rebooter.KURED: "kured at any time", DRAINING_PLAY: DRAINING_PLAY}
 
@@ -102,6 +100,7 @@ class Tally:
 
     def check_boot(self, host: Host, boots: Update) -> None:
         world = self._world
+        self.causes.note_reboot(host)
         self.good.note_boot(host, boots)
         self.reboots.count(host, boots)
         is_trial = host.node.trial.phase is Phase.ARMED and boots.number > host.runs.number
