@@ -67,13 +67,27 @@ def start(rebooter: Rebooter, site: Site) -> None:
     site.agenda.every(period, first, lambda: [visit(site, host) for host in _outdated(site)])
 
 
+def wants_reboot_for_new_pods(host: Host) -> bool:
+    """Return whether a node asks for a reboot after a vital package. One of 0.10.0 never does."""
+    return getattr(host.node, "wants_reboot_for_new_pods", False)
+
+
+def is_reboot_due(host: Host) -> bool:
+    """Return whether a host has a kernel to try or to leave, or a package asks for a reboot."""
+    node = host.node
+    is_asked_for = node.trial.wants_reboot or node.is_reboot_requested
+    return host.is_up and bool(
+        node.running is not node.wanted or is_asked_for or wants_reboot_for_new_pods(host)
+    )
+
+
+def may_reboot_repair(host: Host) -> bool:
+    """Return whether a person would override a disruption budget to get a host rebooted."""
+    return bool(host.node.trial.wants_reboot) or any(pod.state for pod in host.pods)
+
+
 def _outdated(site: Site) -> Iterator[Host]:
-    for host in site.hosts:
-        node = host.node
-        is_asked_for = node.trial.wants_reboot or node.is_reboot_requested
-        is_asked_for = is_asked_for or getattr(node, "wants_reboot_for_new_pods", False)
-        if host.is_up and (node.running is not node.wanted or is_asked_for):
-            yield host
+    return filter(is_reboot_due, site.hosts)
 
 
 def _reboot_if_allowed(site: Site, host: Host, wait: float = 0.0) -> None:
@@ -273,10 +287,7 @@ class Kured:
         waited = site.agenda.seconds - since
         left = (parse_duration(self._values.get("drainTimeout", "")) or inf) - waited
         if site.drain(host) and host in self._freed:
-            site.excuses.add("a person freed a drain from a disruption budget")
-            for pod in [*host.pods]:
-                site.scheduler.evict(pod)
-            site.scheduler.place()
+            site.free_drain(host)
         if not host.pods:
             self._blocked.pop(host, None)
             self._freed.discard(host)
@@ -313,7 +324,7 @@ class Kured:
         site = self._site
         if self._blocked.get(host) != since or host not in site.hosts:
             return
-        if not (host.node.trial.wants_reboot or any(pod.state for pod in host.pods)):
+        if not may_reboot_repair(host):
             self._call_person(host, since)
             return
         self._freed.add(host)

@@ -29,6 +29,7 @@ from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workl
 
 REPEAT: Final = 10 * MINUTE
 """Seconds between two verifications. Only those after a change are played."""
+FREED_DRAIN: Final = "a person freed a drain from a disruption budget"
 _STEADY_AFTER: Final = 6 * HOUR + REPEAT
 """A verification is played this long after a pod's start, to learn that it does not crash."""
 _NOT_READY_AFTER: Final = 50.0
@@ -317,6 +318,13 @@ class Site:
         self.scheduler.drain(host)
         return host.pods
 
+    def free_drain(self, host: Host) -> None:
+        """Let a person delete the pods that a disruption budget keeps on a host."""
+        self.excuses.add(FREED_DRAIN)
+        for pod in [*host.pods]:
+            self.scheduler.evict(pod)
+        self.scheduler.place()
+
     def uncordon(self, host: Host) -> None:
         host.is_drained = False
         self._place_pods()
@@ -345,6 +353,9 @@ class Site:
             self.in_this_boot(host, REPEAT, partial(self._learn_work, host))
             self._plan_looks(host)
         self.changed(host)
+
+    def on_repair_failed(self, host: Host) -> None:
+        """Called if a pod goes on failing after its own trouble, which has hidden another."""
 
     def _plan_looks(self, host: Host) -> None:
         """Play the verifications after the next four crashes. Later ones would show the same."""
