@@ -143,7 +143,7 @@ class UpgradingMember(CommandMember):
         return [digest for digest, _ in self._tracker._results.onsets]
 
     def _with_packages_observed(self, this: OwnNodeFacts) -> OwnNodeFacts:
-        if not must_read_pods_for_packages(this):
+        if not must_read_pods_for_packages(self._api.board, this, self._agenda.timestamp()):
             return this
         view, ignored = self.read_pods()
         seen = check_workloads_during_soak(

@@ -235,7 +235,8 @@ def _with_node_health_if_soaking(
     """Add what the API server shows of this node's work, if it soaks or watches a change."""
     now, claim = api.server_time(), find_watched_update(board, member)
     has_update = claim is not None and must_read_pods_for_soak(board, member, now)
-    watch = member.packages.results.watch if must_read_pods_for_packages(member) else None
+    has_packages = must_read_pods_for_packages(board, member, now)
+    watch = member.packages.results.watch if has_packages else None
     if not (has_update or watch):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())

@@ -139,7 +139,7 @@ def test_first_node_soaks_alone_and_the_next_needs_only_five_minutes(nodes):
     first, second = nodes
     first.upgrade()
     first.server.cluster.pods.change(first.pod, {"status": {"startTime": first.host.timestamp()}})
-    first.live(1200)
+    first.live(1500)
     assert second.answer == (3, False, "node-a tries it first")
     first.live(300)
     assert not first.list_reports(Upgrading)
@@ -200,7 +200,7 @@ def test_pod_that_crashed_before_the_upgrade_holds_nothing(nodes):
     first.crash()
     first.live(600)
     first.upgrade()
-    first.live(1500)
+    first.live(1800)
     assert (first.list_reports(PackagesFailed), second.ask()) == ([], 0)
 
 
@@ -209,7 +209,7 @@ def test_application_that_the_operator_ignores_holds_nothing(nodes):
     write(first.host.root, baseline_amendments.PATH, 'ignore = ["application: default/web*"]\n')
     first.upgrade()
     first.crash()
-    first.live(1500)
+    first.live(1800)
     assert (first.list_reports(PackagesFailed), second.ask()) == ([], 0)
 
 

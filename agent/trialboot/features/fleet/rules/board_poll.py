@@ -50,6 +50,7 @@ from trialboot.features.fleet.rules.evidence_on_update import gather_evidence
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.package_soak import (
+    are_new_pods_awaited,
     is_reboot_wanted_for_new_pods,
     with_notes_on_packages,
 )
@@ -344,7 +345,12 @@ def build_state_for_next_poll(
         entry = merge_reports_into_entry(
             *(_backdate_unreported_success(claim, each, written) for each in entry.all_reports)
         )
-    return replace(last, entry=entry, has_quorum_turn=any(map(is_control_plane_turn, written)))
+    return replace(
+        last,
+        entry=entry,
+        has_quorum_turn=any(map(is_control_plane_turn, written)),
+        awaits_new_pods=are_new_pods_awaited(board, this, now),
+    )
 
 
 def _backdate_unreported_success(

@@ -144,13 +144,28 @@ def _find_waiting_worker(board: Board, node: str, new: Iterable[str]) -> str:
     return next((each.node for each in notes if digests.intersection(each.wanted)), "")
 
 
-def must_read_pods_for_packages(this: OwnNodeFacts) -> bool:
-    """Return whether a poll needs this node's pods: its turn may end, or an application fails."""
+def must_read_pods_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a poll needs this node's pods: a soak needs them, or an application fails."""
     results = this.packages.results
     has_failure = any(each.is_of_applications and each.losses for each in results.failures)
     had_turn = this.last and any(isinstance(each, Upgrading) for each in this.last.all_reports)
-    is_due = had_turn or this.work.has_failing_application
+    is_due = (
+        had_turn or this.work.has_failing_application or are_new_pods_awaited(board, this, now)
+    )
     return bool(results.watch and this.trial.pinned and (is_due or has_failure))
+
+
+def are_new_pods_awaited(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a node has soaked a vital version without load, and a drain may bring some.
+
+    It must report their failure before the soak of the drained node ends.
+    """
+    watch, own = this.packages.results.watch, board.reports_by(this.node)
+    notes = (x for x in own if isinstance(x, ApplicationComparisonReport) and x.idle)
+    recent = (x for x in notes if abs(seconds_between(x.since, now)) < CANARY_AWAITED)
+    soaked = {digest for each in recent for digest in each.proven}
+    vital = [x for x in (watch.vital if watch else ()) if digest_version(x) in soaked]
+    return bool(list_new_versions(board, vital))
 
 
 def follow_packages(
@@ -219,8 +234,8 @@ def _advance_soak(
     results, soak = this.packages.results, min(board.rules.soak, LONGEST_SOAK)
     if not turn.new or results.last_run < turn.at:
         return turn
-    seen = this.upgraded
-    if seen and _list_unbooted_vital_versions(this) and seen.loaded_since < results.last_run:
+    seen, may_reboot = this.upgraded, bool(_list_unbooted_vital_versions(this))
+    if seen and may_reboot and seen.loaded_since < results.last_run:
         seen = replace(seen, missing_work="no application has started since the upgrade")
     begun = Soaking(node=this.node, at=now, candidate=UPGRADE)
     report = turn.soak if isinstance(turn.soak, Passed) else begun
@@ -228,6 +243,8 @@ def _advance_soak(
     after = advance_soak(report, this.trial, seen, rules, now, has_passed=has_passed)
     if isinstance(after, Proven) and not has_passed:
         after = report
+    if may_reboot and not has_passed:  # the reboot waits for the verdict, and then gets one soak
+        after = replace(after, boot="")
     if isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR:
         return replace(turn, new=(), soak=None)
     return replace(turn, soak=after)

@@ -21,7 +21,7 @@ class PollState:
     """The state that one poll stores for the next. The answer is in `LastBoardAnswer`."""
 
     STORED_AS: ClassVar[str] = "Looked"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn", "awaits_new_pods"})
 
     boot: BootId
     entry: Entry | None = None
@@ -34,6 +34,8 @@ class PollState:
     """`CONTROL_PLANE` or `WORKER`; empty if it was not read in this boot."""
     has_quorum_turn: bool = False
     """This node holds the control plane's turn."""
+    awaits_new_pods: bool = False
+    """The next node's drain is to test this node's packages."""
 
     @property
     def is_control_plane(self) -> bool | None:

@@ -162,6 +162,8 @@ def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iter
     turn, results = known.packages.turn, known.packages.results
     if turn and turn.new and turn.at <= results.last_run:  # other nodes wait for its soak
         yield max(SHORTEST, min(_IN_PACKAGE_SOAK, turn.sound_for))
+    if known.last and known.last.awaits_new_pods:  # a question and its answer fit into one soak
+        yield max(SHORTEST, min(SOON, known.last.soak / 6))
     if results.watch and results.watch.versions:  # others may ask if an application has worked
         yield max(_spacing(known), RARELY)
         if known.has_failing_application and seconds_between(results.watch.since, now) < DAY:

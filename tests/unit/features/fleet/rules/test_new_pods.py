@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.trial.samples import TRYING, WAITING
 from tests.unit.features.fleet.rules.applications import app, apps, broken
-from tests.unit.features.fleet.rules.package_polls import HEALTHY, PLAN, PROOF, TWO, poll
+from tests.unit.features.fleet.rules.package_polls import HEALTHY, PLAN, PROOF, TWO, poll, this
 from tests.unit.features.fleet.rules.samples import NEW, at
 from tests.unit.features.fleet.rules.soaking_node import (
     FAILING,
@@ -17,12 +17,16 @@ from tests.unit.features.fleet.rules.soaking_node import (
     Node,
     fresh,
 )
-from trialboot.core.rollout.board import Gate
+from trialboot.core.rollout.board import BoardMembership, Gate
 from trialboot.core.rollout.board_entries import Rebooting, Trying, list_reports
 from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
 from trialboot.core.rollout.package_results import PackageFacts
 from trialboot.core.trial.state_types import Hold
-from trialboot.features.fleet.rules.package_soak import list_new_versions
+from trialboot.features.fleet.rules.package_soak import (
+    list_new_versions,
+    must_read_pods_for_packages,
+)
+from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
 
 SOAKS = PackageFacts(results=replace(RESULTS, watch=VITAL), turn=TURN)
 EMPTY = replace(PROOF, idle=True)
@@ -118,3 +122,45 @@ def test_soak_in_which_all_applications_fail_proves_nothing():
     for minute in (52, 82):
         node.poll(minute, broken("d"))
     assert (node.facts.turn, set(list_new_versions(node.board, PLAN))) == (None, set(PLAN))
+
+
+def test_reboot_has_a_whole_soak_after_the_verdict():
+    node = Node(watch=VITAL, passed_turn="")
+    node.poll(52)
+    node.facts = replace(node.facts, results=replace(node.facts.results, passed_turn=TURN.at))
+    for minute in (58, 87):
+        node.poll(minute)
+    assert is_reboot_due_for_new_pods(HEALTHY, node.asked)
+
+
+OWN = replace(EMPTY, node="x")
+
+
+@pytest.mark.parametrize(
+    ("entries", "watch", "minute", "is_awaited"),
+    [
+        ([OWN], VITAL, 60, True),
+        ([OWN], WATCH, 60, False),
+        ([OWN], VITAL, 400, False),
+        ([OWN, EMPTY], VITAL, 60, False),
+        ([replace(OWN, idle=False)], VITAL, 60, False),
+        ([EMPTY], VITAL, 60, False),
+    ],
+)
+def test_first_node_watches_its_pods_closely_until_the_second_has_soaked(
+    entries, watch, minute, is_awaited
+):
+    on, now = fresh(*entries), at(minute)
+    facts = PackageFacts(results=replace(RESULTS, watch=watch))
+    assert must_read_pods_for_packages(on, this(facts), now) is is_awaited
+    found = poll(on, facts, now=now, renews=False)
+    known = LocalFleetState(
+        trial=HEALTHY,
+        wanted=None,
+        membership=BoardMembership(seen=True, looked_at=now),
+        asked=found.asked,
+        last=found.looked,
+        share=0.9,
+        packages=facts,
+    )
+    assert (seconds_until_next_poll(known, now=now) == 300) is is_awaited

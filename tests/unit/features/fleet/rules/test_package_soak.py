@@ -360,7 +360,8 @@ HOLDS = replace(OUTAGE, losses=(DB,), is_of_applications=True)
     ],
 )
 def test_pods_are_read_in_a_turn_and_while_an_application_fails(results, more, reads):
-    assert must_read_pods_for_packages(this(PackageFacts(results=results), **more)) is reads
+    node = this(PackageFacts(results=results), **more)
+    assert must_read_pods_for_packages(fresh(), node, NOW) is reads
 
 
 @pytest.mark.parametrize(
