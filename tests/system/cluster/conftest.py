@@ -19,6 +19,8 @@ _ORDER = {
     Path(__file__).with_name("test_upgrade_play.py"): -1,
     Path(__file__).with_name("test_upgrade_play_with_workers.py"): -2,
     Path(__file__).with_name("test_runtime_upgrades.py"): -1,
+    Path(__file__).with_name("test_quiet_nights.py"): -1,
+    Path(__file__).with_name("test_innocent_updates.py"): -1,
     Path(__file__).with_name("test_plain_routes.py"): -1,
     # It adds an agent to the nodes' baselines.
     Path(__file__).with_name("test_cni_upgrade.py"): 1,

@@ -26,6 +26,7 @@ from tests.system.cluster.upgrade_nights import (
     find_command,
     having,
     in_turn,
+    read_version,
     run_on,
     upgrading_cluster,
     verify_now,
@@ -87,10 +88,6 @@ def pods_start_now_and_then(cluster: Cluster) -> Iterator[None]:
         yield
     finally:
         cluster.each_second.remove(replace_pods)
-
-
-def read_version(cluster: Cluster, name: str, package: str) -> str:
-    return cluster.nodes[name].machine.run(("dpkg-query", "-W", "-f=${Version}", package))
 
 
 def downgrade_first_node(cluster: Cluster, command: str) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 from tests.system.cluster import debian_updates as updates
 from tests.system.cluster import running
 from tests.system.cluster.running import QUICK, STEADY, TRYING, Cluster
+from trialboot.core.checks.application_health import START_SECONDS
 from trialboot.core.rollout.board_entries import PACKAGES, UPGRADE
 
 ALL = (*TRYING, STEADY)
@@ -94,22 +95,49 @@ def in_turn(cluster: Cluster) -> set[str]:
     return {name for name in ALL if UPGRADE.parts[0] in str(cluster.said(name))}
 
 
+def read_version(cluster: Cluster, name: str, package: str) -> str:
+    return cluster.nodes[name].machine.run(("dpkg-query", "-W", "-f=${Version}", package))
+
+
+def learn_applications(cluster: Cluster) -> None:
+    """Let each node learn that its applications work. It leaves younger pods out."""
+    cluster.wait("all pods are ready", cluster.all_pods_are_ready)
+    cluster.sleep(START_SECONDS)
+    cluster.wait_until_settled()
+
+
 def begin_night(cluster: Cluster, *packages: str, first: str = FIRST) -> None:
     """Publish updates, and fire one node's timer. The others follow once that node has asked."""
+    _publish(cluster, packages)
+    _fire_timer_and_await_turn(cluster, first)
+    for name in ALL:
+        if name != first:
+            updates.fire_timer(cluster.nodes[name])
+
+
+def begin_night_in_order(cluster: Cluster, *packages: str) -> None:
+    """Publish updates, and fire each node's timer once the node before it has got its turn."""
+    _publish(cluster, packages)
+    for name in ALL:
+        _fire_timer_and_await_turn(cluster, name, timeout=2 * PATIENCE)
+
+
+def _publish(cluster: Cluster, packages: Iterable[str]) -> None:
     for name in ALL:  # a day has passed, so no node waits any more
         cluster.nodes[name].machine.run(("systemctl", "stop", updates.UPGRADE))
     with ThreadPoolExecutor() as threads:
         list(threads.map(lambda node: updates.publish(node, *packages), cluster.nodes.values()))
     cluster.note(f"published: {' '.join(packages)}")
-    node = cluster.nodes[first]
+
+
+def _fire_timer_and_await_turn(cluster: Cluster, name: str, timeout: float = 240) -> None:
+    node = cluster.nodes[name]
     updates.fire_timer(node)
     cluster.wait(
-        f"{first} has asked",
-        lambda: first in in_turn(cluster) or not updates.is_upgrade_running(node),
+        f"{name} has asked",
+        lambda: name in in_turn(cluster) or not updates.is_upgrade_running(node),
+        timeout=timeout,
     )
-    for name in ALL:
-        if name != first:
-            updates.fire_timer(cluster.nodes[name])
 
 
 def wait_until_night_ends(cluster: Cluster) -> None:
