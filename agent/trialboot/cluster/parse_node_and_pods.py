@@ -53,6 +53,8 @@ _MULTIPLES: Final = {
     "Mi": 2**20,
     "Gi": 2**30,
 }
+_TINY_MEMORY: Final = re.compile(r"\d+m|\d{1,6}|\d{1,3}(?:k|Ki)|[1-5]Mi?")
+"""A limit below what a runtime needs to start anything. «128m» is a common slip for «128Mi»."""
 _TEXT_CAP: Final = 300
 
 
@@ -168,12 +170,21 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         bound_at=parse_rfc3339_time(str(status.get("startTime"))),
         started_at=max(map(_find_start_of_running_container, states), default=NEVER),
         awaits_mounts=bool(spec.get("volumes")),
+        may_break_its_sandbox=_may_break_its_sandbox(spec),
         release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
         restarted_at=max(loops, default=NEVER),
         crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
         ran_until=max(map(_find_end_of_proper_run, states), default=NEVER),
         is_dns=labels.get("k8s-app") == "kube-dns",
     )
+
+
+def _may_break_its_sandbox(spec: Body) -> bool:
+    """Return whether a pod has a setting that applies to its sandbox, and can make that fail."""
+    resources = (one.get("resources") for one in (spec, *dicts_or_empty(spec.get("containers"))))
+    limits = (dict_or_empty(dict_or_empty(one).get("limits")).get("memory") for one in resources)
+    has_sysctls = bool(dict_or_empty(spec.get("securityContext")).get("sysctls"))
+    return has_sysctls or any(_TINY_MEMORY.fullmatch(str(limit)) for limit in limits)
 
 
 def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:

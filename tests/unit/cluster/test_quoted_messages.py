@@ -5,13 +5,18 @@ from collections.abc import Callable
 
 import pytest
 
+from tests.fakes.runtime_errors import FAULTS_OF_NODE, MISSING_IN_IMAGE, MISTAKES_IN_POD
 from trialboot.cluster.api import ApiResponse, Body, parse_body
 from trialboot.cluster.parse_node_and_pods import (
     parse_never_restarting_pods,
     parse_node,
     parse_pods_that_should_run,
 )
-from trialboot.core.checks.pod_state import is_refused, why_pod_blocked_externally
+from trialboot.core.checks.pod_state import (
+    is_refused,
+    is_stopped_by_runtime,
+    why_pod_blocked_externally,
+)
 from trialboot.core.safe_text import escape_to_single_line
 from trialboot.core.sample.cluster_view import NodePod
 
@@ -124,3 +129,19 @@ def test_masking_keeps_the_difference_between_a_bad_image_and_a_bad_runtime(
     message: str, *, is_runtimes_fault: bool
 ) -> None:
     assert is_refused(parse_waiting_pod(message, "StartError")) is is_runtimes_fault
+
+
+def test_error_of_the_runtime_keeps_its_meaning_when_its_middle_is_cut() -> None:
+    errors = FAULTS_OF_NODE | MISSING_IN_IMAGE | MISTAKES_IN_POD
+    pods = {name: parse_waiting_pod(message, "StartError") for name, message in errors.items()}
+    assert {name for name, pod in pods.items() if is_stopped_by_runtime(pod, ())} == {
+        *FAULTS_OF_NODE
+    }
+    assert "…" in pods["subPath, runc 1.1"].containers[0].message
+
+
+@pytest.mark.parametrize("length", range(40, 140, 7))
+def test_missing_program_is_the_images_however_long_its_path_is(length: int) -> None:
+    path = "/" + "x" * length
+    message = MISSING_IN_IMAGE["runc 1.2, a path"].replace("/app/serve", path)
+    assert not is_refused(parse_waiting_pod(message, "StartError"))

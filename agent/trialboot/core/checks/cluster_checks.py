@@ -223,7 +223,7 @@ def _check_workloads(
             untried.append(f"{NOT_TRIED}{expected.name} is left to the soak: {cause}")
         else:
             losses.append((expected, f"{expected.name} {_describe_workload_fault(pods)}"))
-    is_stopped = _does_node_stop_all_containers(view)
+    is_stopped = _does_node_stop_all_containers(baseline, view)
     failed, notes = _split_into_failures_and_notes(losses, ("*",) if is_stopped else strict)
     check = make_check(
         CheckName.WORKLOADS,
@@ -305,11 +305,12 @@ def _find_container_start_failures(
             yield expected, f"{words}: {first.name}{describe_container_failure(first)}"
 
 
-def _does_node_stop_all_containers(view: ClusterView) -> bool:
+def _does_node_stop_all_containers(baseline: Baseline, view: ClusterView) -> bool:
     """Return whether no container of the pod network has run, and the node is to blame for one."""
     pods = list_pods_of_pod_network(view)
+    ran = {uid for one in baseline.running_pods for uid in one.uids}
     return not any(map(has_run, pods)) and any(
-        is_stopped_by_runtime(pod) or lacks_sandbox(pod) for pod in pods
+        is_stopped_by_runtime(pod, ran) or lacks_sandbox(pod) for pod in pods
     )
 
 

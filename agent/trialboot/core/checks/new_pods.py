@@ -68,7 +68,7 @@ def _list_refused_pods(baseline: Baseline, view: ClusterView, runs: RunTimes) ->
     return [
         pod
         for pod in view.pods
-        if untested and is_stopped_by_runtime(pod)
+        if untested and is_stopped_by_runtime(pod, ran)
         if pod.bound_at >= min(untested) or pod.uid in ran
     ]
 
@@ -80,10 +80,15 @@ def _list_pods_without_sandbox(view: ClusterView, runs: RunTimes) -> list[NodePo
     before the run, the cause is older, such as a pool without free addresses.
     """
     pods = [pod for pod in list_pods_of_pod_network(view) if pod.bound_at]
-    stuck = [x for x in pods if lacks_sandbox(x) and not (x.awaits_mounts or view.hides_sandboxes)]
+    stuck = [] if view.hides_sandboxes else list(filter(_is_denied_sandbox, pods))
     served = [pod.bound_at for pod in pods if has_got_sandbox(pod)]
     is_since_run = any(
         all(at < ended for at in served) and all(pod.bound_at >= began for pod in stuck)
         for began, ended in runs
     )
     return stuck if is_since_run else []
+
+
+def _is_denied_sandbox(pod: NodePod) -> bool:
+    """Return whether a pod lacks a sandbox, and nothing that it has asked for can explain that."""
+    return lacks_sandbox(pod) and not (pod.awaits_mounts or pod.may_break_its_sandbox)

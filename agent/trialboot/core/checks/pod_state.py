@@ -1,10 +1,12 @@
 """Interprets the kubelet's report on a pod: how far it has come, and what stops it."""
 
 import re
+from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.start_errors import does_image_lack_program, is_mistake_in_pod
 from trialboot.core.sample.cluster_view import ClusterView, NodePod, PodContainer
 
 _LACKS_IMAGE: Final = frozenset(
@@ -19,8 +21,6 @@ A mask may hide the quotes around its name.
 RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""
 _NOT_CREATABLE: Final = "CreateContainerError"
-_LACKS_PROGRAM: Final = re.compile(r'exec: "|executable file .*not found')
-"""The words of runc and crun for a program that cannot be run. A mask may hide the last quote."""
 _EXITED: Final = "Error"
 """The kubelet's reason for a program that has started, and has failed by itself."""
 _BACKS_OFF: Final = "CrashLoopBackOff"
@@ -91,18 +91,30 @@ def describe_container_failure(pod: NodePod) -> str:
 def is_refused(pod: NodePod) -> bool:
     """Return whether the runtime could not start a container, through no fault of its image."""
     return any(
-        one.age is None
-        and {one.trouble, one.last_end} & RUNTIME_REFUSES
-        and not _LACKS_PROGRAM.search(one.message)
+        _has_failed_to_start(one) and not does_image_lack_program(one.message)
         for one in pod.containers
     )
 
 
-def is_stopped_by_runtime(pod: NodePod) -> bool:
-    """Return whether the runtime cannot create or start a container whose image has no fault."""
-    return is_refused(pod) or any(
-        one.trouble == _NOT_CREATABLE and not _LACKS_PROGRAM.search(one.message)
+def _has_failed_to_start(container: PodContainer) -> bool:
+    reasons = {container.trouble, container.last_end}
+    return container.age is None and not reasons.isdisjoint(RUNTIME_REFUSES)
+
+
+def is_stopped_by_runtime(pod: NodePod, ran: Collection[str]) -> bool:
+    """Return whether the runtime cannot create or start a container that has no fault itself.
+
+    `ran` are the UIDs of the pods that have worked here. Their settings cannot have changed, so
+    a runtime that now rejects one of those is to blame.
+    """
+    errors = (
+        one.message
         for one in pod.containers
+        if _has_failed_to_start(one) or one.trouble == _NOT_CREATABLE
+    )
+    return any(
+        not does_image_lack_program(error) and (pod.uid in ran or not is_mistake_in_pod(error))
+        for error in errors
     )
 
 

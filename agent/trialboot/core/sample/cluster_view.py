@@ -77,7 +77,7 @@ class NodePod:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash", "ran_until"}
-    ) | {"started_at", "awaits_mounts"}
+    ) | {"started_at", "awaits_mounts", "may_break_its_sandbox"}
 
     uid: str
     """The kubelet's UID: for a static pod the hash of its file."""
@@ -100,6 +100,8 @@ class NodePod:
     """The latest start among its running containers."""
     awaits_mounts: bool = False
     """It has volumes of any kind, such as a Secret, and nothing shows that they are mounted."""
+    may_break_its_sandbox: bool = False
+    """It sets sysctls or a tiny memory limit. Its status never says why a sandbox has failed."""
     release: str = ""
     """`NAMESPACE/NAME` of the Helm release or the like that has deployed it; empty if none."""
     restarted_at: Timestamp = NEVER

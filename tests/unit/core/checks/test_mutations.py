@@ -59,6 +59,7 @@ from trialboot.core.checks import (
     new_pods,
     pod_state,
     preexisting_faults,
+    start_errors,
 )
 from trialboot.core.checks.network import (
     baseline_comparison,
@@ -78,7 +79,7 @@ LAW = (
     compare_with_baseline, baseline_comparison, baselines, ebpf_programs, network_summary,
     network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
-    preexisting_faults, application_health, replaced_cards, pod_state, new_pods,
+    preexisting_faults, application_health, replaced_cards, pod_state, new_pods, start_errors,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300

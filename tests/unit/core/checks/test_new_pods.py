@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.fakes.runtime_errors import FAULTS_OF_NODE, MISSING_IN_IMAGE, MISTAKES_IN_POD
 from tests.unit.core.checks.cluster_views import crashing, down, pod, pulling, refused, view
 from tests.unit.core.checks.nodes import FLANNEL
 from tests.unit.core.checks.stories import learned_from
@@ -72,6 +73,7 @@ PASSES = {
     "no registry": [down(x, "ImagePullBackOff") for x in NEW],
     "volumes": [replace(x, has_volumes=True) for x in STUCK],
     "Secrets for volumes": [replace(x, awaits_mounts=True) for x in STUCK],
+    "their own sysctls": [replace(x, may_break_its_sandbox=True) for x in STUCK],
     "Secrets for variables": [
         down(x, "CreateContainerConfigError", 'secret "s" not found') for x in NEW
     ],
@@ -103,6 +105,45 @@ def test_stuck_pods_of_two_applications_are_failed_work_although_an_old_pod_runs
 @pytest.mark.parametrize("pods", PASSES.values(), ids=PASSES)
 def test_pods_that_wait_for_another_cause_blame_no_package_run(pods):
     assert check(view(OLD, *pods)).answer == "pass"
+
+
+def judge_error(message):
+    """Return whether an error fails the node's work: in new pods, and in pods that have worked."""
+    found = {
+        tuple(
+            list_failed_work(check(view(*others, *(down(x, trouble, message) for x in pods))))
+            == {STARTS}
+            for pods in (NEW, (OLD, OLDER))
+        )
+        for trouble in ("StartError", "CreateContainerError")
+        for others in ((), (application("bystander", BEFORE),))
+    }
+    (same,) = found
+    return same
+
+
+@pytest.mark.parametrize("message", FAULTS_OF_NODE.values(), ids=FAULTS_OF_NODE)
+def test_broken_runtime_or_missing_program_of_the_host_fails_the_node(message):
+    assert judge_error(message) == (True, True)
+
+
+@pytest.mark.parametrize("message", MISSING_IN_IMAGE.values(), ids=MISSING_IN_IMAGE)
+def test_image_without_its_program_never_fails_the_node(message):
+    assert judge_error(message) == (False, False)
+
+
+@pytest.mark.parametrize("message", MISTAKES_IN_POD.values(), ids=MISTAKES_IN_POD)
+def test_rejected_setting_fails_the_node_only_if_the_pod_has_worked_with_it(message):
+    assert judge_error(message) == (False, True)
+
+
+@pytest.mark.parametrize(
+    ("message", "does_work_fail"),
+    [(MISTAKES_IN_POD["subPath, runc 1.1"], False), (FAULTS_OF_NODE["apparmor_parser"], True)],
+)
+def test_new_pod_beside_pods_that_wait_for_volumes_is_judged_by_its_error(message, does_work_fail):
+    pods = (without_sandbox(OLD, has_volumes=True), down(A, "CreateContainerError", message))
+    assert bool(list_failed_work(check(view(*pods), runs=()))) is does_work_fail
 
 
 def test_reason_names_a_stuck_pod_and_its_fault():
