@@ -91,6 +91,15 @@ def test_each_optional_right_can_be_left_out(tmp_path: Path, value: str, name: s
     assert gone == {("ClusterRole", name), ("ClusterRoleBinding", name)}
 
 
+def test_pod_to_look_at_is_rendered_only_on_request(tmp_path: Path) -> None:
+    plain, found = rendered(tmp_path), rendered(tmp_path, "--set=testPod=true")
+    daemon_set = found.pop(("DaemonSet", "trialboot-pod"))
+    assert found == plain
+    assert daemon_set == yaml.safe_load((CHART / "files/trialboot-pod.yaml").read_text())
+    spec = daemon_set["spec"]["template"]["spec"]
+    assert (spec.get("hostNetwork"), spec["tolerations"]) == (None, [{"operator": "Exists"}])
+
+
 def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Path) -> None:
     files = rendered(tmp_path)["ConfigMap", "trialboot-prometheus"]["data"]
     plain = yaml.safe_load(files["prometheus.yml"])
@@ -122,6 +131,7 @@ def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Pat
         ("--set=board.soak=30", "soak"),
         ("--set=board.soak=soon", "soak"),
         ("--set=board.failures=0", "failures"),
+        ("--set=testPod=no", "testPod"),
     ],
 )
 def test_invalid_chart_value_is_rejected(tmp_path: Path, option: str, said: str) -> None:
@@ -219,6 +229,17 @@ def test_upgrade_that_reuses_values_grants_rights_that_the_old_chart_lacked(
     assert list_roles() == ["disruption-budgets", "longhorn"]
     succeed(helm(*INSTALL, "--reuse-values", "--set=readLonghorn=false"))
     assert list_roles() == ["disruption-budgets"]
+
+
+def test_chart_takes_over_a_pod_that_was_applied_by_hand_and_removes_it_again(
+    helm: Helm, server: KubeServer
+) -> None:
+    listing = ("get", "daemonset", "--namespace=kube-system", "--output=name")
+    server.kubectl("apply", "--filename", CHART / "files/trialboot-pod.yaml")
+    succeed(helm(*INSTALL, "--set=testPod=true", "--take-ownership"))
+    assert server.kubectl(*listing) == "daemonset.apps/trialboot-pod\n"
+    succeed(helm(*INSTALL, "--set=testPod=false"))
+    assert server.kubectl(*listing) == ""
 
 
 @pytest.mark.long

@@ -21,6 +21,10 @@ readDisruptionBudgets: true
 # Nodes may list Longhorn's volumes, replicas and nodes, so that a reboot waits for a lost replica.
 readLonghorn: true
 
+# Runs the DaemonSet trialboot-pod in kube-system. A drained node tests its pod network with it.
+# Cilium, or any other DaemonSet without hostNetwork except kured, makes it needless.
+testPod: false
+
 monitoring:
   # operator:  a PrometheusRule and a ScrapeConfig, for the Prometheus Operator
   # configmap: the ConfigMap trialboot-prometheus, with prometheus.yml and the rule files

@@ -1,0 +1,3 @@
+{{- if .Values.testPod }}
+{{ .Files.Get "files/trialboot-pod.yaml" | required "files/trialboot-pod.yaml is missing" }}
+{{- end }}
