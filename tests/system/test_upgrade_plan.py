@@ -101,9 +101,11 @@ Unattended-Upgrade::Skip-Updates-On-Metered-Connections "false";
 """
 
 
-def publish_pocket(root: Installed, pocket: str) -> None:
+def publish_pocket(
+    root: Installed, pocket: str, packages: Sequence[tuple[str, str, str]] = ()
+) -> None:
     folder = root.place / "srv" / pocket
-    for name, version, fields in _POCKETS[pocket]:
+    for name, version, fields in packages or _POCKETS[pocket]:
         control = f"Package: {name}\nVersion: {version}\nArchitecture: all\n{fields}"
         write(folder, f"{name}/DEBIAN/control", f"{control}Maintainer: n <n@x>\nDescription: t\n")
         command.output("dpkg-deb", "-Zgzip", "--build", folder / name)
@@ -117,7 +119,7 @@ def publish_pocket(root: Installed, pocket: str) -> None:
 
 
 @pytest.fixture(params=["bookworm", "trixie"])
-def apt_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Installed]:
+def bare_apt_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Installed]:
     suite = request.param
     made = (
         choose_root(suite) if suite == "bookworm" else roots.root(suite, ["unattended-upgrades"])
@@ -125,13 +127,27 @@ def apt_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Install
     with roots.copy(made, tmp_path / "host") as place:
         root = Installed(place)
         shutil.copy(apt_simulation.__file__, write(place, apt_simulation.__file__, ""))
-        publish_pocket(root, "release")
-        root.apt("install", *_OLD, "c++=1+b5")
-        root.run("apt-mark", "hold", "held")
-        publish_pocket(root, "security")
-        publish_pocket(root, "updates")
         root.write("/etc/apt/apt.conf.d/99test", _UNATTENDED)
         yield root
+
+
+@pytest.fixture
+def apt_root(bare_apt_root: Installed) -> Installed:
+    root = bare_apt_root
+    publish_pocket(root, "release")
+    root.apt("install", *_OLD, "c++=1+b5")
+    root.run("apt-mark", "hold", "held")
+    publish_pocket(root, "security")
+    publish_pocket(root, "updates")
+    return root
+
+
+def write_blacklist(root: Installed, *names: str) -> str:
+    """Return the path of a copy of the run's list: each command in the root gets an empty /run."""
+    (root.place / APT_CONFIG[1:]).parent.mkdir(parents=True, exist_ok=True)
+    write_upgrade_blacklist(host_of(root), names)
+    root.write("/srv/apt.conf", root.read(APT_CONFIG))
+    return "/srv/apt.conf"
 
 
 def test_plans_name_what_unattended_upgrades_and_then_apt_install(apt_root: Installed) -> None:
@@ -146,10 +162,7 @@ def test_plans_name_what_unattended_upgrades_and_then_apt_install(apt_root: Inst
     root.write("/etc/apt/apt.conf.d/99zz", "")
 
     # The run's blacklist joins the operator's, and keeps back what needs a package on it.
-    (root.place / APT_CONFIG[1:]).parent.mkdir(parents=True)
-    write_upgrade_blacklist(host_of(root), ("library", "c++", "bo"))
-    config = "/srv/apt.conf"  # each command in the root gets an empty /run
-    root.write(config, root.read(APT_CONFIG))
+    config = write_blacklist(root, "library", "c++", "bo", "b+.h")
     first = (("both", "2"), ("rebuilt-source", "1:2"))
     assert plan(root, automatic=True, apt_config=config) == (
         *first,
@@ -167,6 +180,47 @@ def test_plans_name_what_unattended_upgrades_and_then_apt_install(apt_root: Inst
     assert plan(root, automatic=False) == rest
     assert sources_changed_by(read, lambda: root.apt("dist-upgrade")) == rest
     assert plan(root, automatic=False) == ()
+
+
+_BEFORE_REMOVALS: Final = (
+    ("agent", "1", "Depends: filter, helper, shared\n"),
+    ("filter", "1", "Source: filter-source\nDepends: filter-library\n"),
+    ("forgotten", "1", "Depends: shared\n"),
+    *((name, "1", "") for name in ("filter-library", "helper", "shared", "linux-image-0.1-toy")),
+)
+
+
+def test_removals_of_unused_packages_are_planned_and_can_be_left_out(
+    bare_apt_root: Installed,
+) -> None:
+    root, setting = bare_apt_root, "Unattended-Upgrade::Remove-{}-Dependencies {};".format
+
+    def compare(*left_out: str, expected: Sequence[tuple[str, str]]) -> None:
+        config = write_blacklist(root, *left_out)
+        assert plan(root, automatic=True, apt_config=config) == expected
+        changed = sources_changed_by(
+            lambda: read_dpkg_database(folder_host(root.place)).packages,
+            lambda: root.run("env", f"APT_CONFIG={config}", "unattended-upgrade"),
+        )
+        assert tuple(x for x in changed if not x[0].startswith("linux-")) == expected
+
+    publish_pocket(root, "release", _BEFORE_REMOVALS)
+    root.apt("install", "agent", "forgotten", "linux-image-0.1-toy")
+    root.run("apt-mark", "auto", "forgotten", "linux-image-0.1-toy")
+    publish_pocket(root, "security", [("agent", "2", "")])
+    agent, helper = ("agent", "2"), ("helper", "")
+    filters = (("filter-library", ""), ("filter-source", ""))
+    found = read_upgrade_plan(host_of(root), automatic=True)
+    assert isinstance(found, dict)
+    assert (tuple(found), found["filter-source", ""]) == ((agent, *filters, helper), {"filter"})
+    root.write("/etc/apt/apt.conf.d/99zz", setting("New-Unused", "false"))
+    assert plan(root, automatic=True) == (agent,)
+    root.write("/etc/apt/apt.conf.d/99zz", "")
+    compare("filter", expected=(agent, helper))
+
+    root.write("/etc/apt/apt.conf.d/99zz", setting("Unused", "true"))
+    compare("filter", expected=(("forgotten", ""), ("shared", "")))
+    compare(expected=filters)
 
 
 _WITH_MIRROR: Final = """
@@ -314,8 +368,10 @@ def dnf_root(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RpmHost
         root.write("/etc/dnf/libdnf5-plugins/local.conf", "[main]\nname=local\nenabled=0\n")
         root.write("/etc/dnf/vars/releasever", "1\n")
         root.write("/etc/yum.repos.d/a.repo", "[a]\nname=a\nbaseurl=file:///srv/a\ngpgcheck=0\n")
-        publish_rpms(root, [(name, 1, "") for name in _OLD_RPMS])
-        root.dnf("install", "*-libs")
+        # No update needs «dropped» any more. Unlike unattended-upgrades, dnf keeps it.
+        old = [(name, 1, "Requires: dropped-libs" * (name == "grows")) for name in _OLD_RPMS]
+        publish_rpms(root, [*old, ("dropped", 1, "")])
+        root.dnf("install", *(f"{name}-libs" for name in _OLD_RPMS))
         (place / "var/lib/dpkg/status").unlink()
         if root.suite == "sid":
             root.dnf("versionlock", "add", "held-libs")

@@ -48,7 +48,7 @@ class Plan(NamedTuple):
     made_at: float
     """By `Host.monotonic`."""
     packages: Mapping[str, set[str]]
-    """With apt, the packages that each version would install."""
+    """With apt, the packages that each version would install or remove."""
 
 
 class Answer(NamedTuple):

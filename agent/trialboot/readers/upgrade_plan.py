@@ -3,7 +3,7 @@
 The package manager's own resolver answers. It runs no package hook, and writes only its caches and
 logs. apt takes no lock; dnf locks its metadata while it fetches them, and dnf 5.4 shares a lock
 with other queries. unattended-upgrades may install less than the plan: nothing outside its days,
-and no package that would ask about a conffile. Its removals of unused packages are not listed.
+and no package that would ask about a conffile. Its removals of old kernels are not listed.
 """
 
 import re
@@ -44,7 +44,7 @@ _MAX_TABLE_BYTES: Final = 1 << 22
 _SECONDS: Final = 600.0
 
 PlannedSources: TypeAlias = dict[tuple[str, str], set[str]]
-"""Name and version of each source. With apt, each has the packages that would be installed."""
+"""Name and version of each source. With apt, each has the packages that would change."""
 
 
 def read_upgrade_plan(
@@ -52,16 +52,17 @@ def read_upgrade_plan(
 ) -> PlannedSources | Unknown:
     """Return the sources that an upgrade would change, sorted, and named as in `SourceChange`.
 
-    The version is empty if packages of the source would only be removed. A rebuilt source is there
-    with and without its ending, because its name on a node depends on what that node had before.
-    With `automatic`, the upgrade is that of unattended-upgrades or dnf-automatic. `apt_config` is
-    a file with further settings.
+    The version is empty if packages of the source would only be removed, or as unused ones. A
+    rebuilt source is there with and without its ending, because its name on a node depends on what
+    that node had before. With `automatic`, the upgrade is that of unattended-upgrades or
+    dnf-automatic. `apt_config` is a file with further settings.
     """
     try:
         if automatic and not _may_install_automatically(host):
             return {}
         if host.exists(_DPKG):
-            return _sort_plan(_ask_apt(host, apt_config, automatic=automatic))
+            plan = _ask_apt(host, apt_config, automatic=automatic)
+            return _name_removals_twice(plan) if automatic else _sort_plan(plan)
         ask_dnf = _ask_dnf5 if find_executable(host, "dnf5") else _ask_dnf4
         rows = ask_dnf(host, automatic=automatic)
     except HostError as error:
@@ -73,6 +74,14 @@ def _sort_plan(plan: PlannedSources) -> PlannedSources:
     """Sort a plan, and drop the removals from sources of which something is installed."""
     installed = {name for name, version in plan if version}
     return {x: plan[x] for x in sorted(plan) if x[1] or x[0] not in installed}
+
+
+def _name_removals_twice(plan: PlannedSources) -> PlannedSources:
+    """Sort a plan, and add the removed packages of a source to its new version too.
+
+    A node that has upgraded the rest of the source in the same run blames that version for them.
+    """
+    return {x: plan[x] | plan.get((x[0], ""), set()) for x in sorted(plan)}
 
 
 def has_automatic_upgrades(host: Host) -> bool | Unknown:

@@ -11,9 +11,17 @@ from trialboot.host.host import Host
 def write_upgrade_blacklist(host: Host, packages: Iterable[str]) -> None:
     """Replace this run's list, which apt joins with the operator's own. Raises `OSError`.
 
-    An entry is a regular expression for a name and any architecture. A dot stands for each
-    character that could mean something else there, or to apt.
+    An entry is a regular expression for one name with any architecture. The program neither
+    installs nor removes a package that matches.
     """
-    names = sorted(re.sub(r"[^-a-z0-9]", ".", name) for name in packages)
+    names = sorted(map(_escape_name, packages))
     lines = (f'Unattended-Upgrade::Package-Blacklist:: "{name}(:|$)";\n' for name in names)
     write_durably(host.path(APT_CONFIG), "".join(lines).encode(), mode=0o644)
+
+
+def _escape_name(name: str) -> str:
+    """Return a name's pattern. A character that dpkg allows in no name becomes a plain dot."""
+    return "".join(
+        f"[{each}]" if each in "+." else re.sub(r"[^-\w]", ".", each, flags=re.ASCII)
+        for each in name
+    )

@@ -56,7 +56,7 @@ def apt(node, monkeypatch):
         if node.second_plan is not None:
             return node.second_plan()
         listed = "|".join(read_blacklist(node))
-        rows = ((x, x.split()[2].replace("dbus", "libsystemd0")) for x in plan.splitlines(True))
+        rows = ((x, x.split(" ")[2].replace("dbus", "libsystemd0")) for x in plan.splitlines(True))
         return "".join(line for line, name in rows if not re.match(listed, name))
 
     ask_apt, node.second_plan = node.host.run, None
@@ -97,7 +97,35 @@ def test_stop_that_has_ended_since_the_last_poll_leaves_out_nothing(apt):
 def test_only_names_from_apt_enter_the_blacklist_and_none_is_syntax(apt):
     apt.server.change_board(stop("systemd@2", "*@*", ".*@2"))
     apt.plan = CURL + 'systemd 2 lib++.x";#clear 2\n'
-    assert (apt.ask("--automatic"), read_blacklist(apt)) == (0, ["lib...x...clear(:|$)"])
+    assert (apt.ask("--automatic"), read_blacklist(apt)) == (0, ["lib[+][+][.]x...clear(:|$)"])
+
+
+@pytest.mark.parametrize(("name", "similar"), [("g++", "git"), ("docker.io", "docker-io")])
+def test_stopped_name_with_plus_or_dot_leaves_out_no_similar_name(apt, name, similar):
+    apt.plan = f"systemd 2 {name} 2\nother 2 {similar} 2\n"
+    assert (apt.ask("--automatic"), TURN.load(apt.host).plan) == (0, ("other@2",))
+
+
+@pytest.mark.parametrize(
+    ("stopped", "blacklist", "rest"),
+    [
+        ("iptables@removed", ["iptables"], ("curl@2", "iptables@2")),
+        ("iptables@2", ["iptables", "libxtables"], ("curl@2",)),
+    ],
+)
+def test_stopped_removal_is_left_out_under_either_name(apt, stopped, blacklist, rest):
+    apt.server.change_board(stop(stopped))
+    apt.plan = CURL + "iptables 2 libxtables 2\niptables  iptables \n"
+    assert (apt.ask("--automatic"), TURN.load(apt.host).plan) == (0, rest)
+    assert read_blacklist(apt) == [f"{name}(:|$)" for name in blacklist]
+    assert list_waits(apt) == {stopped: "failed"}
+
+
+def test_stopped_removal_holds_the_whole_upgrade_without_the_blacklist(apt, monkeypatch):
+    monkeypatch.setenv("APT_CONFIG", "")
+    apt.server.change_board(stop("iptables@removed"))
+    apt.plan = CURL + "iptables  iptables \n"
+    assert (apt.ask("--automatic"), list_waits(apt)) == (3, {"iptables@removed": "failed"})
 
 
 @pytest.mark.parametrize(
