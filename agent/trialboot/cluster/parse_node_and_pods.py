@@ -10,12 +10,14 @@ from typing import Final
 from trialboot.cluster.api import (
     Body,
 )
+from trialboot.core.checks.pod_state import RUNTIME_REFUSES
 from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.node_agents import is_node_agent
 from trialboot.core.safe_text import escape_to_single_line, shorten_text
 from trialboot.core.sample.cluster_view import (
     ClusterView,
     ContainerCrash,
+    JobPods,
     NodePod,
     PodContainer,
     Service,
@@ -36,6 +38,10 @@ _TEMPLATE_HASHES: Final = (
     "strimzi.io/revision",
 )
 """The labels and annotations in which controllers name the template of a pod."""
+_GENERATED_ENDING: Final = re.compile(
+    r"(?:^[\da-f]{8,}|-[a-z]*\d|-manual|-[bcdfghjklmnpqrstvwxz]{5}(?![a-z])).*"
+)
+"""What differs between the Jobs of one creator: a time, a hash or five letters."""
 _CONTAINER_LISTS: Final = ("initContainers", "containers")
 _MAIN_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
 _SHORT_RUN: Final = 600.0
@@ -125,6 +131,66 @@ def _parse_tasks(pods: Iterable[Body], node: str) -> tuple[NodePod, ...]:
             name = _to_short_line(f"{metadata.get('namespace')}/{kind}")
             tasks.append(replace(task, application=name))
     return tuple(tasks)
+
+
+def parse_job_pods(listed: Body, node: str) -> JobPods:
+    """Sort a list of pods that never restart by how far they have come."""
+    waiting, failed, started = [], [], []
+    for pod in dicts_or_empty(listed.get("items")):
+        metadata, status = dict_or_empty(pod.get("metadata")), dict_or_empty(pod.get("status"))
+        application = _name_application_of_job(metadata)
+        bound_at = parse_rfc3339_time(str(status.get("startTime")))
+        if started_at := _find_last_start(status, bound_at):
+            started.append(
+                NodePod(
+                    uid=_to_short_line(metadata.get("uid")),
+                    name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
+                    in_host_network=dict_or_empty(pod.get("spec")).get("hostNetwork") is True,
+                    application=application,
+                    bound_at=bound_at,
+                    started_at=started_at,
+                    has_sandbox=True,
+                )
+            )
+        elif application and bound_at and not metadata.get("deletionTimestamp"):
+            job = replace(_parse_pod(pod, node), application=application)
+            if status.get("phase") != "Failed":
+                waiting.append(job)
+            elif any(one.last_end in RUNTIME_REFUSES for one in job.containers):
+                failed.append(replace(job, has_sandbox=True))
+    return JobPods(waiting=tuple(waiting), failed=tuple(failed), started=tuple(started))
+
+
+def _name_application_of_job(metadata: Body) -> str:
+    """Return the name that the pods of all runs of a Job share; empty for a pod of no Job."""
+    owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), {})
+    if owner.get("kind") != "Job":
+        return ""
+    name = _GENERATED_ENDING.sub("", str(owner.get("name")))
+    return _to_short_line(f"{metadata.get('namespace')}/{name}")
+
+
+def _find_last_start(status: Body, bound_at: Timestamp) -> Timestamp:
+    """Return when a program of a pod has last started, even if it has ended since."""
+    containers = (
+        *dicts_or_empty(status.get("initContainerStatuses")),
+        *dicts_or_empty(status.get("containerStatuses")),
+    )
+    runs = (
+        dict_or_empty(run)
+        for one in containers
+        for key in ("state", "lastState")
+        for run in dict_or_empty(one.get(key)).values()
+    )
+    starts = [
+        parse_rfc3339_time(str(run.get("startedAt")))
+        for run in runs
+        if str(run.get("reason")) not in RUNTIME_REFUSES
+    ]
+    is_ready = _find_condition(status, "Ready").get("status") == "True"
+    if is_ready or status.get("phase") == "Succeeded":
+        starts.append(bound_at)
+    return max((at for at in starts if at > _EPOCH), default=NEVER)
 
 
 def _is_restarted(pod: Body) -> bool:

@@ -1,7 +1,8 @@
 """Reads this node's Node object and pods from the API server, and the two Services that pods need.
 
 Each kubelet may read these. A poll sends three requests, or four on a node in service.
-The first one of a boot sends three more, for the addresses of the Services.
+The first one of a boot sends three more, for the addresses of the Services. After a package run
+one more asks for the pods that have ended, until a new pod has started.
 """
 
 from collections.abc import Iterable
@@ -16,6 +17,7 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.cluster.parse_node_and_pods import (
+    parse_job_pods,
     parse_never_restarting_pods,
     parse_node,
     parse_node_agents,
@@ -24,12 +26,16 @@ from trialboot.cluster.parse_node_and_pods import (
     with_ready_endpoints,
 )
 from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
+from trialboot.core.checks.new_pods import has_new_pod_started_since
 from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.sample.cluster_view import (
     ClusterView,
+    JobPods,
     NodePod,
     Service,
 )
+from trialboot.core.sample.job_history import add_to_job_history
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.desired_node_state import CONTROL_PLANE_ROLES
 
 _API_SERVICE: Final = "/api/v1/namespaces/default/{}/kubernetes"
@@ -40,40 +46,78 @@ _DNS_PORT: Final = 53
 
 
 def read_cluster_view(
-    api: ApiClient, name: str, boot: str, before: ClusterView | None
+    api: ApiClient, name: str, boot: str, before: ClusterView | None, last_run: Timestamp = NEVER
 ) -> ClusterView:
-    """Poll the API server. `before` is this boot's last result. Raises `ClusterError`."""
-    view = read_node_and_pods(api, name, boot, with_failed_tasks=False)
+    """Poll the API server. Raises `ClusterError`.
+
+    `before` is this boot's last result, and `last_run` the end of its last package run.
+    """
+    view, jobs = _read_view_and_jobs(api, name, boot, with_failed_tasks=False)
     if not view.is_of_this_boot:
         return view
+    view = replace(view, jobs=before.jobs if before else None)
     return replace(
         view,
+        jobs=_complete_jobs(api, name, view, jobs, last_run),
         api_service=(before and before.api_service) or _read_api_server_service(api),
         dns_service=_read_dns_service(api, before.dns_service if before else None),
     )
 
 
-def read_node_and_pods(
-    api: ApiClient, name: str, boot: str, *, with_failed_tasks: bool = True
-) -> ClusterView:
-    """Return the view without the Services. Raises `ClusterError`."""
+def read_node_and_pods(api: ApiClient, name: str, boot: str) -> ClusterView:
+    """Return the view without the Services and the Jobs. Raises `ClusterError`."""
+    return _read_view_and_jobs(api, name, boot, with_failed_tasks=True)[0]
+
+
+def _read_view_and_jobs(
+    api: ApiClient, name: str, boot: str, *, with_failed_tasks: bool
+) -> tuple[ClusterView, list[JobPods]]:
+    """Return that view, and the Jobs in each list that was read for it."""
     view = parse_node(api.get(f"/api/v1/nodes/{name}"), boot)
     if not view.is_of_this_boot:
-        return view
+        return view, []
     # The policy leaves out the pods of Jobs, of which thousands may have ended.
     pages = read_pod_pages(api, f"spec.nodeName={name},spec.restartPolicy=Always")
     pods = tuple(pod for page in pages for pod in parse_pods_that_should_run(page, name))
     if view.is_cordoned:
-        return replace(view, pods=pods)
+        return replace(view, pods=pods), []
     has_applications = not all(pod.workload for pod in pods)
     tasks: list[NodePod] = []
     agents: list[NodePod] = []
+    jobs: list[JobPods] = []
     for page in _read_never_restarting_pods(
         api, name, with_failed=with_failed_tasks and not has_applications
     ):
         tasks += () if has_applications else parse_never_restarting_pods(page, name)
         agents += parse_node_agents(page, name)
-    return replace(view, pods=pods, tasks=tuple(tasks), agents=tuple(agents))
+        jobs.append(parse_job_pods(page, name))
+    return replace(view, pods=pods, tasks=tuple(tasks), agents=tuple(agents)), jobs
+
+
+def _complete_jobs(
+    api: ApiClient, name: str, view: ClusterView, unfinished: list[JobPods], last_run: Timestamp
+) -> JobPods | None:
+    """Return the view's Jobs of the last poll with the `unfinished` ones, and those that ended.
+
+    A cordoned node reads its Jobs only while some are stuck: they may be why it is cordoned.
+    """
+    before = view.jobs
+    if view.is_cordoned:
+        if not (before and (before.waiting or before.failed)):
+            return before
+        pages = _read_never_restarting_pods(api, name, with_failed=False)
+        unfinished = [parse_job_pods(page, name) for page in pages]
+    jobs = add_to_job_history(before, unfinished)
+    is_due = last_run not in {NEVER, jobs.too_many_after}
+    if not is_due or has_new_pod_started_since(replace(view, jobs=jobs), last_run):
+        return jobs
+    # No selector picks the latest, and pages would come from etcd in the order of their names.
+    over = "spec.restartPolicy!=Always,status.phase!=Pending,status.phase!=Running"
+    try:
+        ended = parse_job_pods(read_pod_list(api, f"spec.nodeName={name},{over}"), name)
+    except TooLargeError:
+        return replace(jobs, too_many_after=last_run)
+    return add_to_job_history(before, (*unfinished, ended))
 
 
 def _read_never_restarting_pods(api: ApiClient, name: str, *, with_failed: bool) -> Iterable[Body]:

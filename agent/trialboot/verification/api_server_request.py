@@ -10,7 +10,10 @@ from typing import Final
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError
+from trialboot.core.packages.run_times_and_restarts import list_times_of_package_runs
 from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.sample.network_facts import empty_if_unknown
+from trialboot.core.timestamp import NEVER
 from trialboot.host.host import Host
 from trialboot.records.cluster_view_records import (
     CLUSTER_REFUSAL,
@@ -18,6 +21,7 @@ from trialboot.records.cluster_view_records import (
     MORE_POLLS,
     VIEW,
 )
+from trialboot.records.package_records import JOURNAL
 
 WORKER: Final = "view-cluster"
 _SOCKET_SECONDS: Final = 4.0
@@ -64,7 +68,9 @@ def _fetch_cluster_view(host: Host) -> ClusterView:
     config = read_config_ignoring_errors(host).node
     kept = CLUSTER_SERVICES.load(host)
     before = kept if isinstance(kept, ClusterView) else None
+    runs = list_times_of_package_runs(empty_if_unknown(JOURNAL.load(host) or ()), host.boot_id())
+    last_run = max((ended for _, ended in runs), default=NEVER)
     with ApiClient(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
         return read_cluster_view(
-            api, resolve_node_name(api, config.name or None), host.boot_id(), before
+            api, resolve_node_name(api, config.name or None), host.boot_id(), before, last_run
         )

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.api import ApiClient, Body
 from trialboot.cluster.parse_node_and_pods import (
+    parse_job_pods,
     parse_never_restarting_pods,
     parse_node,
     parse_node_agents,
@@ -438,5 +439,6 @@ def test_arbitrary_json_is_parsed_without_error(body: Body) -> None:
     assert parse_node(body, BOOT).unready
     assert len(parse_pods_that_should_run({"items": [body]}, "node-a")) <= 1
     assert len(parse_never_restarting_pods({"items": [body]}, "node-a")) <= 1
+    assert len(parse_job_pods({"items": [body]}, "node-a").waiting) <= 1
     assert parse_service(body) is None or parse_service(body).address
     assert with_ready_endpoints(Service(address="10.96.0.1", port=443), body).port == 443

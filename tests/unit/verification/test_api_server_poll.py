@@ -9,12 +9,14 @@ import pytest
 from tests.fakes import kubelet, pki
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import write
+from tests.fakes.pod_states import add_job_pod, report_end
 from tests.unit.core.checks.nodes import FLANNEL
 from tests.unit.core.checks.stories import learned_from as item
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, NodeConfig, ProveConfig
 from trialboot.core import basic_host_facts, daemon_paths
+from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
@@ -29,6 +31,7 @@ from trialboot.host.host import Host
 from trialboot.records import node_object_records, trial_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.cluster_view_records import MORE_POLLS
+from trialboot.records.package_records import JOURNAL
 from trialboot.snapshot.wait_for_baseline import read_why_update_awaits_baseline
 from trialboot.verification import (
     api_server_poll,
@@ -100,6 +103,31 @@ def test_verification_outside_a_trial_sends_only_four_api_requests(
     server.log.clear()
     assert verify(host).outcome is Outcome.SOUND
     assert [request.method for request in server.log] == ["GET"] * 4
+
+
+def test_finished_jobs_are_read_only_after_a_package_run_and_then_remembered(
+    host: Host, server: ApiServer
+) -> None:
+    def list_starts() -> list[str]:
+        return [pod.started_at for pod in api_server_poll.poll_cluster_view(host).jobs.started]
+
+    now, pods = host.timestamp(), server.cluster.pods
+    name = add_job_pod(pods, "backup", "node-a", now)
+    report_end(pods, name, "Completed", now)
+    assert list_starts() == []
+    run = Transaction(
+        key="1",
+        manager="apt",
+        boot=host.boot_id(),
+        opened_at=0,
+        time=now,
+        state=PackageRunState.CLOSED,
+        changes=basic_host_facts.Unknown("not read"),
+    )
+    JOURNAL.save(host, (run,))
+    assert list_starts() == [now]
+    pods.end(name)
+    assert list_starts() == [now]
 
 
 def test_no_api_request_is_sent_if_node_integration_is_disabled(

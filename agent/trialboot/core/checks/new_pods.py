@@ -1,7 +1,8 @@
 """Checks that a node still starts pods after a package run.
 
 Containers from before a run prove nothing about the runtime and the CNI's plugins that it has
-left. One application may be stuck through its own fault, so it takes two to blame the node.
+left. One application may be stuck through its own fault, so it takes two to blame the node. On a
+quiet night the only new pods may be those of CronJobs, so each of these is an application too.
 """
 
 from dataclasses import replace
@@ -18,7 +19,7 @@ from trialboot.core.checks.pod_state import (
     list_pods_of_pod_network,
 )
 from trialboot.core.packages.run_times_and_restarts import RunTimes
-from trialboot.core.sample.cluster_view import ClusterView, NodePod
+from trialboot.core.sample.cluster_view import ClusterView, JobPods, NodePod
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.verdict import Check, CheckAnswer
 
@@ -27,7 +28,7 @@ def find_last_container_start(view: ClusterView) -> Timestamp:
     """Return when a container has last started, in a new pod or in an old one."""
     starts = (
         max(pod.started_at, pod.bound_at if pod.is_ready or has_run(pod) else NEVER)
-        for pod in (*view.pods, *view.tasks, *view.agents)
+        for pod in _list_pods_that_may_have_started(view)
     )
     return max(starts, default=NEVER)
 
@@ -35,6 +36,19 @@ def find_last_container_start(view: ClusterView) -> Timestamp:
 def has_container_started_since(view: ClusterView, since: Timestamp) -> bool:
     """Return whether a container has started since a time."""
     return find_last_container_start(view) >= since
+
+
+def has_new_pod_started_since(view: ClusterView, since: Timestamp) -> bool:
+    """Return whether a pod has come and started since a time, which tests the CNI as well."""
+    return any(
+        pod.started_at and pod.bound_at >= since
+        for pod in _list_pods_that_may_have_started(view)
+        if not pod.in_host_network
+    )
+
+
+def _list_pods_that_may_have_started(view: ClusterView) -> tuple[NodePod, ...]:
+    return (*view.pods, *view.tasks, *view.agents, *(view.jobs.started if view.jobs else ()))
 
 
 def add_failure_of_new_pods(
@@ -64,29 +78,51 @@ def add_failure_of_new_pods(
 def _list_refused_pods(baseline: Baseline, view: ClusterView, runs: RunTimes) -> list[NodePod]:
     """Return the pods that the runtime has refused since a run after which nothing has started."""
     untested = [began for began, ended in runs if not has_container_started_since(view, ended)]
+    if not untested:
+        return []
+    since, jobs = min(untested), view.jobs or JobPods()
     ran = {uid for one in baseline.running_pods for uid in one.uids}
-    return [
-        pod
-        for pod in view.pods
-        if untested and is_stopped_by_runtime(pod, ran)
-        if pod.bound_at >= min(untested) or pod.uid in ran
-    ]
+    # Nothing retries a pod that has ended, so it cannot show whether a later run was the repair.
+    failed = (pod for pod in jobs.failed if pod.bound_at >= max(untested))
+    pods = (
+        *(pod for pod in view.pods if pod.bound_at >= since or pod.uid in ran),
+        *(pod for pod in (*jobs.waiting, *failed) if _is_wait_new(pod, jobs, since)),
+    )
+    return [pod for pod in pods if is_stopped_by_runtime(pod, ran)]
 
 
 def _list_pods_without_sandbox(view: ClusterView, runs: RunTimes) -> list[NodePod]:
     """Return the pods that lack a sandbox since a run after which no new pod has got one.
 
     A restarted container proves nothing here, because it keeps its sandbox. If a pod lacked one
-    before the run, the cause is older, such as a pool without free addresses.
+    before the run, the cause is older, such as a pool without free addresses. A Job that lacked
+    one then excuses only other Jobs.
     """
+    if view.hides_sandboxes:
+        return []
+    jobs = view.jobs or JobPods()
     pods = [pod for pod in list_pods_of_pod_network(view) if pod.bound_at]
-    stuck = [] if view.hides_sandboxes else list(filter(_is_denied_sandbox, pods))
-    served = [pod.bound_at for pod in pods if has_got_sandbox(pod)]
-    is_since_run = any(
-        all(at < ended for at in served) and all(pod.bound_at >= began for pod in stuck)
+    of_jobs = [x for x in (*jobs.waiting, *jobs.failed, *jobs.started) if not x.in_host_network]
+    served = [pod.bound_at for pod in (*pods, *of_jobs) if has_got_sandbox(pod)]
+    stuck, stuck_jobs = (list(filter(_is_denied_sandbox, each)) for each in (pods, of_jobs))
+    suspect = [
+        began
         for began, ended in runs
+        if all(at < ended for at in served) and all(pod.bound_at >= began for pod in stuck)
+    ]
+    if not suspect:
+        return []
+    do_jobs_count = all(_is_wait_new(pod, jobs, min(suspect)) for pod in stuck_jobs)
+    return [*stuck, *stuck_jobs] if do_jobs_count else stuck
+
+
+def _is_wait_new(pod: NodePod, jobs: JobPods, since: Timestamp) -> bool:
+    """Return whether the first of the pods of a Job that have not started came after a time."""
+    return any(
+        wait.since >= since and not wait.precedes_first_poll
+        for wait in jobs.waits
+        if wait.application == pod.application
     )
-    return stuck if is_since_run else []
 
 
 def _is_denied_sandbox(pod: NodePod) -> bool:

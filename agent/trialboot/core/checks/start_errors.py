@@ -25,28 +25,28 @@ _MOUNTS_KERNEL_FOLDER: Final = re.compile(
     r'(?:at \\*"|dst=|`|/rootfs|/merged|mount \w+:)/?(?:proc|sys|dev)(?![\w.-]|/termination-log)'
 )
 """The runtime mounts these for each container, so no volume explains their failure."""
-_MOUNT_MISTAKES: Final = (
-    r"/volume-subpaths/.*: no such file or directory",
-    r"(?:mount|/rootfs/|/merged/|flags[:=]|(?:mkdir|creating) `).*: (?:not|is) a directory",
-    r"(?:mountpoint|/rootfs/\S|/merged/\S|mkdir `).*: read-only file system",
-    r'generate spec: failed to mkdir "(?!/var/lib/|/run/)',
+_WRONG_MOUNT: Final = re.compile(
+    r"/volume-subpaths/.*: no such file or directory"
+    r"|(?:mount|/rootfs/|/merged/|flags[:=]|(?:mkdir|creating) `).*: (?:not|is) a directory"
+    r"|(?:mountpoint|/rootfs/\S|/merged/\S|mkdir `).*: read-only file system"
+    r'|generate spec: failed to mkdir "(?!/var/lib/|/run/)',
+    re.IGNORECASE,
 )
-_OTHER_MISTAKES: Final = (
+_WRONG_SETTING: Final = re.compile(
     # Its user, and its working directory.
-    r"no (?:users|groups) found|unable to find (?:user|group) |no matching entries in ",
-    r"chdir to cwd |chdir(?: to `[^`]*`)?: (?:no such file|not a directory|permission denied)",
+    r"no (?:users|groups) found|unable to find (?:user|group) |no matching entries in "
+    r"|chdir to cwd |chdir(?: to `[^`]*`)?: (?:no such file|not a directory|permission denied)"
     # Its program is there, but cannot run.
-    r"exec format error|open executable: |missing dynamic library",
-    r"no command specified|argument list too long",
+    r"|exec format error|open executable: |missing dynamic library"
+    r"|no command specified|argument list too long"
     # Its sysctls, unlike those that the runtime sets or reads for each pod.
-    r"/proc/sys/(?!\S*(?:unprivileged_port|ping_group|cap_last))\S+: (?:invalid arg|no such file)",
-    r"sysctl \S+ (?:is not in a separate kernel namespace|not allowed in host)",
+    r"|/proc/sys/(?!\S*(?:unprivileged_port|ping_group|cap_last))\S+: (?:invalid arg|no such file)"
+    r"|sysctl \S+ (?:is not in a separate kernel namespace|not allowed in host)"
     # Its limits. A pod cannot set an rlimit.
-    r"memory limit (?:could be )?too low|unable to set memory limit to ",
-    r"cpu\.(?:max|cfs_quota_us)`?: invalid argument",
+    r"|memory limit (?:could be )?too low|unable to set memory limit to "
+    r"|cpu\.(?:max|cfs_quota_us)`?: invalid argument",
+    re.IGNORECASE,
 )
-_WRONG_MOUNT: Final = re.compile("|".join(_MOUNT_MISTAKES), re.IGNORECASE)
-_WRONG_SETTING: Final = re.compile("|".join(_OTHER_MISTAKES), re.IGNORECASE)
 
 
 def does_image_lack_program(message: str) -> bool:

@@ -118,6 +118,31 @@ class NodePod:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class JobWait:
+    """Since when no pod of a CronJob or Job has started here. It outlasts those pods."""
+
+    application: str
+    since: Timestamp
+    precedes_first_poll: bool = False
+    """It began before anything was known of Jobs, as under an older release."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobPods:
+    """The pods that never restart, as evidence on whether this node starts new pods."""
+
+    waiting: tuple[NodePod, ...] = ()
+    """The pods of Jobs in which no container has started yet."""
+    failed: tuple[NodePod, ...] = ()
+    """The pods of Jobs that have ended because their first container could not be started."""
+    started: tuple[NodePod, ...] = ()
+    """Pods of any owner in which a container has started. They may be gone by now."""
+    waits: tuple[JobWait, ...] = ()
+    too_many_after: Timestamp = NEVER
+    """The end of the package run after which the pods that have ended were too many to read."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterView:
     """The result of one poll of the API server."""
 
@@ -139,6 +164,8 @@ class ClusterView:
     """The pods that never restart, except agents. They count only if `pods` has no application."""
     agents: tuple[NodePod, ...] = ()
     """See `is_node_agent`. They start only in service, so a cordoned node does not read them."""
+    jobs: JobPods | None = None
+    """None until they have been read in this boot."""
     api_service: Service | None = None
     dns_service: Service | None = None
     left_to_soak: tuple[str, ...] = ()

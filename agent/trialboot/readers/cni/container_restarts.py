@@ -14,7 +14,7 @@ from trialboot.readers.cni.containers import CgroupMembership, read_cgroup_membe
 
 def with_container_age_and_restarts(host: Host, view: ClusterView) -> ClusterView | Unknown:
     """Return the view with the age and the restarts that this host shows of each container."""
-    if not view.pods:
+    if not (view.pods or (view.jobs and view.jobs.waiting)):
         return view
     try:
         found, boot = _read_container_processes(host), pods.read_time_range_since_boot(host)
@@ -40,17 +40,17 @@ def with_container_age_and_restarts(host: Host, view: ClusterView) -> ClusterVie
             cpu_seconds=sum((read_cpu_seconds(host, one.pid) for one in starting), 0.0),
         )
 
-    completed = (
-        replace(
+    def complete(pod: NodePod) -> NodePod:
+        return replace(
             pod,
             containers=tuple(add_age_and_restarts(pod, one) for one in pod.containers),
             has_sandbox=pod.uid in sandboxes,
             # The kubelet creates the folder for logs just before it asks for a sandbox.
             awaits_mounts=pod.awaits_mounts and pod.uid not in logged,
         )
-        for pod in view.pods
-    )
-    return replace(view, pods=tuple(completed))
+
+    jobs = view.jobs and replace(view.jobs, waiting=tuple(map(complete, view.jobs.waiting)))
+    return replace(view, pods=tuple(map(complete, view.pods)), jobs=jobs)
 
 
 def _read_container_processes(host: Host) -> dict[CgroupMembership, list[RunningProcess]]:

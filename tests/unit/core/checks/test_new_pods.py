@@ -13,7 +13,13 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.failed_work import list_failed_work
-from trialboot.core.checks.new_pods import add_failure_of_new_pods, has_container_started_since
+from trialboot.core.checks.new_pods import (
+    add_failure_of_new_pods,
+    has_container_started_since,
+    has_new_pod_started_since,
+)
+from trialboot.core.sample.cluster_view import JobPods
+from trialboot.core.sample.job_history import add_to_job_history
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.verdict import BrokenItemFinding, make_check
 
@@ -198,3 +204,93 @@ def test_any_container_that_has_started_tests_the_runtime(one, has_started, kind
 
 def test_container_that_starts_as_the_run_ends_tests_the_runtime():
     assert has_container_started_since(view(replace(OLD, started_at=ENDED)), ENDED)
+
+
+# --- Jobs ---------------------------------------------------------------------------------------
+
+DONE = application("done", is_ready=False, containers=(), started_at=AFTER, has_sandbox=True)
+GAVE_UP = tuple(replace(x, has_sandbox=True) for x in REFUSED)
+OLD_JOB = replace(STUCK[0], application="old-job", bound_at=BEFORE)
+
+
+def with_jobs(*polls, pods=(), is_upgrade=False):
+    jobs = None if is_upgrade else JobPods()
+    for each in polls:
+        jobs = add_to_job_history(jobs, [each])
+    return replace(view(OLD, *pods), jobs=jobs)
+
+
+def earlier(pods):
+    return tuple(replace(x, bound_at=BEFORE) for x in pods)
+
+
+JOBS_FAIL = {
+    "no sandbox": with_jobs(JobPods(waiting=STUCK)),
+    "refused again and again": with_jobs(JobPods(waiting=REFUSED)),
+    "refused for good": with_jobs(JobPods(failed=GAVE_UP)),
+    "they came as the run began": with_jobs(
+        JobPods(failed=tuple(replace(x, bound_at=BEGAN) for x in GAVE_UP))
+    ),
+    "a Job and a Deployment": with_jobs(JobPods(waiting=STUCK[:1]), pods=STUCK[1:]),
+    "an old Job excuses no Deployments": with_jobs(JobPods(waiting=(OLD_JOB,)), pods=STUCK),
+    "a Job in the host's network needs no CNI": with_jobs(
+        JobPods(waiting=STUCK, started=(replace(DONE, in_host_network=True),))
+    ),
+}
+JOBS_PASS = {
+    "one CronJob": with_jobs(JobPods(waiting=(STUCK[0], REFUSED[0]), failed=GAVE_UP[:1])),
+    "slow pulls": with_jobs(JobPods(waiting=tuple(map(pulling, NEW)))),
+    "their own mistake": with_jobs(
+        JobPods(failed=tuple(down(x, "StartError", MISTAKES_IN_POD["user"]) for x in GAVE_UP))
+    ),
+    "another Job has run": with_jobs(JobPods(waiting=STUCK, failed=GAVE_UP, started=(DONE,))),
+    "a finished Job had a sandbox": with_jobs(JobPods(started=(DONE,)), pods=STUCK),
+    "a finished Job was not refused": with_jobs(JobPods(started=(DONE,)), pods=REFUSED),
+    "their waits are forgotten": replace(view(OLD), jobs=JobPods(waiting=STUCK)),
+    "a refused Job had a sandbox": with_jobs(JobPods(failed=GAVE_UP[:1]), pods=STUCK),
+    "the addresses ran out before the run": with_jobs(JobPods(waiting=(OLD_JOB, *STUCK))),
+    "earlier pods got no sandbox": with_jobs(
+        JobPods(waiting=earlier(STUCK)), JobPods(), JobPods(waiting=STUCK)
+    ),
+    "earlier pods were refused": with_jobs(
+        JobPods(failed=earlier(GAVE_UP[:1])), JobPods(failed=GAVE_UP)
+    ),
+    "an older release did not see them": with_jobs(
+        JobPods(waiting=STUCK), JobPods(waiting=STUCK), is_upgrade=True
+    ),
+}
+
+
+@pytest.mark.parametrize("seen", JOBS_FAIL.values(), ids=JOBS_FAIL)
+def test_stuck_jobs_of_two_applications_are_failed_work(seen):
+    assert list_failed_work(check(seen)) == {STARTS}
+    assert check(seen, runs=()).answer == "pass"
+
+
+@pytest.mark.parametrize("seen", JOBS_PASS.values(), ids=JOBS_PASS)
+def test_jobs_with_another_cause_blame_no_package_run(seen):
+    assert check(seen).answer == "pass"
+
+
+@pytest.mark.parametrize(
+    ("name", "answer"),
+    [("no sandbox", "fail"), ("refused again and again", "fail"), ("refused for good", "pass")],
+)
+def test_only_a_job_that_is_still_retried_outlasts_the_next_run(name, answer):
+    assert check(JOBS_FAIL[name], (RUN, NEXT_NIGHT)).answer == answer
+
+
+@pytest.mark.parametrize(
+    ("one", "is_container", "is_new_pod"),
+    [
+        (DONE, True, True),
+        (replace(DONE, bound_at=ENDED), True, True),
+        (replace(DONE, bound_at=BEFORE), True, False),
+        (replace(DONE, in_host_network=True), True, False),
+        (replace(DONE, started_at=""), False, False),
+    ],
+)
+def test_finished_job_has_tested_the_runtime_and_perhaps_the_cni(one, is_container, is_new_pod):
+    seen = with_jobs(JobPods(started=(one,)))
+    assert has_container_started_since(seen, ENDED) is is_container
+    assert has_new_pod_started_since(seen, ENDED) is is_new_pod

@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.unit.core.checks.cluster_views import pod, unready, view
 from tests.unit.readers.cni.nodes import BEGAN, CILIUM, Node, identity, slice_of
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.sample.cluster_view import PodContainer
+from trialboot.core.sample.cluster_view import JobPods, PodContainer
 from trialboot.readers.cni.container_restarts import with_container_age_and_restarts
 
 REPORTED = PodContainer(name="main", identity=identity("a"))
@@ -61,3 +61,10 @@ def test_folder_for_logs_shows_that_the_volumes_are_mounted(tmp_path: Path) -> N
     assert with_container_age_and_restarts(node.host, waiting).pods[0].awaits_mounts
     (tmp_path / f"var/log/pods/ns_csi_{CILIUM}").mkdir(parents=True, exist_ok=True)
     assert not with_container_age_and_restarts(node.host, waiting).pods[0].awaits_mounts
+
+
+def test_waiting_job_shows_its_sandbox_also_on_a_node_without_other_pods(tmp_path: Path) -> None:
+    node, jobs = Node(tmp_path), JobPods(waiting=(VIEW.pods[0], pod("other")))
+    node.process(20, "pause", slice_of(CILIUM, identity("b")))
+    seen = with_container_age_and_restarts(node.host, replace(view(), jobs=jobs))
+    assert [one.has_sandbox for one in seen.jobs.waiting] == [True, False]
