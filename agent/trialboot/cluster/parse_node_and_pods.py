@@ -10,12 +10,14 @@ from typing import Final
 from trialboot.cluster.api import (
     Body,
 )
+from trialboot.core.checks.pod_state import RUNTIME_REFUSES
 from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.node_agents import is_node_agent
 from trialboot.core.safe_text import escape_to_single_line, shorten_text
 from trialboot.core.sample.cluster_view import (
     ClusterView,
     ContainerCrash,
+    JobPods,
     NodePod,
     PodContainer,
     Service,
@@ -36,6 +38,10 @@ _TEMPLATE_HASHES: Final = (
     "strimzi.io/revision",
 )
 """The labels and annotations in which controllers name the template of a pod."""
+_GENERATED_ENDING: Final = re.compile(
+    r"(?:^[\da-f]{8,}|-[a-z]*\d|-manual|-[bcdfghjklmnpqrstvwxz]{5}(?![a-z])).*"
+)
+"""What differs between the Jobs of one creator: a time, a hash or five letters."""
 _CONTAINER_LISTS: Final = ("initContainers", "containers")
 _MAIN_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
 _SHORT_RUN: Final = 600.0
@@ -53,6 +59,8 @@ _MULTIPLES: Final = {
     "Mi": 2**20,
     "Gi": 2**30,
 }
+_TINY_MEMORY: Final = re.compile(r"\d+m|\d{1,6}|\d{1,3}(?:k|Ki)|[1-5]Mi?")
+"""A limit below what a runtime needs to start anything. «128m» is a common slip for «128Mi»."""
 _TEXT_CAP: Final = 300
 
 
@@ -125,6 +133,66 @@ def _parse_tasks(pods: Iterable[Body], node: str) -> tuple[NodePod, ...]:
     return tuple(tasks)
 
 
+def parse_job_pods(listed: Body, node: str) -> JobPods:
+    """Sort a list of pods that never restart by how far they have come."""
+    waiting, failed, started = [], [], []
+    for pod in dicts_or_empty(listed.get("items")):
+        metadata, status = dict_or_empty(pod.get("metadata")), dict_or_empty(pod.get("status"))
+        application = _name_application_of_job(metadata)
+        bound_at = parse_rfc3339_time(str(status.get("startTime")))
+        if started_at := _find_last_start(status, bound_at):
+            started.append(
+                NodePod(
+                    uid=_to_short_line(metadata.get("uid")),
+                    name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
+                    in_host_network=dict_or_empty(pod.get("spec")).get("hostNetwork") is True,
+                    application=application,
+                    bound_at=bound_at,
+                    started_at=started_at,
+                    has_sandbox=True,
+                )
+            )
+        elif application and bound_at and not metadata.get("deletionTimestamp"):
+            job = replace(_parse_pod(pod, node), application=application)
+            if status.get("phase") != "Failed":
+                waiting.append(job)
+            elif any(one.last_end in RUNTIME_REFUSES for one in job.containers):
+                failed.append(replace(job, has_sandbox=True))
+    return JobPods(waiting=tuple(waiting), failed=tuple(failed), started=tuple(started))
+
+
+def _name_application_of_job(metadata: Body) -> str:
+    """Return the name that the pods of all runs of a Job share; empty for a pod of no Job."""
+    owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), {})
+    if owner.get("kind") != "Job":
+        return ""
+    name = _GENERATED_ENDING.sub("", str(owner.get("name")))
+    return _to_short_line(f"{metadata.get('namespace')}/{name}")
+
+
+def _find_last_start(status: Body, bound_at: Timestamp) -> Timestamp:
+    """Return when a program of a pod has last started, even if it has ended since."""
+    containers = (
+        *dicts_or_empty(status.get("initContainerStatuses")),
+        *dicts_or_empty(status.get("containerStatuses")),
+    )
+    runs = (
+        dict_or_empty(run)
+        for one in containers
+        for key in ("state", "lastState")
+        for run in dict_or_empty(one.get(key)).values()
+    )
+    starts = [
+        parse_rfc3339_time(str(run.get("startedAt")))
+        for run in runs
+        if str(run.get("reason")) not in RUNTIME_REFUSES
+    ]
+    is_ready = _find_condition(status, "Ready").get("status") == "True"
+    if is_ready or status.get("phase") == "Succeeded":
+        starts.append(bound_at)
+    return max((at for at in starts if at > _EPOCH), default=NEVER)
+
+
 def _is_restarted(pod: Body) -> bool:
     return bool(dict_or_empty(pod.get("spec")).get("restartPolicy", "Always") == "Always")
 
@@ -168,12 +236,21 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         bound_at=parse_rfc3339_time(str(status.get("startTime"))),
         started_at=max(map(_find_start_of_running_container, states), default=NEVER),
         awaits_mounts=bool(spec.get("volumes")),
+        may_break_its_sandbox=_may_break_its_sandbox(spec),
         release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
         restarted_at=max(loops, default=NEVER),
         crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
         ran_until=max(map(_find_end_of_proper_run, states), default=NEVER),
         is_dns=labels.get("k8s-app") == "kube-dns",
     )
+
+
+def _may_break_its_sandbox(spec: Body) -> bool:
+    """Return whether a pod has a setting that applies to its sandbox, and can make that fail."""
+    resources = (one.get("resources") for one in (spec, *dicts_or_empty(spec.get("containers"))))
+    limits = (dict_or_empty(dict_or_empty(one).get("limits")).get("memory") for one in resources)
+    has_sysctls = bool(dict_or_empty(spec.get("securityContext")).get("sysctls"))
+    return has_sysctls or any(_TINY_MEMORY.fullmatch(str(limit)) for limit in limits)
 
 
 def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:

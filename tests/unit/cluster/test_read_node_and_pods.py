@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.api import ApiClient, Body
 from trialboot.cluster.parse_node_and_pods import (
+    parse_job_pods,
     parse_never_restarting_pods,
     parse_node,
     parse_node_agents,
@@ -334,6 +335,21 @@ def test_pod_with_any_volume_may_wait_for_it() -> None:
     assert found == [True, False]
 
 
+@pytest.mark.parametrize(
+    ("sysctls", "memory", "may_break"),
+    [
+        ([{"name": "net.ipv4.tcp_syncookies", "value": "x"}], None, True),
+        *(([], tiny, True) for tiny in ("128m", "512", "256Ki", "1Mi")),
+        *(([], enough, False) for enough in (None, "16Mi", "128M", "1Gi", "134217728", "65536Ki")),
+    ],
+)
+def test_own_sysctls_or_tiny_memory_limit_may_break_a_sandbox(sysctls, memory, may_break) -> None:
+    limited = {"resources": {"limits": {"memory": memory}}}
+    for spec in (limited, {"containers": [limited]}):
+        found = parsed(pod({}, {"securityContext": {"sysctls": sysctls}, **spec}))
+        assert found.may_break_its_sandbox is may_break
+
+
 @pytest.mark.parametrize("runtime", ["cri-o://1.31.0", "containerd://2.1.9"])
 def test_only_sandboxes_of_cri_o_have_no_process(runtime: str) -> None:
     node = {"status": {"nodeInfo": {"bootID": BOOT, "containerRuntimeVersion": runtime}}}
@@ -423,5 +439,6 @@ def test_arbitrary_json_is_parsed_without_error(body: Body) -> None:
     assert parse_node(body, BOOT).unready
     assert len(parse_pods_that_should_run({"items": [body]}, "node-a")) <= 1
     assert len(parse_never_restarting_pods({"items": [body]}, "node-a")) <= 1
+    assert len(parse_job_pods({"items": [body]}, "node-a").waiting) <= 1
     assert parse_service(body) is None or parse_service(body).address
     assert with_ready_endpoints(Service(address="10.96.0.1", port=443), body).port == 443

@@ -77,7 +77,7 @@ class NodePod:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash", "ran_until"}
-    ) | {"started_at", "awaits_mounts"}
+    ) | {"started_at", "awaits_mounts", "may_break_its_sandbox"}
 
     uid: str
     """The kubelet's UID: for a static pod the hash of its file."""
@@ -100,6 +100,8 @@ class NodePod:
     """The latest start among its running containers."""
     awaits_mounts: bool = False
     """It has volumes of any kind, such as a Secret, and nothing shows that they are mounted."""
+    may_break_its_sandbox: bool = False
+    """It sets sysctls or a tiny memory limit. Its status never says why a sandbox has failed."""
     release: str = ""
     """`NAMESPACE/NAME` of the Helm release or the like that has deployed it; empty if none."""
     restarted_at: Timestamp = NEVER
@@ -113,6 +115,31 @@ class NodePod:
     """This host has a process of the pod, so its volumes and its network are set up."""
     is_shut_down: bool = False
     """The kubelet has ended or rejected it for a shutdown. Only its controller can replace it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobWait:
+    """Since when no pod of a CronJob or Job has started here. It outlasts those pods."""
+
+    application: str
+    since: Timestamp
+    precedes_first_poll: bool = False
+    """It began before anything was known of Jobs, as under an older release."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobPods:
+    """The pods that never restart, as evidence on whether this node starts new pods."""
+
+    waiting: tuple[NodePod, ...] = ()
+    """The pods of Jobs in which no container has started yet."""
+    failed: tuple[NodePod, ...] = ()
+    """The pods of Jobs that have ended because their first container could not be started."""
+    started: tuple[NodePod, ...] = ()
+    """Pods of any owner in which a container has started. They may be gone by now."""
+    waits: tuple[JobWait, ...] = ()
+    too_many_after: Timestamp = NEVER
+    """The end of the package run after which the pods that have ended were too many to read."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,6 +164,8 @@ class ClusterView:
     """The pods that never restart, except agents. They count only if `pods` has no application."""
     agents: tuple[NodePod, ...] = ()
     """See `is_node_agent`. They start only in service, so a cordoned node does not read them."""
+    jobs: JobPods | None = None
+    """None until they have been read in this boot."""
     api_service: Service | None = None
     dns_service: Service | None = None
     left_to_soak: tuple[str, ...] = ()
