@@ -25,7 +25,7 @@ from trialboot.cluster.api import ApiClient
 from trialboot.cluster.read_node_and_pods import read_node_and_pods
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.sample.network_facts import NodeSample, Sysctl
+from trialboot.core.sample.network_facts import Gateway, NodeSample, Sysctl
 from trialboot.host.host import Host
 from trialboot.workers import ask_fleet, fleet, node
 
@@ -35,9 +35,13 @@ FAULTS: Final[dict[str, dict[str, Any]]] = {
     "no rule": {"rules": ()},
     "no forwarding": {"sysctls": (Sysctl(name="net.ipv4.ip_forward", value="0"),)},
     "unreadable": {"attachments": Unknown("the kernel does not answer")},
+    "no gateway": {"gateways": (Gateway(link="eth0", address="10.0.0.1", answers=False),)},
 }
-"""The first is harmless, the second stops the node's work, and the third leaves it unsure."""
+"""These are harmless, stop the node's work, leave it unsure, and may lie outside it."""
 _DAEMON: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
+_PACKAGES: Final = ("apparmor", "libc6", "sed", "systemd", "tzdata", "vim", "trialboot")
+SPOOL: Final = "/var/lib/trialboot/spool"
+_APT: Final = "/proc/8/stat"
 _SAVED: Final = ("name", "clock", "boots_so_far", "packages", "sources", "faults", "offered")
 
 
@@ -84,6 +88,26 @@ class Member(SimulatedNode):
         self.run_apt("unattended-upgrade", versions)
         self.wait(120)
 
+    def begin_apt(self) -> None:
+        """Begin a package run, and let the daemon hear of it."""
+        self.write(_APT, "8 (apt-get) S\n")
+        self._leave_note("begin")
+        self.wait(5)
+
+    def end_apt(self) -> None:
+        """End that run, whose packages must be written."""
+        date = f"{self.host.now().astimezone():%Y-%m-%d  %H:%M:%S}"
+        history = f"\nStart-Date: {date}\nCommandline: apt-get upgrade\nEnd-Date: {date}\n"
+        self.write("/var/log/apt/history.log", history)
+        self._leave_note("end")
+        self.host.path(_APT).unlink()
+
+    def _leave_note(self, event: str) -> None:
+        fields = f"event={event}\nboot={self.boot}\nup={self.host.uptime()}\n"
+        draft = self.write("/note", f"{fields}pid=9\nchain=8:apt-get\nend\n")
+        self.date("/note", int(self.host.now().timestamp()))
+        draft.rename(self.host.path(f"{SPOOL}/{event}.ev"))
+
     def write_packages(self) -> None:
         rows = (
             f"Package: {name}\nStatus: install ok installed\nArchitecture: amd64\n"
@@ -104,6 +128,7 @@ class Member(SimulatedNode):
         """Return a copy of what the API server has, and its time."""
         cluster = self.server.cluster
         found = {"nodes": cluster.nodes, "board": cluster.board, "version": cluster.version}
+        found["pods"] = cluster.pods.found
         return {**json.loads(json.dumps(found)), "date": self.server.date}
 
     def start_daemon(self) -> None:
@@ -141,7 +166,8 @@ class Member(SimulatedNode):
             network = replace(network, **FAULTS[fault])
         with ApiClient(host) as api:
             view = read_node_and_pods(api, self.name, self.boot)
-        return replace(sample, network=network, cluster=view)
+        pods = tuple(replace(pod, has_sandbox=True) for pod in view.pods)  # as its processes show
+        return replace(sample, network=network, cluster=replace(view, pods=pods))
 
     def _look(self) -> None:
         self.server.cluster.report_boot(self.name, self.boot)
@@ -189,6 +215,7 @@ def restore_cluster(server: ApiServer, saved: dict[str, Any]) -> None:
     """Give a server what `describe_cluster` has returned."""
     cluster = server.cluster
     cluster.nodes, cluster.board, server.date = saved["nodes"], saved["board"], saved["date"]
+    cluster.pods.found = saved["pods"]
     cluster.version = max(cluster.version, saved["version"])
 
 
@@ -221,9 +248,9 @@ def _install(made: Member, mode: str) -> None:
     furnish(made, OLD)
     made.write("/sys/devices/sda/sda2/partition", "2\n")
     made.write("/units.json", "{}")
-    for folder in ("/sys/fs/cgroup/system.slice/trialbootd.service", "/var/lib/trialboot/spool"):
+    for folder in ("/sys/fs/cgroup/system.slice/trialbootd.service", SPOOL):
         made.host.path(folder).mkdir(parents=True)
-    made.packages |= dict.fromkeys(("libc6", "systemd", "tzdata", "vim", "trialboot"), "1")
+    made.packages |= dict.fromkeys(_PACKAGES, "1")
     made.write_packages()
     made.menu(OLD)
     made.configure(f'mode = "{mode}"\n{SETTINGS}')

@@ -1,7 +1,7 @@
 """The states in which an upgrade may find a node, as stories that a release's own code lives.
 
-`python -m tests.bus.states_before_upgrade STATE FOLDER [SAVED]` saves the node as FOLDER/node, and
-writes to FOLDER/control.json what follows if it is not upgraded. With SAVED, the node is one that
+`python -m tests.bus.states_before_upgrade STATE FOLDER [SAVED]` saves the node as FOLDER/node, in
+the middle of a package run. FOLDER/control.json has what follows if that run lacks trialboot. With SAVED, the node is one that
 an earlier release has saved. As for `cluster_member.py`, releases run this file with their code.
 """
 
@@ -18,6 +18,7 @@ from tests.tour.node import BAD_FIRMWARE
 from tests.unit.scenarios.node import ICE, NEW
 
 DAY: Final = 86400.0
+_APPLICATIONS: Final = ("db", "web")
 Step = Callable[[Member], object]
 
 
@@ -92,6 +93,28 @@ def install_bad_firmware(node: Member) -> None:
     node.install(**{"linux-firmware": "2"})
 
 
+def run_pods(node: Member) -> None:
+    for name in _APPLICATIONS:
+        node.server.cluster.pods.add(name, node.name)
+    verify(node)
+
+
+def install_runtime(node: Member) -> None:
+    node.install(containerd="2")
+
+
+def refuse_pods(node: Member) -> None:
+    """Let new pods fail for a program that the host lacks, which releases up to 0.10.0 excuse."""
+    message = 'exec: "apparmor_parser": executable file not found in $PATH'
+    waiting = {"reason": "CreateContainerError", "message": message}
+    status = {
+        "startTime": node.host.timestamp(),
+        "containerStatuses": [{"name": "main", "state": {"waiting": waiting}}],
+    }
+    for name in _APPLICATIONS:
+        node.server.cluster.pods.change(name, {"status": status})
+
+
 def offer(node: Member) -> None:
     node.offered = {"glibc": "2", "systemd": "2", "tzdata": "2"}
 
@@ -140,7 +163,8 @@ def describe(node: Member) -> set[str]:
 
 
 _LOSE: Final = (get("no rule"), verify)
-_OLD_LOSS: Final = (install, let_days_pass, *_LOSE, let_days_pass)
+_SETTLE: Final = (install, let_days_pass)
+_OLD_LOSS: Final = (*_SETTLE, *_LOSE, let_days_pass)
 _BREAK: Final = (get("no forwarding"), reboot)
 _TURN: Final = (offer, run("may-upgrade"))
 _FAIL: Final = (*_TURN, get("no forwarding"), install)
@@ -152,6 +176,9 @@ STATES: Final = {
     "new-packages": State((install,), "steady sound"),
     "old-loss": State((let_days_pass, *_LOSE, let_days_pass), "worse"),
     "old-loss-after-packages": State(_OLD_LOSS, "worse no-failure"),
+    "old-outside-loss": State((*_SETTLE, get("no gateway"), verify, let_days_pass), "worse"),
+    "long-unsure": State((*_SETTLE, get("unreadable"), verify, let_days_pass), "unsure"),
+    "stuck-pods": State((run_pods, install_runtime, refuse_pods, verify), "sound", "0.10.0"),
     "packages-after-loss": State((*_LOSE, install), "worse no-failure"),
     "loss-with-packages": State((get("no rule"), install), "worse no-cordoned"),
     "unseen-loss": State((install, let_days_pass, get("no rule")), "sound"),
@@ -193,10 +220,15 @@ STATES: Final = {
 }
 
 
-def upgrade(node: Member) -> None:
-    """Install the code that runs this over a saved node's, as the package does."""
-    node.start_daemon()
-    node.run_apt("apt-get install trialboot", {"trialboot": f"{node.packages['trialboot']}+1"})
+def upgrade(node: Member, *, has_trialboot: bool = True) -> None:
+    """Finish the run that a saved node has begun. It restarts the daemon with the running code."""
+    names = ("apparmor", "sed", *["trialboot"] * has_trialboot)
+    node.packages |= {name: f"{node.packages[name]}+1" for name in names}
+    node.write_packages()
+    if has_trialboot:
+        node.start_daemon()
+    node.wait(60)
+    node.end_apt()
 
 
 def observe(node: Member) -> dict[str, Any]:
@@ -230,9 +262,10 @@ def main(name: str, folder: str, saved: str = "") -> None:
             for step in state.steps:
                 step(node)
             assert describe(node).issuperset(state.shows.split()), describe(node)
-        node.save(Path(folder, "node"))
         before = observe(node)
-        node.wait(325, step=325)  # as long as `upgrade` takes
+        node.begin_apt()
+        node.save(Path(folder, "node"))
+        upgrade(node, has_trialboot=False)
         Path(folder, "control.json").write_text(json.dumps({"before": before, **go_on(node)}))
 
 

@@ -1,8 +1,9 @@
 """Upgrading trialboot stops nothing by itself, whatever state the node is in.
 
-A release's own code brings a node into a state. Then the node lives on twice: with that release,
-as the control, and after an upgrade to today's code. The second life must have no cordon, no
-report on the board and no refusal that the control lacks, for the node or for a healthy peer.
+A release's own code brings a node into a state, and its daemon sees a run with ordinary and vital
+packages begin. Then the node lives on twice: with that release, as the control, and with today's
+code as one more package of the run. The second life must have no cordon, no report on the board
+and no refusal that the control lacks, for the node or for a healthy peer.
 """
 
 import json
@@ -42,6 +43,7 @@ LAST: Final = VERSIONS[-1]
 IN_CI: Final = {
     (("0.8.0",), "old-loss-after-packages"),
     (("0.9.0",), "retried-packages"),
+    (("0.9.0",), "old-outside-loss"),
     ((LAST,), "old-loss-after-packages"),
     ((LAST,), "uncordoned"),
     ((LAST,), "in-turn-with-old-loss"),

@@ -14,6 +14,10 @@ from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
 from trialboot.core.remembered_pods import UsualApplicationHealth, digest_text
 from trialboot.core.rollout.board import PackageFinding
+from trialboot.core.rollout.losses_before_upgrade import (
+    with_last_losses_of_0_9_0,
+    with_losses_that_older_release_missed,
+)
 from trialboot.core.rollout.package_results import (
     MAX_FAILING,
     PackageFailure,
@@ -161,6 +165,7 @@ def with_package_verdict(
 
     `last_start` is when a container has last started on the node.
     """
+    results = with_last_losses_of_0_9_0(results, list_losses(trial.judged))
     if trial.phase is Phase.TRIAL or is_network_drill_active(trial):
         return results
     # What a run has changed is known only after its end, which another verdict follows.
@@ -169,10 +174,7 @@ def with_package_verdict(
     verdict, losses = event.verdict, list_losses(event.verdict)
     is_blind = NO_VERDICT in losses or is_verdict_without_api_server(verdict)
     results = with_retry(results, trial)
-    if results.are_old_losses_unknown:  # nobody knows when they began
-        results = replace(
-            results, old_losses=tuple(sorted(losses)), are_old_losses_unknown=is_blind
-        )
+    results = with_losses_that_older_release_missed(results, losses, is_blind=is_blind)
     new = _find_new_losses(results, turn, verdict)
     runs = select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
     results = _with_new_losses(results, event, runs if trial.pinned else (), new)

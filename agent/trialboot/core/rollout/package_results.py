@@ -1,6 +1,6 @@
 """Defines what a node knows of its package runs and its turn. See `name_version` for versions."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
@@ -106,6 +106,13 @@ class PackageResults:
     """The retry that was applied last. None until the first look at it, and up to 0.9.0."""
     are_old_losses_unknown: bool = False
     """All verdicts so far are from a release up to 0.8.0, which kept no such record."""
+    last_judged_by: str = ""
+    """The older release that has made the last verdict; empty if this one has."""
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Add `last_judged_by`, which releases up to 0.10.0 do not write."""
+        return {"last_judged_by": "0.10.0" if "first_verdict" in stored else "0.9.0", **stored}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

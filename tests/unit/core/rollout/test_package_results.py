@@ -889,3 +889,33 @@ def test_wait_is_counted_for_each_version():
 def test_question_without_a_plan_has_waited_for_no_version():
     blind = ask(ask(None, 0, ("a@1",)), 1, Unknown("apt has failed"))
     assert ask(blind, 2, ("a@1",)).measure_wait(["a@1"]) == 0
+
+
+def written_by(release, node):
+    """Give a node the results that an older release would have stored."""
+    stored = {"first_verdict": ""} if release == "0.10.0" else {}
+    found = PackageResults.complete_older_record(stored)["last_judged_by"]
+    node.results = replace(node.results, last_judged_by=found)
+
+
+@pytest.mark.parametrize("old", [NO_DAEMONSET, UNSURE])
+@pytest.mark.parametrize(("release", "count"), [("0.9.0", 0), ("0.10.0", 1)])
+def test_last_verdict_of_0_9_0_has_the_losses_that_it_did_not_note(old, release, count):
+    node = Node(replace(STEADY, judged=old))
+    written_by(release, node)
+    node.install(systemd=(1, 2), trialboot=(1, 2))
+    node.judge(old)
+    assert len(node.failures) == count
+
+
+@pytest.mark.parametrize(
+    ("verdicts", "count"), [([STUCK], 0), ([CUT_OFF, STUCK], 0), ([SOUND, STUCK], 1)]
+)
+def test_pods_that_an_older_release_has_excused_blame_no_package(verdicts, count):
+    node = Node()
+    node.judge(CUT_OFF)
+    written_by("0.10.0", node)
+    node.install(systemd=(1, 2), trialboot=(1, 2))
+    for verdict in verdicts:
+        node.judge(verdict)
+    assert len(node.failures) == count
