@@ -30,6 +30,14 @@ HARMLESS: Final = frozenset({ACCIDENT, OUTAGE, CHANGE, SWITCH_OUTAGE, APPLICATIO
 _AFTER_A_TRIAL: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
 _QUOTED: Final = 40
 """So many characters of a verdict's first reason identify it in a report."""
+_OF_CNI: Final = "flannel|cilium|tunnel|route"
+_WORDS: Final = {
+    "gateway": "gateway|route",
+    "has_routing_rule": "rule",
+    "is_tunnelled": _OF_CNI,
+    "has_unused_tunnel": _OF_CNI,
+}
+"""How a verdict names the fields of a `Setup`, if not by their own name."""
 _ECHO: Final = 3 * DAY
 """An accident may strike for so long after it has begun."""
 
@@ -88,7 +96,7 @@ class CauseFinder:
             self._sound_with[host] = scene.setup
         else:
             known = self._of_verdicts.setdefault(host, {})
-            known[verdict.reasons[0][:_QUOTED]] = self._explain_scene(host, scene)
+            known[verdict.reasons[0][:_QUOTED]] = self._explain_scene(host, scene, verdict.reasons)
 
     def explain_new_failures(self, name: str) -> list[Entry]:
         """Find the causes of the failures that a node has just reported, and return those."""
@@ -121,7 +129,7 @@ class CauseFinder:
             return frozenset({update})
         if getattr(report, "applications", False) or getattr(report, "blamed", ()):
             return frozenset({Cause(APPLICATION)})
-        return self._explain_scene(host, self._world.scene(host))
+        return self._explain_scene(host, self._world.scene(host), (report.why,))
 
     def _explain_application(self, host: Host, app: App) -> Cause:
         for pod in (one for one in app.pods if one.host is host):
@@ -149,20 +157,23 @@ class CauseFinder:
             kernels.append(host.menu[host.node.wanted.entry])
         return Cause(BAD_KERNEL) if any(x.fault or x.ends_after for x in kernels) else None
 
-    def _explain_scene(self, host: Host, scene: TrueScene) -> Causes:
-        """Return what is truly different on a host since it was last sound."""
+    def _explain_scene(self, host: Host, scene: TrueScene, reasons: Iterable[str]) -> Causes:
+        """Return what is truly different on a host since it was last sound.
+
+        Beside another cause, a change counts only if the reasons name what it has changed.
+        """
         world, update = self._world, self._find_bad_update(host)
         shown = {host.runs.fault, world.bad.fault} & scene.faults - OF_SOME_PODS
         if update and (shown or scene.stuck_pods or Fault.RUNTIME in scene.faults):
             return frozenset({update})
-        causes = {*self._list_changes(host, scene.setup)}
+        changes, text = dict(self._list_changes(host, scene.setup)), " ".join(reasons)
+        causes = {one for one, words in changes.items() if re.search(words, text)}
         causes |= {Cause(OUTAGE, one.value) for one in scene.outages}
         has_accident = scene.faults - {Fault.API_AWAY} or world.agenda.seconds < world.away_until
         if has_accident and self._accidents:
             causes.add(self._find_accident(host, since=0.0))
-        if causes:
-            return frozenset(causes)
-        return frozenset({update or self._explain_from_outside(host, scene)})
+        other = update or self._explain_from_outside(host, scene)
+        return frozenset(causes or (changes if other.kind == UNEXPLAINED else ()) or {other})
 
     def _explain_from_outside(self, host: Host, scene: TrueScene) -> Cause:
         world = self._world
@@ -176,12 +187,14 @@ class CauseFinder:
         found = [(host in hit, at, cause) for at, cause, hit in self._accidents if at >= since]
         return max(found)[2] if found else None
 
-    def _list_changes(self, host: Host, setup: Setup) -> Iterable[Cause]:
+    def _list_changes(self, host: Host, setup: Setup) -> Iterable[tuple[Cause, str]]:
+        """Yield each change since the last sound verdict, with a pattern for what it changes."""
         world = self._world
         first, differs = world.layout.setup, _compare(self._sound_with.get(host, setup), setup)
         for change in (one for one in world.layout.changes if one.at <= world.agenda.seconds):
-            if differs & _compare(first, CHANGES[change.name](first)):
-                yield Cause(CARD) if change.name == CARD_LEAVES else Cause(CHANGE, change.name)
+            if parts := differs & _compare(first, CHANGES[change.name](first)):
+                cause = Cause(CARD) if change.name == CARD_LEAVES else Cause(CHANGE, change.name)
+                yield cause, "|".join(_WORDS.get(one, one) for one in sorted(parts))
 
 
 def _compare(one: Setup, other: Setup) -> set[str]:
