@@ -8,7 +8,7 @@ from tests.fleet.agenda import HOUR, MINUTE, WEEK
 from tests.fleet.hosts import Host
 from tests.fleet.rebooters import NIGHT, is_reboot_due, may_reboot_repair
 from tests.fleet.site import Site
-from trialboot.cli.may_reboot import may_reboot_command
+from trialboot.cli.may_reboot import SERVER_WAITS, may_reboot_command
 
 Step: TypeAlias = Generator[float, None, bool]
 """It yields the seconds of each pause, and returns whether it has succeeded."""
@@ -69,23 +69,27 @@ def reboot_on_fridays(site: Site) -> None:
 
 
 def _work_for_a_day(site: Site) -> Iterator[float]:
-    until = site.agenda.seconds + WORKING_DAY
-    while site.agenda.seconds < until and any(map(is_reboot_due, site.hosts)):
-        for host in [*site.hosts]:
-            if site.agenda.seconds < until and _may_reboot(site, host, reserves=False):
+    """Ask each half hour, except on a server that has been told to wait for a day."""
+    until, hosts = site.agenda.seconds + WORKING_DAY, [*site.hosts]
+    while site.agenda.seconds < until and any(map(is_reboot_due, hosts)):
+        for host in (one for one in [*hosts] if site.agenda.seconds < until):
+            answer = _ask_if_due(site, host, reserves=False)
+            if answer == 0:
                 yield from _reboot_by_hand(site, host)
+            elif answer == SERVER_WAITS:
+                hosts.remove(host)
         yield 30 * MINUTE
 
 
 def _reboot_by_hand(site: Site, host: Host) -> Iterator[float]:
     if not (yield from drain(site, host)) and host.is_drained and may_reboot_repair(host):
         site.free_drain(host)
-    if host.is_drained and not host.pods and _may_reboot(site, host, reserves=True):
+    if host.is_drained and not host.pods and _ask_if_due(site, host, reserves=True) == 0:
         site.reboot_at_rest(host)
         yield from await_verdict(site, host)
     uncordon(site, host)
 
 
-def _may_reboot(site: Site, host: Host, *, reserves: bool) -> bool:
+def _ask_if_due(site: Site, host: Host, *, reserves: bool) -> int | None:
     is_ready = is_reached(site, host) and host.is_at_rest and is_reboot_due(host)
-    return is_ready and ask_for_reboot(host, reserves=reserves) == 0
+    return ask_for_reboot(host, reserves=reserves) if is_ready else None
