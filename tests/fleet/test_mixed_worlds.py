@@ -36,7 +36,6 @@ _SEEDS_BY_FAILURE = {
     "an application's own fault makes an unrelated fix a suspect for one night": [
         *(2500736, 2600216),
     ],
-    "a bad package's failure is reported so late that the world blames a change": [2600591],
     "an application's own faults fail both soaks of a good kernel": [2500516],
     "a kernel hangs before its rollback begins, and needs four resets": [2500590, 2500819],
 }
@@ -53,6 +52,12 @@ def expect_failure(seed):
 )
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
+
+
+@pytest.mark.deep
+@pytest.mark.long
+def test_late_report_of_a_bad_package_is_not_put_down_to_a_change():
+    assert play_world(2600591).laws == []
 
 
 def test_some_worlds_have_everything_at_once():
