@@ -156,9 +156,13 @@ groups:
             node stays up and cordoned.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootunsure
 
+      # A known loss leaves the verdict sound. It gets the same labels, so that its alert has no gap.
       - record: instance:trialboot_worse_at_rest
         expr: |
-          trialboot_verdict{outcome="worse"} == 1
+          (
+            trialboot_verdict{outcome="worse"} == 1
+            or label_replace(trialboot_known_losses > 0, "outcome", "worse", "", "")
+          )
           and on (cluster, job, instance) trialboot_phase{phase=~"steady|armed|recovered"} == 1
 
       - record: instance:trialboot_stays_worse
@@ -195,7 +199,8 @@ groups:
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }}, and has lost something that it
             had on the last good boot. Nothing shows that this stops its work, or the cause may lie
-            outside the node. 'trialboot why' there names the loss, and the packages that have changed.
+            outside the node. 'trialboot status' there names the loss, and 'trialboot why' any
+            packages that have changed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
 
       - alert: TrialbootFleetWaits

@@ -32,6 +32,7 @@ from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
 from trialboot.records import accepted_loss_records, verdict_records
 from trialboot.report.common_screen_rows import AT_REST
+from trialboot.report.monitoring_summary import list_known_losses_of_state
 from trialboot.report.older_state_files import add_missing_state_keys
 from trialboot.report.state_json_types import StateJson
 from trialboot.report.why_boot_failed import verdict_reasons_and_evidence
@@ -54,7 +55,8 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
     state, last = _query_state(host), accepted_loss_records.load_last_losses(host)
     if undo:
         return _withdraw_acceptances(host, lines)
-    new = _store_acceptances(host, lines, last, yes=yes)
+    lacking = list_known_losses_of_state(state)
+    new = _store_acceptances(host, lines, last, lacking, yes=yes)
     accepted = [one.subject for one in (*accepted_loss_records.load_accepted_losses(host), *new)]
     before = verdict_records.JUDGEMENT.load(host)
     _restart_verification(host)
@@ -80,15 +82,15 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
         print_message_to_stderr(
             f"{failed['release']} was rolled back for more than that: see «trialboot why»"
         )
-    elif not last.now and any(one.lines for one in new):
+    elif not last.now and any(x.lines and x.subject not in lacking for x in new):
         print_message_to_stderr(f"if it is not lost within {UNUSED_DAYS} days, it counts again")
     return 0
 
 
 def _store_acceptances(
-    host: Host, lines: Sequence[str], last: LastLostItems, *, yes: bool
+    host: Host, lines: Sequence[str], last: LastLostItems, lacking: Sequence[str], *, yes: bool
 ) -> list[AcceptedLoss]:
-    """Add lines to the accepted ones, and return the new acceptances."""
+    """Add lines to the accepted ones, and return the new ones. `lacking` are known losses."""
     baseline = load_newest_baseline(host)
     if not isinstance(baseline, Baseline):
         raise HostError("there is no baseline to drop that from: see «trialboot contract»")
@@ -98,12 +100,13 @@ def _store_acceptances(
     known = [
         *(subject for subject, _ in baseline_lines),
         *(s for x in offered for s in x.subjects),
+        *lacking,
     ]
     subjects = _select_subjects(lines, known, "is no line of «trialboot contract»")
     covered = set(known).difference(list_losses_not_accepted(known, subjects))
     _refuse_pinned_lines(host, covered)
     spared = last.now.subjects if last.now and last.now.may_be_intended else ()
-    _warn_of_consequences(baseline, covered, spared, yes=yes)
+    _warn_of_consequences(baseline, covered, (*spared, *lacking), yes=yes)
     new = [
         AcceptedLoss(
             subject=subject,

@@ -1,6 +1,6 @@
 """Defines checks and the verdict (sound, worse or unsure) that is made from them."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Final, NamedTuple
 
@@ -16,6 +16,7 @@ NOT_TRIED: Final = "not tried: "
 """The prefix of a reason that does not count against the boot."""
 NOT_IN_BASELINE: Final = "the baseline has nothing of the kind"
 """Why a check of the baseline is idle."""
+_KNOWN: Final = "the known-good lacks it too"
 
 
 class CheckAnswer(TextEnum):
@@ -37,7 +38,7 @@ class Check:
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"idle", "untried", "clear", "is_proof", "is_busy", "is_runtime_only", "refusals"}
-    ) | {"stops_work"}
+    ) | {"stops_work", "known_losses"}
 
     name: str
     """A `CheckName`, or the name of a check from another release."""
@@ -72,6 +73,8 @@ class Check:
     """The reasons that quote a refusal by the kernel. They explain the other failures."""
     stops_work: tuple[str, ...] = ()
     """The broken subjects which show that the node's work fails, for a cause on the node."""
+    known_losses: tuple[str, ...] = ()
+    """The subjects that are lost but not `broken`, because the known-good lacks them too."""
 
 
 def had_nothing_to_check(check: Check) -> bool:
@@ -102,8 +105,14 @@ def make_check(
     state: str = "",
     waits: bool = False,
     conclusive: bool = False,
+    known: Collection[str] = (),
 ) -> Check:
-    """Build a check: it fails if anything `failed`; otherwise `undecided` leaves it open."""
+    """Build a check: it fails if anything `failed`; otherwise `undecided` leaves it open.
+
+    What has failed but is a `known` loss is only noted.
+    """
+    excused = [one for one in failed if one.subject in known]
+    failed = [one for one in failed if one.subject not in known]
     answer = (
         CheckAnswer.FAIL if failed else CheckAnswer.NO_VERDICT if undecided else CheckAnswer.PASS
     )
@@ -114,7 +123,8 @@ def make_check(
             *truncate_reasons([one.words for one in failed], f"the check «{name}»"),
             *undecided,
         ),
-        notes=tuple(notes),
+        notes=(*(f"{one.words} ({_KNOWN})" for one in excused), *notes),
+        known_losses=tuple(finding.subject for finding in excused),
         broken=tuple(finding.subject for finding in failed),
         state=state,
         waits=waits and answer is CheckAnswer.NO_VERDICT,
@@ -136,7 +146,7 @@ class Verdict:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"elsewhere", "in_doubt", "kernel_errors", "rests_on_log", "shared_errors", "is_bearable"}
-    ) | {"has_work_failed_later", "restarted"}
+    ) | {"has_work_failed_later", "restarted", "is_mere_loss"}
 
     outcome: Outcome
     reasons: tuple[str, ...]
@@ -155,6 +165,8 @@ class Verdict:
     """It is worse for a cause on this node, but this boot has not stopped the node's work."""
     has_work_failed_later: bool = False
     """It is bearable only because the work that fails now had passed earlier in this boot."""
+    is_mere_loss: bool = False
+    """It is worse only by routes, rules or virtual links, and all work goes on."""
     in_doubt: bool = False
     """It is worse, but no failure is proof."""
     kernel_errors: tuple[str, ...] = ()
@@ -175,6 +187,23 @@ class Verdict:
         findings = stored.get("reasons"), stored.get("evidence")
         is_refused = read_verifier_refusal_of_older_findings(*findings)
         return {"refused_by_verifier": is_refused, **stored}
+
+
+def list_known_losses(verdict: Verdict | None) -> tuple[str, ...]:
+    """Return what a boot lacks without being worse for it, because the known-good lacks it too."""
+    checks = verdict.checks if verdict else ()
+    return tuple(sorted({subject for check in checks for subject in check.known_losses}))
+
+
+def list_harmless_losses(verdict: Verdict | None) -> tuple[str, ...]:
+    """Return the routes, rules and virtual links that a node lacks while all its work goes on."""
+    mere = names_of_broken_items(verdict.checks) if verdict and verdict.is_mere_loss else set()
+    return tuple(sorted(mere.union(list_known_losses(verdict))))
+
+
+def is_sound_but_for_mere_loss(verdict: Verdict | None) -> bool:
+    """Return whether a verdict is sound, or misses only routes, rules or virtual links."""
+    return verdict is not None and (verdict.outcome is Outcome.SOUND or verdict.is_mere_loss)
 
 
 def has_boot_broken_node(verdict: Verdict) -> bool:

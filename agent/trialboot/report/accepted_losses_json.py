@@ -8,9 +8,12 @@ from trialboot.core.checks.accepted_losses import (
     LostBaselineItems,
     has_failed_only_by_accepted_losses,
     list_losses_not_accepted,
+    without_items_of_lost_links,
 )
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state_types import AT_REST
+from trialboot.core.verdict import list_known_losses
 from trialboot.report.state_json_types import LossesJson
 
 
@@ -22,6 +25,9 @@ def losses_to_json(
     offered = (
         list_losses_not_accepted(lost.subjects, accepted) if lost and lost.may_be_intended else []
     )
+    if not offered and trial.phase in AT_REST:
+        known = without_items_of_lost_links(list_known_losses(trial.judged))
+        offered = list_losses_not_accepted(known, accepted)
     if not (accepted or offered):
         return None
     frees = any(

@@ -50,7 +50,11 @@ from trialboot.report.common_screen_rows import (
     text_if_in_cluster,
 )
 from trialboot.report.failure_advice import advise_on_failed_update, describe_undo_unless_kernel
-from trialboot.report.monitoring_summary import is_rolled_back, is_verdict_worse
+from trialboot.report.monitoring_summary import (
+    is_rolled_back,
+    is_verdict_worse,
+    list_known_losses_of_state,
+)
 from trialboot.report.next_boot import (
     describe_wait_for_baseline,
     failure_that_boots_next,
@@ -79,6 +83,8 @@ from trialboot.report.verification_progress import VerifyProgress
 from trialboot.report.why_boot_failed import (
     shared_fault_status_of_last_failure,
 )
+
+_RESTORE_OR_ACCEPT: Final = "restore what is lost, or accept the loss"
 
 
 def choose_most_urgent_status(
@@ -152,7 +158,15 @@ def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
     by_phase = _BY_PHASE[Phase(state["phase"])](state)
     if by_phase.word == OK:
         yield from _missed_upgrade_situations(state)
-    yield by_phase
+    yield _unless_loss_is_known(state, by_phase)
+
+
+def _unless_loss_is_known(state: StateJson, found: StatusWithAdvice) -> StatusWithAdvice:
+    """Replace the news that all is well while the node has a known loss."""
+    if found.word not in {OK, OBSERVING} or not list_known_losses_of_state(state):
+        return found
+    text = "this node works, but has lost a route, rule or virtual link"
+    return StatusWithAdvice(ATTENTION, text, f"{_RESTORE_OR_ACCEPT}; it stops no update")
 
 
 def _missed_upgrade_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
@@ -204,6 +218,9 @@ def _worse_verdict_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
         text = "the known-good has the same fault, which may lie outside this node"
         todo = _look_elsewhere_advice(state)
         yield StatusWithAdvice(NEEDS_YOU, text, todo, WHY)
+    elif _shares_mere_loss_with_failed_trial(state):
+        text = "the known-good has the same loss, and all work goes on"
+        yield StatusWithAdvice(ATTENTION, text, _RESTORE_OR_ACCEPT, WHY)
     elif require_present(state["verdict"])["elsewhere"]:
         text = "checks fail, but the cause may lie outside this node"
         yield StatusWithAdvice(NEEDS_YOU, text, _look_elsewhere_advice(state), VERIFY)
@@ -212,6 +229,12 @@ def _worse_verdict_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
         if state["phase"] == Phase.ARMED:
             todo = "repair it before the reboot: a trial cannot test what is already broken"
         yield with_known_remedy(state, StatusWithAdvice(NEEDS_YOU, text, todo, VERIFY))
+
+
+def _shares_mere_loss_with_failed_trial(state: StateJson) -> bool:
+    is_shared = shared_fault_status_of_last_failure(state) == KnownGoodComparison.NODE
+    is_mere = require_present(state["verdict"])["mere_loss"]
+    return state["phase"] == Phase.RECOVERED and is_shared and is_mere
 
 
 def _look_elsewhere_advice(state: StateJson) -> str:

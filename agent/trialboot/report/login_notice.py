@@ -7,7 +7,11 @@ from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.status_enums import Exposure, Phase, phase_display_name
 from trialboot.report.board_news import describe_age_if_old, find_failed_versions, list_warnings
 from trialboot.report.common_screen_rows import AT_REST, format_month_day_time
-from trialboot.report.monitoring_summary import is_rolled_back, is_verdict_worse
+from trialboot.report.monitoring_summary import (
+    is_rolled_back,
+    is_verdict_worse,
+    list_known_losses_of_state,
+)
 from trialboot.report.next_boot import (
     describe_next_boot,
     describe_wait_for_baseline,
@@ -75,8 +79,9 @@ def build_login_notice_lines(state: StateJson) -> list[str]:
     """
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED} and not is_rolled_back(state)
     more = "next" if is_calm else "why"
+    lacks_something = is_verdict_worse(state) or list_known_losses_of_state(state)
     if [*_warnings(state)] or (
-        is_calm and (state["report_only"] or is_verdict_worse(state) or state["due_verdict"])
+        is_calm and (state["report_only"] or lacks_something or state["due_verdict"])
     ):
         more = "status"
     return _format_notice(state, _notices_by_urgency(state), more)
@@ -145,6 +150,8 @@ def _notices_by_urgency(state: StateJson) -> Iterator[str]:
         head = "It is not tried" if state["pinned"] or refused["obstacles"] else _UNPINNED
         yield from (f"{head}: {x}" for x in [*refused["obstacles"], *refused["objections"]][:1])
     yield from protection_warning_lines(state)
+    for lost in list_known_losses_of_state(state)[:1]:
+        yield f"This node works, but has lost {lost}"
 
 
 def _describe_worse_verdict(state: StateJson) -> str:

@@ -256,6 +256,11 @@ METRICS: Final = (
         lambda state: verdict["work_fails"] if (verdict := state["verdict"]) else None,
     ),
     Metric(
+        "trialboot_known_losses",
+        "Lost routes, rules and virtual links that the known-good lacks too, until accepted",
+        lambda state: len(verdict["known_losses"]) if (verdict := state["verdict"]) else None,
+    ),
+    Metric(
         "trialboot_boot_duration_seconds",
         "From power-on (BIOS: the kernel's start) to the first verdict",
         lambda state: state["boot_duration_seconds"],

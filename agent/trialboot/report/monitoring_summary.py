@@ -18,6 +18,11 @@ def is_verdict_worse(state: StateJson) -> bool:
     return state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.WORSE
 
 
+def list_known_losses_of_state(state: StateJson) -> list[str]:
+    """Return what this boot lacks without being worse for it."""
+    return state["verdict"]["known_losses"] if state["verdict"] else []
+
+
 def has_excess_crashes_on_probation(state: StateJson) -> bool:
     """Return whether the known-good crashes more than usual on probation."""
     probation = state["probation"]
@@ -42,7 +47,9 @@ def monitoring_exit_code(state: StateJson) -> int:
     needs_look = (
         needs_look or has_excess_crashes_on_probation(state) or bool(state["wants_reboot"])
     )
-    needs_look = needs_look or bool(state["cluster"]["blocked_drain"])
+    needs_look = needs_look or bool(
+        state["cluster"]["blocked_drain"] or list_known_losses_of_state(state)
+    )
     is_unsure = state["verdict"] is not None and state["verdict"]["outcome"] == Outcome.UNSURE
     return LOOK if needs_look or is_unsure else FINE
 
@@ -54,6 +61,8 @@ def format_one_line_status(state: StateJson) -> str:
     judged = verdict["outcome"] if verdict else "no verdict yet"
     if verdict and state["due_verdict"]:
         judged += " before, being checked"
+    elif list_known_losses_of_state(state):
+        judged += ", with a loss to restore or accept"
     return "; ".join(
         (
             f"{phase_display_name(state['phase'])}: {release}, {judged}",

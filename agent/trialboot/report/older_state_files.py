@@ -110,7 +110,14 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
     "other_packages": {"hold": "", "restarted": [], "settings": [], "undo": "", "why_no_undo": ""},
-    "verdict": {"elsewhere": False, "idle": [], "only_cni": False, "work_fails": False},
+    "verdict": {
+        "elsewhere": False,
+        "idle": [],
+        "known_losses": [],
+        "mere_loss": False,
+        "only_cni": False,
+        "work_fails": False,
+    },
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""
 

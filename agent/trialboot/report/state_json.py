@@ -63,7 +63,13 @@ from trialboot.core.trial.state_machine.failure_list import (
 from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.next_boot_change import Change
-from trialboot.core.verdict import CheckAnswer, Verdict, does_work_fail, had_nothing_to_check
+from trialboot.core.verdict import (
+    CheckAnswer,
+    Verdict,
+    does_work_fail,
+    had_nothing_to_check,
+    list_known_losses,
+)
 from trialboot.core.waiting_packages import NOTHING_WAITS, WaitingPackages
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.blocked_drain_json import blocked_drain_to_json
@@ -438,6 +444,8 @@ def _verdict_to_json(verdict: Verdict | None) -> VerdictJson | None:
         "elsewhere": verdict.elsewhere,
         "only_cni": lacks_only_work_of_cni(verdict),
         "work_fails": does_work_fail(verdict),
+        "mere_loss": verdict.is_mere_loss,
+        "known_losses": list(list_known_losses(verdict)),
         "notes": list(verdict.notes),
         "evidence": list(verdict.evidence),
         "headroom": [to_json_without_type_tags(size) for size in verdict.headroom],

@@ -281,6 +281,8 @@ class VerdictJson(TypedDict):
     elsewhere: bool
     only_cni: bool
     work_fails: bool
+    mere_loss: bool
+    known_losses: list[str]
     notes: list[str]
     evidence: list[str]
     headroom: list[ProgramSizeJson]

@@ -26,7 +26,7 @@ from trialboot.report.common_screen_rows import (
     truncate_value_list,
 )
 from trialboot.report.headline_and_advice import choose_most_urgent_status
-from trialboot.report.monitoring_summary import format_duration
+from trialboot.report.monitoring_summary import format_duration, list_known_losses_of_state
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
 from trialboot.report.next_screen import failed_firmware_rows, summarize_next_boot
 from trialboot.report.screen_frame import Screen
@@ -81,6 +81,7 @@ def build_status_screen(
     holds = [why for name, why in state["may_reboot"]["holds"].items() if name in _OTHERS_FIRST]
     waits = state["fleet"]["package_waits"] if state["fleet"] else []
     waiting = state["waiting_packages"] or {"packages": [], "steps": []}
+    lost = list_known_losses_of_state(state)
     rows = [
         *_boot_set_rows(state, verbose=verbose),
         *(() if live else _verdict_rows(state, progress, verbose=verbose)),
@@ -89,6 +90,7 @@ def build_status_screen(
         *failed_firmware_rows(state),
         *rehearsal_warning_rows(state),
         *(_behind_rows(state, verbose=verbose) if is_full else ()),
+        *labeled_rows("lost", truncate_value_list(lost, _MAX_REASONS, verbose=verbose)),
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
         *labeled_rows("new pods", [_UNTESTED] if state["new_pods_untested"] else []),

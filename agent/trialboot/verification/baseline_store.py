@@ -15,6 +15,7 @@ from trialboot.core.baseline.baseline import (
     with_non_network_items,
 )
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.known_losses import keep_known_losses, with_known_losses
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
 from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
@@ -28,17 +29,26 @@ from trialboot.core.errors import StoreError
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import Cni, NodeSample, empty_if_unknown
 from trialboot.core.status_enums import Outcome
+from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK, list_passed_checks
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.state import Trial
+from trialboot.core.verdict import names_of_broken_items
 from trialboot.host import record_repair
 from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.readers import kernel
-from trialboot.records import node_object_records, verdict_records
+from trialboot.records import (
+    duration_and_counter_records,
+    node_object_records,
+    trial_records,
+    verdict_records,
+)
 from trialboot.records.baseline_records import BASELINES, BASELINES_KEPT
 from trialboot.records.cluster_view_records import REACHED
 from trialboot.records.earlier_verification_records import OLD_FAULTS
 from trialboot.records.package_records import JOURNAL
+from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.ping_records import PROOF
 from trialboot.verification import proof as proving
 from trialboot.verification.accepted_loss_store import expire_accepted_losses, store_losses
@@ -116,6 +126,7 @@ def _learn_and_store(host: Host, judgement: Judgement, seen: NodeSample) -> Base
     newest = load_newest_baseline(host) if is_worse else None
     store_losses(host, judgement, seen.network, newest if isinstance(newest, Baseline) else None)
     _update_old_faults(host, judgement, seen)
+    _store_known_losses(host, judgement, seen)
     fresh = _learn_baseline_from_this_boot(host, judgement, seen)
     if isinstance(fresh, Unknown):
         return fresh
@@ -125,10 +136,47 @@ def _learn_and_store(host: Host, judgement: Judgement, seen: NodeSample) -> Base
     older = kept or ()
     fresh = with_non_network_items(fresh, seen, older[0] if older else None)
     is_first = not older or is_baseline_outdated_by_new_cni(older[0], seen.cni, amendments)
-    baseline = fresh if is_first else renew_baseline(older[0], fresh, amendments.pin)
+    baseline = fresh
+    if not is_first:
+        baseline = renew_baseline(older[0], fresh, amendments.pin)
+        baseline = keep_known_losses(baseline, older[0], judgement.verdict, seen.network)
     BASELINES.save(host, (baseline, *older)[:BASELINES_KEPT])
     expire_accepted_losses(host, baseline)
     return baseline
+
+
+def _store_known_losses(host: Host, judgement: Judgement, seen: NodeSample) -> None:
+    """Mark in the baseline what the known-good merely lacks since it has booted."""
+    kept = load_baselines(host) if judgement.verdict.is_mere_loss else None
+    if isinstance(kept, Unknown) or not kept:
+        return
+    (newest, *older), lost = kept, names_of_broken_items(judgement.verdict.checks)
+    trial = trial_records.read_trial(host)
+    came_with_boot = newest.boot != judgement.boot and _runs_known_good_never_sound(host, trial)
+    if came_with_boot and not _may_packages_be_to_blame(host, trial, newest, lost):
+        BASELINES.save(host, (with_known_losses(newest, lost, seen.network), *older))
+
+
+def _runs_known_good_never_sound(host: Host, trial: Trial) -> bool:
+    """Return whether this boot has not been sound, and loads the last boot set that has worked."""
+    if trial.boot != host.boot_id() or trial.running is None:
+        return False
+    observed = duration_and_counter_records.load_observed_boots(host)
+    good = trial.known_good if trial.pinned else observed.good
+    return trial.running.boot_set == good and EVERY_CHECK not in list_passed_checks(trial)
+
+
+def _may_packages_be_to_blame(
+    host: Host, trial: Trial, baseline: Baseline, lost: set[str]
+) -> bool:
+    """Return whether a loss counts against a package run, or the daemon has yet to decide that.
+
+    A sound verdict would pass for the node's recovery from those packages.
+    """
+    results = load_package_facts(host, trial).results
+    if does_baseline_precede_package_run(host, baseline):
+        return not lost.issubset(results.old_losses)
+    return any(lost.intersection(failure.losses) for failure in results.failures)
 
 
 def _update_old_faults(host: Host, judgement: Judgement, seen: NodeSample) -> None:

@@ -25,12 +25,16 @@ from trialboot.core.checks.failed_work import (
     mark_broken_network_as_clear,
 )
 from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
+from trialboot.core.checks.known_losses import is_mere_loss
 from trialboot.core.checks.network.agent_pods import (
     has_cni_just_started,
     has_cni_started,
     is_pod_network_starting,
 )
-from trialboot.core.checks.network.baseline_comparison import has_cni_changed
+from trialboot.core.checks.network.baseline_comparison import (
+    build_comparison_context,
+    has_cni_changed,
+)
 from trialboot.core.checks.network.crash_loops import StartingAgent, mark_crash_loops
 from trialboot.core.checks.network.gateway_and_api_server import (
     check_api_server,
@@ -336,13 +340,17 @@ def finish_verdict(
     if verdict.outcome is not Outcome.SOUND:
         probes = (note for one in verdict.checks for note in one.notes if is_refused_probe(note))
         verdict = replace(verdict, evidence=(*verdict.evidence, *probes))
-    return add_log_errors_to_verdict(
+    verdict = add_log_errors_to_verdict(
         mark_untested_checks(verdict),
         baseline,
         seen,
         kernel,
         is_candidate=expectations.is_candidate,
     )
+    if baseline is None or verdict.outcome is not Outcome.WORSE:
+        return verdict
+    case = build_comparison_context(baseline, seen.network, expectations.amendments)
+    return replace(verdict, is_mere_loss=is_mere_loss(verdict, case))
 
 
 def verdict_time_limits_from_config(settings: VerifyConfig) -> VerdictTimeLimits:

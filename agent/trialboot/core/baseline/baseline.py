@@ -104,7 +104,7 @@ class Baseline:
     STORED_AS: ClassVar[str] = "Contract"
     SKIPS_UNKNOWN: ClassVar[bool] = True
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"policies", "static_routes", "virtual_functions", "services", "cards"}
+        {"policies", "static_routes", "virtual_functions", "services", "cards", "known_losses"}
     )
 
     format: int
@@ -150,6 +150,8 @@ class Baseline:
     """The services that ran. One that fails is named, but never judged."""
     cards: tuple[NodeLink, ...] = ()
     """All network cards, also unused ones. Not an item: it shows which card is new."""
+    known_losses: tuple[str, ...] = ()
+    """The subjects of the items that a boot of the known-good has lacked. They fail no check."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -203,13 +203,15 @@ def _check_links(case: ComparisonContext) -> Check:
     # All else follows from a dead uplink, and no agent or pod will bring it back.
     uplinks = {link.subject for link in case.baseline.links if link.name in case.default_links}
     failed.sort(key=lambda finding: finding.subject not in uplinks)
-    check = make_check(CheckName.LINKS, [*failed, *changed], [*notes, *excused])
+    needed = uplinks if routing.lacks_route_out(case) else set()
+    check = make_check(
+        CheckName.LINKS, [*failed, *changed], [*notes, *excused], known=case.known_losses - needed
+    )
     clear = tuple(one for one in check.broken if one in uplinks)
     # A switch can take the carrier away, but not the device.
     devices = {link.name for link in empty_if_unknown(case.network.links)}
     is_gone = any(x.subject in clear and x.name not in devices for x in case.baseline.links)
-    stops_work = clear if routing.lacks_route_out(case) else ()
-    return replace(check, clear=clear, is_proof=is_gone, stops_work=stops_work)
+    return replace(check, clear=clear, is_proof=is_gone, stops_work=clear if needed else ())
 
 
 def _is_of_expected_kind(link: NodeLink, expected: NodeLink) -> bool:

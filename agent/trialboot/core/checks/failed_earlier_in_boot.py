@@ -51,7 +51,8 @@ def update_failures_of_this_boot(
         for subject in _failing_subjects(check)
     }
     failing = [BrokenItem(*key, lasts=key in before) for key in sorted(now)]
-    rest = [failure for failure in known if failure.lasts and failure[:2] not in now]
+    counting = (x for x in known if x.lasts and x.subject not in case.known_losses)
+    rest = [failure for failure in counting if failure[:2] not in now]
     if not rest:
         return tuple(failing)
     expected = {item.subject: item for item in iter_baseline_items(case.baseline)}

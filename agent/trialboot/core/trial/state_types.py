@@ -47,7 +47,8 @@ class KnownGoodComparisonState:
     STORED_AS: ClassVar[str] = "Comparison"
     result: KnownGoodComparison
     faults: tuple[str, ...] = ()
-    """What was broken under the candidate; kept only until the known-good has a verdict."""
+    """What was broken under the candidate; kept until the known-good has a verdict, and after
+    that only if it has the same mere loss."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

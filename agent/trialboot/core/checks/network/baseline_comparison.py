@@ -18,6 +18,7 @@ from trialboot.core.baseline.baseline import (
     BaselineCni,
     apply_amendments,
     item_matches_any_pattern,
+    iter_baseline_items,
     parse_baseline_line,
 )
 from trialboot.core.baseline.network_items import (
@@ -95,6 +96,8 @@ class ComparisonContext:
     present_links: frozenset[str]
     default_links: frozenset[str]
     """The links of the baseline's default routes in the main table."""
+    known_losses: frozenset[str]
+    """Those of the baseline, unless the operator has pinned them since."""
 
 
 def build_comparison_context(
@@ -128,17 +131,18 @@ def build_comparison_context(
     profiles = detect_cni_profiles(baseline.cni.plugins, baseline.cni.agents)
     owners = owners_of_pod_network_programs(programs, (profile.name for profile in profiles))
     if renames:  # verdicts use the new names, so the operator may do that too
-        renamed = _rename_links_in_baseline(baseline, renames)
+        renamed = rename_links_in_baseline(baseline, renames)
         baseline = apply_amendments(renamed, BaselineAmendments(ignore=amendments.ignore))
     defaults = [r for r in baseline.routes if r.destination == "default" and r.table == MAIN]
     uplinks = frozenset(route.link for route in defaults)
     strict = _uplinks_with_strict_rp_filter(baseline, now, uplinks)
+    pinned = (*amendments.pin, *(parse_baseline_line(line).subject for line in amendments.add))
     return ComparisonContext(
         baseline=baseline,
         network=network,
         now=now,
         ignored=amendments.ignore,
-        pinned=(*amendments.pin, *(parse_baseline_line(line).subject for line in amendments.add)),
+        pinned=pinned,
         on_trial=on_trial,
         may_get_pods=may_get_pods,
         has_peer=has_peer,
@@ -155,6 +159,9 @@ def build_comparison_context(
         expected_links={link.name: link for link in baseline.links},
         present_links=frozenset(link.name for link in empty_if_unknown(now.links)),
         default_links=uplinks,
+        known_losses=frozenset(baseline.known_losses).difference(
+            x.subject for x in iter_baseline_items(baseline) if item_matches_any_pattern(x, pinned)
+        ),
     )
 
 
@@ -234,14 +241,17 @@ def _index_links_by_address(
     return {key: link for key, link in plain if key and count[key] == 1}
 
 
-def _rename_links_in_baseline(baseline: Baseline, names: Mapping[str, str]) -> Baseline:
+def rename_links_in_baseline(baseline: Baseline, names: Mapping[str, str]) -> Baseline:
     """Return the baseline as if its devices had always had their new names."""
     places = {f"dev:{old}": f"dev:{new}" for old, new in names.items()}
-    return replace(
+    renamed = replace(
         baseline,
         roles=tuple(replace(r, place=places.get(r.place, r.place)) for r in baseline.roles),
         links=tuple(replace(x, name=names.get(x.name, x.name)) for x in baseline.links),
         routes=tuple(replace(r, link=names.get(r.link, r.link)) for r in baseline.routes),
+        static_routes=tuple(
+            replace(r, link=names.get(r.link, r.link)) for r in baseline.static_routes
+        ),
         rules=tuple(_rename_links_in_rule(rule, names) for rule in baseline.rules),
         neighbours=tuple(replace(n, link=names.get(n.link, n.link)) for n in baseline.neighbours),
         gateways=tuple(replace(g, link=names.get(g.link, g.link)) for g in baseline.gateways),
@@ -249,6 +259,9 @@ def _rename_links_in_baseline(baseline: Baseline, names: Mapping[str, str]) -> B
             replace(s, name=rename_sysctl_interface(s.name, names)) for s in baseline.sysctls
         ),
     )
+    pairs = zip(iter_baseline_items(baseline), iter_baseline_items(renamed), strict=True)
+    known = (new.subject for old, new in pairs if old.subject in baseline.known_losses)
+    return replace(renamed, known_losses=tuple(sorted(known)))
 
 
 def _rename_links_in_rule(rule: NodeRule, names: Mapping[str, str]) -> NodeRule:

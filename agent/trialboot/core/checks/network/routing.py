@@ -105,15 +105,16 @@ def check_routes(case: ComparisonContext) -> Check:
     to_others = [*_find_lost_remote_routes(case), *_find_links_without_peer_routes(case, now)]
     none_left, at_rest, undecided = _judge_lost_routes_or_neighbours(case, to_others)
     uncovered, excused = judge_pod_routing(case, case.baseline.pod_routes, case.now.pod_routes)
+    defaults = {route.subject for route in lost if _is_main_default(route)}
+    needed = defaults if lacks_route_out(case) else set()
     check = make_check(
         CheckName.ROUTES,
         [*failed, *none_left, *uncovered],
         [*notes, *at_rest, *excused],
         undecided,
+        known=case.known_losses - needed,
     )
-    defaults = {route.subject for route in lost if _is_main_default(route)}
-    stops_work = defaults.intersection(check.broken) if lacks_route_out(case) else ()
-    return replace(check, stops_work=tuple(sorted(stops_work)))
+    return replace(check, stops_work=tuple(sorted(needed.intersection(check.broken))))
 
 
 def lacks_route_out(case: ComparisonContext) -> bool:
@@ -343,7 +344,9 @@ def check_rules(case: ComparisonContext) -> Check:
     uncovered, excused = judge_pod_routing(
         case, case.baseline.pod_rules, _select_pod_rules_to_compare(case)
     )
-    return make_check(CheckName.RULES, [*failed, *uncovered], [*notes, *excused])
+    return make_check(
+        CheckName.RULES, [*failed, *uncovered], [*notes, *excused], known=case.known_losses
+    )
 
 
 def _is_default_rule(rule: NodeRule) -> bool:
@@ -411,4 +414,8 @@ def check_neighbours(case: ComparisonContext) -> Check:
         for one in items
         if one.subject not in known
     ]
-    return make_check(CheckName.NEIGHBOURS, *_judge_lost_routes_or_neighbours(case, lost))
+    return make_check(
+        CheckName.NEIGHBOURS,
+        *_judge_lost_routes_or_neighbours(case, lost),
+        known=case.known_losses,
+    )

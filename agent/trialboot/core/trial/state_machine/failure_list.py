@@ -12,10 +12,12 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import blame
 from trialboot.core.trial.state import (
     Trial,
+    is_last_failure_a_shared_fault,
     list_withdrawn_failures,
     with_timeline_entry,
     without_candidate,
 )
+from trialboot.core.trial.state_machine.known_good_comparison import last_candidate_faults
 from trialboot.core.trial.state_types import (
     AT_REST,
     Blame,
@@ -25,6 +27,7 @@ from trialboot.core.trial.state_types import (
 )
 from trialboot.core.update.firmware_parts import path_or_processor_of_part, select_firmware_parts
 from trialboot.core.update.update import FailureDependency, Update, dependency_name
+from trialboot.core.verdict import list_known_losses
 
 MAX_WITHDRAWN: Final = 8
 
@@ -119,11 +122,23 @@ def withdraw_ended_failures(trial: Trial, at: Timestamp, wanted: BootSetWithEntr
     failures = trial.condemned
     for failed in (*failures, *(each for each in trial.forgiven if each.in_doubt)):
         if changed := blame.find_dependency_that_ends_failure(failed, failures, wanted):
-            trial = _withdraw(trial, at, (failed,), changed)
+            why = f"with {blame.describe_new_dependency_version(changed)}"
+            trial = _withdraw(trial, at, (failed,), why, changed)
     return trial
 
 
-def withdraw_failure(trial: Trial, at: Timestamp, fingerprint: str) -> Trial:
+def withdraw_failure_by_known_losses(trial: Trial, at: Timestamp) -> Trial:
+    """Withdraw the last failure if its trial lacked only what the known-good is known to lack."""
+    lost = last_candidate_faults(trial) if is_last_failure_a_shared_fault(trial) else frozenset()
+    if not (lost and lost.issubset(list_known_losses(trial.judged))):
+        return trial
+    why = "because the known-good has the same losses"
+    return withdraw_failure(trial, at, trial.condemned[-1].fingerprint, why)
+
+
+def withdraw_failure(
+    trial: Trial, at: Timestamp, fingerprint: str, why: str = "with the accepted losses"
+) -> Trial:
     """Withdraw the failure of one boot set, and those of earlier trials of the same update."""
     failures = trial.condemned
     failed = next((each for each in failures if each.fingerprint == fingerprint), None)
@@ -136,11 +151,13 @@ def withdraw_failure(trial: Trial, at: Timestamp, fingerprint: str) -> Trial:
         if each.fingerprint == fingerprint
         or (suspects and blame.list_suspects(each, failures) == suspects)
     ]
-    return _withdraw(trial, at, same)
+    return _withdraw(trial, at, same, why)
 
 
-def _withdraw(trial: Trial, at: Timestamp, ended: Collection[Failure], changed: str = "") -> Trial:
-    """Withdraw failures because of a `changed` dependency, or else for the operator."""
+def _withdraw(
+    trial: Trial, at: Timestamp, ended: Collection[Failure], why: str, changed: str = ""
+) -> Trial:
+    """Withdraw failures. `changed` is the dependency that has ended them, if any has."""
     is_last = any(each in ended for each in trial.condemned[-1:])
     if is_last and trial.phase in {Phase.RECOVERED, Phase.STRANDED}:
         trial = without_candidate(trial)
@@ -150,11 +167,6 @@ def _withdraw(trial: Trial, at: Timestamp, ended: Collection[Failure], changed: 
         for each in ended
     )
     withdrawn = (*list_withdrawn_failures(trial), *marked)
-    why = (
-        f"with {blame.describe_new_dependency_version(changed)}"
-        if changed
-        else "with the accepted losses"
-    )
     trial = replace(
         trial,
         condemned=tuple(each for each in trial.condemned if each not in ended),

@@ -43,7 +43,10 @@ def with_fault_shared_by_known_good(trial: Trial, verdict: Verdict) -> Trial:
         reasons=(*verdict.reasons, *verdict.evidence),
         refused_by_verifier=verdict.refused_by_verifier,
         comparison=KnownGoodComparisonState(
-            result=KnownGoodComparison.ELSEWHERE if verdict.elsewhere else KnownGoodComparison.NODE
+            result=KnownGoodComparison.ELSEWHERE
+            if verdict.elsewhere
+            else KnownGoodComparison.NODE,
+            faults=tuple(sorted(last_candidate_faults(trial))) if verdict.is_mere_loss else (),
         ),
         in_doubt=True,
     )

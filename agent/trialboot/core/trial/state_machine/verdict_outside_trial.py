@@ -13,10 +13,11 @@ from trialboot.core.trial.state import (
     summarize_verdict_reasons,
     with_timeline_entry,
 )
+from trialboot.core.trial.state_machine.failure_list import withdraw_failure_by_known_losses
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
 from trialboot.core.trial.state_types import AT_REST, Pinned
 from trialboot.core.trial.trial_settings import TrialSettings
-from trialboot.core.verdict import does_work_fail, is_verdict_without_api_server
+from trialboot.core.verdict import does_work_fail, is_verdict_without_api_server, list_known_losses
 
 
 def add_broken_boot_to_timeline(
@@ -71,7 +72,7 @@ def _report_worse_verdict(trial: Trial, event: Judgement, policy: TrialSettings)
 
 
 def _on_sound_verdict(trial: Trial, event: Judgement) -> Decision:
-    running = trial.running
+    trial, running = withdraw_failure_by_known_losses(trial, event.at), trial.running
     # If a known-good is pinned, another boot set that the operator boots does not replace it. A
     # host whose wanted boot set is unknown is not pinned to the running one.
     if running and trial.phase is Phase.STEADY and not (trial.pinned or trial.next_unknown):
@@ -79,6 +80,8 @@ def _on_sound_verdict(trial: Trial, event: Judgement) -> Decision:
         story = f"{running.boot_set.release} has passed and is the known-good"
         trial = with_timeline_entry(trial, event.at, story)
     words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
+    if known := list_known_losses(event.verdict):
+        words += f"; it still lacks «{known[0]}»{' and more' * (len(known) > 1)}"
     reason = "BootProven"
     failed = {one.fingerprint for one in trial.condemned}
     if trial.wants_reboot and running and running.boot_set.fingerprint in failed:

@@ -18,6 +18,7 @@ from trialboot.features.fleet.kubectl.budget_rows import (
     render_budget_rows,
     warn_of_missing_budget,
 )
+from trialboot.features.fleet.kubectl.loss_rows import advise_on_harmless_losses
 from trialboot.features.fleet.kubectl.package_rows import render_package_failures
 from trialboot.features.fleet.kubectl.second_trial_rows import advise_on_inconclusive_trials
 from trialboot.features.fleet.kubectl.status_headline import (
@@ -96,6 +97,7 @@ def render_status_screen(
         ),
         *(render_package_failures(found, board, now) if board else ()),
         *advise_on_inconclusive_trials(found),
+        *advise_on_harmless_losses(found),
         *advise_on_blocked_drain(found),
         *advise_on_cni_upgrade(found, board),
         dimmed_text(_OLDER) if has_older else "",

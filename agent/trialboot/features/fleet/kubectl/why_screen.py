@@ -13,6 +13,7 @@ from trialboot.features.fleet.format_board_reports import (
     render_board_error_rows,
     render_reports_table,
 )
+from trialboot.features.fleet.kubectl.loss_rows import advise_on_harmless_losses
 from trialboot.features.fleet.kubectl.second_trial_rows import advise_on_inconclusive_trials
 from trialboot.features.fleet.kubectl.status_screen import (
     TONES,
@@ -68,6 +69,7 @@ def render_why_screen(
         Table(render_board_error_rows(board.unread if board else ())),
         "",
         *advise_on_inconclusive_trials([standing]),
+        *advise_on_harmless_losses([standing]),
         *([*advise_on_blocked_drain([standing])] or [_suggested_command(standing, board)]),
     ]
 

@@ -17,6 +17,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import AT_REST
 from trialboot.core.verdict import (
     does_work_fail,
+    is_sound_but_for_mere_loss,
     is_verdict_without_api_server,
     names_of_broken_items,
 )
@@ -82,7 +83,7 @@ def keep_control_plane_turn(
     if is_same_boot:
         lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
         return held if seconds_between(held.at, now) < lasts else None
-    if trial.outcome is Outcome.SOUND or held.at <= trial.forgiven_at:
+    if is_sound_but_for_mere_loss(trial.judged) or held.at <= trial.forgiven_at:
         return None
     return replace(held, serves=_does_server_work(trial))
 

@@ -13,6 +13,7 @@ from hashlib import sha256
 from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.accepted_losses import without_items_of_lost_links
 from trialboot.core.drain_blockers import DrainBlocker, parse_blockers
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
@@ -30,6 +31,7 @@ from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.verdict import list_harmless_losses
 from trialboot.core.waiting_packages import (
     NOTHING_WAITS,
     WaitingPackage,
@@ -49,6 +51,7 @@ _NOT_IN_LABEL: Final = re.compile(r"[^-A-Za-z0-9_.]")
 MAX_VERSIONS: Final = 300
 """The package versions that a summary names. The node's own decisions use all of them."""
 MAX_WAITING: Final = 40
+MAX_LOSSES: Final = 20
 _LONGEST_LABEL: Final = 63
 _LONGEST_REASON: Final = 300
 
@@ -100,6 +103,8 @@ class NodeSummary:
     """Why an upgrade that leaves stopped versions out does not install the rest yet."""
     blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
+    losses: tuple[str, ...] = ()
+    """The first routes, rules and virtual links that it lacks at rest, while its work goes on."""
 
     @property
     def candidate(self) -> BoardUpdate:
@@ -128,6 +133,7 @@ def build_node_summary(
     wait = asked.upgrade_wait if asked else None
     plan = packages.request.plan if packages.request and wait else ()
     rest_waits = wait.why if wait and waiting.packages and not wait.is_stopped else ""
+    losses = list_harmless_losses(trial.judged) if trial.phase in AT_REST else ()
     summary = NodeSummary(
         phase=trial.phase,
         known_good=good.release if good else "",
@@ -144,6 +150,7 @@ def build_node_summary(
         waiting=waiting.packages[:MAX_WAITING],
         newer=" ".join(waiting.newer[:MAX_WAITING]),
         rest_waits=shorten_text(rest_waits, _LONGEST_REASON),
+        losses=without_items_of_lost_links(losses)[:MAX_LOSSES],
     )
     change = _find_pending_or_failed_boot_set(trial, next_boot)
     if change is None:
@@ -230,8 +237,12 @@ def parse_summary(text: str) -> NodeSummary | None:
 
 def _filter_valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:
     """Return the values that have the name and the type of a field."""
-    parts = found.get("parts")
-    is_list = isinstance(parts, list) and all(isinstance(part, str) for part in parts)
     kinds = {field.name: type(field.default) for field in fields(NodeSummary)}
     values = {key: value for key, value in found.items() if type(value) is kinds.get(key)}
-    return {**values, "parts": tuple(found["parts"]) if is_list else ()}
+    return {**values, **{key: _parse_texts(found.get(key)) for key in ("parts", "losses")}}
+
+
+def _parse_texts(found: object) -> tuple[str, ...]:
+    if isinstance(found, list) and all(isinstance(each, str) for each in found):
+        return tuple(found)
+    return ()

@@ -15,6 +15,7 @@ from trialboot.core.status_enums import Outcome, short_fingerprint
 from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial, is_known_good
+from trialboot.core.verdict import is_sound_but_for_mere_loss
 from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
 from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
@@ -189,14 +190,15 @@ def recheck_success(
         return report.as_kind(Stalled, at=at, boot=boot, since=since, why=why, relapsed=relapsed)
     if report.idle and not (seen.missing_work or seen.is_vacant or seen.out_of_service):
         return report.as_kind(Soaking, at=now, boot=boot, since=since, why="", days=0)
-    is_worse = trial.outcome is Outcome.WORSE
+    is_sound = is_sound_but_for_mere_loss(trial.judged)
+    is_worse = trial.outcome is Outcome.WORSE and not is_sound
     unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
     report = replace(report, unwell=unwell, why=seen.risk)
     if is_soak_waiting_for_load(report):
         report = replace(report, rechecked=_has_drain_passed_by(board, report, seen, now))
     # Without a budget the days widen a rollout, so only those under load count there.
     has_worked = board.rules.budget or not seen.missing_work or report.idle
-    is_well = trial.outcome is Outcome.SOUND and has_worked and not seen.out_of_service
+    is_well = is_sound and has_worked and not seen.out_of_service
     return replace(report, days=days) if is_well else report
 
 

@@ -18,6 +18,7 @@ from trialboot.core.trial.state import (
 )
 from trialboot.core.trial.state_types import AT_REST
 from trialboot.core.update_origin import find_boot_set_origin
+from trialboot.core.verdict import list_known_losses
 from trialboot.features.notify.rules.notification import (
     Notification,
     NotifiedEvent,
@@ -229,7 +230,8 @@ def _is_inconclusive(trial: Trial) -> bool:
 def _is_node_healthy(known: StateBehindNotifications) -> bool:
     verdict = known.trial.judged
     is_sound = verdict is not None and verdict.outcome is Outcome.SOUND
-    return is_sound and known.trial.phase in AT_REST and not known.damage
+    is_whole = not (known.damage or list_known_losses(verdict))
+    return is_sound and known.trial.phase in AT_REST and is_whole
 
 
 def _candidate_kernel_release(trial: Trial) -> str:

@@ -30,6 +30,10 @@ class NodeState:
     faults: tuple[str, ...] = ()
     failed_checks: frozenset[str] = frozenset()
     work_fails: bool = False
+    has_mere_loss: bool = False
+    """Only routes, rules or virtual links make its verdict worse, and all its work goes on."""
+    known_losses: tuple[str, ...] = ()
+    """What it lacks without being worse for it, because its known-good lacks that too."""
     is_damaged: bool = False
     """The known-good's files are damaged."""
     is_server: bool = False
@@ -51,7 +55,7 @@ class NodeState:
     def keeps_quorum(self) -> bool:
         """Whether this server can stand in for another one."""
         has_only_lost = bool(self.failed_checks) and self.failed_checks <= _NOT_FOR_QUORUM
-        return self.works and (self.outcome == "sound" or has_only_lost)
+        return self.works and (self.outcome == "sound" or self.has_mere_loss or has_only_lost)
 
     def is_unharmed(self, old_faults: Collection[str]) -> bool:
         """Return whether the node works, and has no fault besides these."""
@@ -62,6 +66,8 @@ class NodeState:
         """Return the verdict with its first reason."""
         if self.outcome == "sound" and self.is_damaged:
             return "sound, but its known-good is damaged"
+        if self.outcome == "sound" and self.known_losses:
+            return f"sound, but it has lost {self.known_losses[0]}"
         return ": ".join((self.outcome or "still due", *self.faults[:1]))
 
 
@@ -92,6 +98,8 @@ def parse_state(text: str) -> NodeState | None:
         faults=() if verdict.get("outcome") == "sound" else tuple(verdict.get("reasons", ())),
         failed_checks=frozenset(name for name in checks if checks[name] == "fail"),
         work_fails=bool(verdict.get("work_fails") or found.get("broken")),
+        has_mere_loss=bool(verdict.get("mere_loss")),
+        known_losses=tuple(verdict.get("known_losses", ())),
         is_damaged=bool(part("next").get("damage")),
         is_server=bool(part("fleet").get("control_plane")),
         waits_until=part("fleet").get("waits_until") or "",

@@ -17,6 +17,11 @@ from .turns import Turns
 from .url_check import does_url_answer
 
 _NAMED_PACKAGES: Final = 20
+_HOW_TO_GO_ON: Final = (
+    ". The node works, but lacks a route, rule or virtual link on its known-good too. If that is "
+    "intended, run the 'trialboot accept' that 'trialboot status' prints there on all nodes, so "
+    "that no other one rolls back for it. Then run the play again."
+)
 
 
 @dataclass(frozen=True)
@@ -171,7 +176,10 @@ class NodeUpgrade:
         self.progress.has_rebooted = True
         self.shell.say(f"the verdict on that boot is {state.describe_verdict()}")
         if state.phase != "steady":
-            raise StopError(f"Its update has not passed: {state.meaning}")
+            hint = _HOW_TO_GO_ON if state.has_mere_loss else ""
+            raise StopError(f"Its update has not passed: {state.meaning}{hint}")
+        if state.has_mere_loss and state.runs_known_good:  # its next verdict will be sound
+            self.progress.old_faults = [*self.progress.old_faults, *state.faults]
 
     def _finish(self) -> None:
         progress, state = self.progress, self._await_verdict()
@@ -210,8 +218,7 @@ class NodeUpgrade:
             parts.append("holds its update back")
         if not any(parts):
             parts.append("nothing to do")
-        if state.faults:
-            parts.append("keeps its old fault")
+        parts.append(_describe_faults(state, has_rebooted=progress.has_rebooted))
         if not is_in_service:
             parts.append("stays under somebody else's cordon")
         if self.settings.url:
@@ -243,6 +250,12 @@ class NodeUpgrade:
         state = self.trialboot.await_verdict()
         self.progress.note_state(state)
         return state
+
+
+def _describe_faults(state: NodeState, *, has_rebooted: bool) -> str:
+    if state.known_losses or (state.has_mere_loss and has_rebooted):
+        return "has a loss to restore or accept"
+    return "keeps its old fault" if state.faults else ""
 
 
 def _describe_packages(packages: list[str]) -> str:
