@@ -41,7 +41,7 @@ from tests.vm.released import RELEASES
 from trialboot.core.packages.transaction import PackageRunState
 from trialboot.core.status_enums import BoardAnswer, KnownGoodComparison, Phase, ProtectionLevel
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
-from trialboot.core.verdict import Verdict
+from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 RUNBOOK: Final = ROOT / "docs/operations/alerts.md"
 INSTALLED: Final = "file:///usr/share/doc/trialboot/alerts.md"
@@ -370,6 +370,18 @@ def test_worse_node_is_critical_only_if_it_may_be_unable_to_work(
     firing = 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
     told = f'{{alertname="TrialbootNetworkWorse",severity="{severity}"}}'
     check(tmp_path, rows, 9, {firing: told})
+
+
+@pytest.mark.parametrize(("minute", "fires"), [(9, True), (11, True), (19, True), (22, False)])
+def test_known_loss_keeps_the_alert_until_it_is_accepted(
+    tmp_path: Path, minute: int, *, fires: bool
+) -> None:
+    routes = Check(name="routes", answer=CheckAnswer.PASS, known_losses=("route: a", "route: b"))
+    known = node(judged=replace(SOUND, checks=(routes,)))
+    rows = series("worker-7", [(10, STATES["differs"]), (10, known), (5, node(judged=SOUND))], 1)
+    firing = 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+    told = '{alertname="TrialbootNetworkWorse",severity="warning"}'
+    check(tmp_path, rows, minute, {firing: told * fires})
 
 
 def test_held_update_is_not_reported_beside_its_overdue_rollback(tmp_path: Path) -> None:

@@ -30,6 +30,8 @@ from trialboot.host.files import open_fd
 from trialboot.host.host import Host
 from trialboot.records import accepted_loss_records
 from trialboot.report.accepted_losses_json import losses_to_json
+from trialboot.report.login_notice import build_login_notice_lines
+from trialboot.report.monitoring_summary import LOOK, monitoring_exit_code
 from trialboot.report.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.status_screen import build_status_screen
 from trialboot.report.why_screen import build_why_screen
@@ -310,3 +312,44 @@ def test_node_that_an_older_release_stranded_tries_the_update_again(root: Operat
     root.fail_trial()
     accepted_loss_records.LOSSES.remove(root.node.host)
     assert (root.run("accept", CARD), root.state["condemned"]) == (0, [])
+
+
+NEW_GATEWAY = Moment(TWO_CARDS.node.changed("routes", "default *", gateway="10.0.0.254"))
+
+
+def show_status(root: Operator) -> str:
+    state = root.state
+    state["cluster"]["cordoned"] = False
+    return " ".join(render_blocks(build_status_screen(state).to_blocks(), TerminalStyle()))
+
+
+def test_known_loss_is_shown_until_it_is_accepted(root: Operator) -> None:
+    root.fail_trial(NEW_GATEWAY, NEW_GATEWAY)
+    command = root.offered()
+    assert show_status(root).startswith("ATTENTION: the known-good has the same loss")
+    assert "run this on all nodes" in show_status(root)
+    assert (root.node.verify(NEW_GATEWAY).outcome, root.state["condemned"]) == ("sound", [])
+    assert show_status(root).startswith("ATTENTION: this node works, but has lost")
+    assert "run this on all nodes" in show_status(root)
+    assert (root.offered(), monitoring_exit_code(root.state)) == (command, LOOK)
+    assert "has lost route: default" in " ".join(build_login_notice_lines(root.state))
+    assert root.run(*shlex.split(command)[1:]) == 0
+    assert ("may need" in root.err, "counts again" in root.err) == (False, False)
+    assert (root.state["losses"], root.state["verdict"]["known_losses"]) == (None, [])
+
+
+def test_command_of_one_node_spares_another_its_failed_trial(
+    root: Operator, tmp_path: Path
+) -> None:
+    root.fail_trial(NEW_GATEWAY, NEW_GATEWAY)
+    other = Operator(tmp_path / "other")
+    assert other.run(*shlex.split(root.offered())[1:]) == 0
+    assert other.node.verify(TWO_CARDS).outcome == "sound", "it still has the old gateway"
+    assert other.next_trial(NEW_GATEWAY) == "sound"
+    assert (other.state["losses"], other.state["verdict"]["known_losses"]) == (None, [])
+
+
+def test_lost_card_is_not_offered_to_all_nodes(root: Operator) -> None:
+    root.fail_trial()
+    assert ACCEPT in show_status(root)
+    assert "all nodes" not in show_status(root)

@@ -114,6 +114,25 @@ def test_verdict_from_before_a_package_run_does_not_count():
     assert not parse_state(json.dumps(found)).works
 
 
+@pytest.mark.parametrize(
+    ("is_mere", "running", "goes_on"), [(True, "a", True), (False, "a", False), (True, "b", False)]
+)
+def test_play_goes_on_after_a_reboot_that_has_merely_lost_a_route(is_mere, running, goes_on):
+    verdict = {"outcome": "worse", "reasons": ["a route"], "mere_loss": is_mere}
+    found = {"phase": "steady", "verdict": verdict, "known_good": {"fingerprint": "a"}}
+    state = parse_state(json.dumps(found | {"running": {"fingerprint": running}}))
+    assert not state.is_unharmed(()), "after a package run the same loss stops the play"
+    assert state.is_unharmed(state.harmless_faults_of_boot) is goes_on
+    assert state.keeps_quorum is is_mere
+
+
+def test_known_loss_is_named_and_stops_nothing():
+    verdict = {"outcome": "sound", "known_losses": ["link: vlan7"]}
+    state = parse_state(json.dumps({"phase": "steady", "verdict": verdict}))
+    assert (state.is_unharmed(()), state.keeps_quorum) == (True, True)
+    assert state.describe_verdict() == "sound, but it has lost link: vlan7"
+
+
 def rebooting(*lives):
     """Return a node's shell, with what it was told and has said. Each life lasts for one look."""
     left, scripts, said = [("old", "steady", "6.1"), *lives], [], []

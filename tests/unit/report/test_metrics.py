@@ -226,6 +226,7 @@ def test_empty_state_omits_only_metrics_that_need_data() -> None:
     found = samples(state())
     assert {name for name, _ in found} == {name for name, _ in samples(FULL)} - {
         "trialboot_work_failing",
+        "trialboot_known_losses",
         "trialboot_boot_space_shortfall_bytes",
         "trialboot_firmware_held_back",
         "trialboot_check_success",

@@ -17,6 +17,7 @@ from trialboot.core.checks.network.baseline_comparison import (
     build_comparison_context,
     rename_links_in_baseline,
 )
+from trialboot.core.checks.network.ebpf_programs import list_programs_of_absent_virtual_links
 from trialboot.core.checks.network.gateway_and_api_server import items_created_by_cni_agents
 from trialboot.core.sample.network_facts import Network
 from trialboot.core.status_enums import Outcome
@@ -42,7 +43,7 @@ def is_mere_loss(verdict: Verdict, case: ComparisonContext) -> bool:
 
 def _list_items_that_may_go(verdict: Verdict, case: ComparisonContext) -> set[str]:
     """Return what a boot builds anew. Only the pings show that a CNI can do without its own."""
-    baseline = case.baseline
+    baseline, programs = case.baseline, list_programs_of_absent_virtual_links(case)
     items = (
         *(link for link in baseline.links if link.kind),
         *baseline.routes,
@@ -50,6 +51,7 @@ def _list_items_that_may_go(verdict: Verdict, case: ComparisonContext) -> set[st
         *baseline.remote_routes,
         *baseline.neighbours,
         *baseline.tunnels,
+        *(role for role in baseline.roles if role.subject in programs),
     )
     subjects = {x.subject for x in items if not item_matches_any_pattern(x, case.pinned)}
     do_pings_pass = any(

@@ -2,6 +2,7 @@
 
 A fault is old if it appeared at rest, in a boot that had been sound, and the node still worked.
 One that came with a boot is never old: each node that reboots next may get it too.
+`known_losses` decides which of those stop no update.
 """
 
 from collections.abc import Collection

@@ -169,7 +169,12 @@ def test_pause_is_longer_while_the_node_is_not_sound(verdict: Any, pause: float)
 
 @pytest.mark.parametrize(
     ("verdict", "passed", "phase"),
-    [(CUT_OFF, (), Phase.RECOVERED), (CUT_OFF, ("*",), Phase.ARMED), (UNSURE, (), Phase.ARMED)],
+    [
+        (CUT_OFF, (), Phase.RECOVERED),
+        (None, (), Phase.RECOVERED),
+        (CUT_OFF, ("*",), Phase.ARMED),
+        (UNSURE, (), Phase.ARMED),
+    ],
 )
 def test_second_trial_waits_while_the_known_good_has_the_same_fault(
     verdict: Any, passed: tuple[str, ...], phase: Phase

@@ -58,10 +58,18 @@ def check_node_bpf_programs(case: ComparisonContext) -> Check:
     ]
     # A CNI that still attaches and detaches has not settled, whatever is expected.
     state = ", ".join(str(role) for role in new if bpf_program_owner(role.program) in case.owners)
-    check = make_check(CheckName.ROLES, failed, notes, state=state)
+    excused = case.known_losses & list_programs_of_absent_virtual_links(case)
+    check = make_check(CheckName.ROLES, failed, notes, state=state, known=excused)
     programs = {role.subject: role.program for role in case.baseline.roles}
     has_none = case.owners.isdisjoint(bpf_program_owner(role.program) for role in now)
     return _mark_if_cni_has_not_attached(check, case, programs) if has_none else check
+
+
+def list_programs_of_absent_virtual_links(case: ComparisonContext) -> set[str]:
+    """Return the subjects of the programs that have gone with their link, such as a tunnel."""
+    absent = (x for x in case.baseline.links if x.kind and x.name not in case.present_links)
+    places = {f"dev:{link.name}" for link in absent}
+    return {role.subject for role in case.baseline.roles if role.place in places}
 
 
 def _mark_if_cni_has_not_attached(

@@ -12,7 +12,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.blame import find_stopping_failure
-from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK, list_passed_checks
+from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK
 from trialboot.core.trial.events import Booted, SnapshotTaken
 from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial, without_candidate
@@ -133,7 +133,8 @@ def does_known_good_still_share_fault(trial: Trial, failed: Failure) -> bool:
     A second trial would fail by the same loss, and stop an update that is not to blame. A
     reboot repairs nothing until its verdict says so.
     """
-    return failed.is_shared and EVERY_CHECK not in list_passed_checks(trial)
+    may_have_fault = trial.outcome in {None, Outcome.WORSE}
+    return may_have_fault and failed.is_shared and EVERY_CHECK not in trial.passed
 
 
 def _pause(trial: Trial, policy: TrialSettings) -> float:

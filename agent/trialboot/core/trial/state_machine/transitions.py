@@ -43,7 +43,7 @@ What does not count as a failure:
 - A drill. It makes one boot fail on purpose, and ends with the boot after that one.
 
 A fault that the known-good shares is not blamed on the change: it is inconclusive (see
-`known_good_comparison`).
+`known_good_comparison`). If it is only a known loss, the trial does not count at all.
 
 In observe mode nothing is pinned, cordoned or rebooted (see `observed`).
 

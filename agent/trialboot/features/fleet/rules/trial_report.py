@@ -227,13 +227,27 @@ def _build_soak_report(
     is_watched = success and can_success_still_fail(success, rules, now)
     is_idle = is_watched and isinstance(success, Proven) and success.lacks_usual_work
     is_open = is_idle or isinstance(success, Soaking)
-    if verdict and verdict.outcome is Outcome.WORSE and (broke or is_fresh or is_open):
+    is_excused = _is_mere_loss_after_first_soak(board, success, verdict, now)
+    counts = (broke or is_fresh or is_open) and not is_excused
+    if verdict and verdict.outcome is Outcome.WORSE and counts:
         return _build_worse_report(broke, verdict, sound)
     if broke:
         return broke
     if isinstance(success, Proven) and is_confirmed_success(success, rules, now):
         return recheck_success(board, success, trial, seen, now)
-    return advance_soak(success or sound, trial, seen, rules, now)
+    return advance_soak(success or sound, trial, seen, rules, now, has_passed=is_excused)
+
+
+def _is_mere_loss_after_first_soak(
+    board: Board, success: Passed | None, verdict: Verdict | None, now: Timestamp
+) -> bool:
+    """Return whether a node that has confirmed its success once merely lacks a route or the like.
+
+    Such a node may still wait for its load, or soak again with it.
+    """
+    if success is None or verdict is None or not verdict.is_mere_loss:
+        return False
+    return bool(success.since) or is_confirmed_success(success, board.rules, now)
 
 
 def _build_worse_report(before: Entry | None, verdict: Verdict, sound: Soaking) -> Entry:

@@ -208,3 +208,8 @@ def test_server_that_works_with_a_loss_holds_reboots_but_no_upgrades(trial, hold
 def test_server_with_a_loss_holds_upgrades_again_in_its_next_boot(trial):
     before = board(replace(HELD, serves=True))
     assert not keep_control_plane_turn(before, "me", trial, at(900), is_due=False).serves
+
+
+def test_server_that_merely_lacks_a_route_gives_the_turn_back():
+    trial = lost("routes", is_bearable=True, is_mere_loss=True)
+    assert keep_control_plane_turn(board(HELD), "me", trial, at(900), is_due=False) is None

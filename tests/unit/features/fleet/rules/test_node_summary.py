@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.faults import worse_by
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from tests.unit.features.fleet.rules.answers import GO
@@ -143,3 +144,13 @@ def test_summary_says_why_the_rest_of_an_upgrade_waits(left_out, is_stopped, sho
     waiting = WaitingPackages(packages=LEAVES_OUT.waiting[:left_out])
     summary = build_node_summary(trials.STEADY, None, asked=asked, waiting=waiting)
     assert summary.rest_waits == shown
+
+
+@pytest.mark.parametrize(
+    ("trial", "losses"), [(trials.STEADY, ("link: v7",)), (trials.TRYING, ())]
+)
+def test_summary_names_the_harmless_losses_of_a_node_at_rest(trial, losses):
+    verdict = worse_by("link: v7", "route: 10.7.0.0/24 dev v7 table 254")
+    trial = replace(trial, judged=replace(verdict, is_mere_loss=True))
+    text = format_summary_annotation(build_node_summary(trial, None))
+    assert parse_summary(text).losses == losses

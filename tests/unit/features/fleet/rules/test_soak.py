@@ -291,3 +291,23 @@ def test_trouble_outlasts_a_drain_and_the_next_update() -> None:
 @pytest.mark.parametrize("report", [BEGUN, CONFIRMED])
 def test_success_is_watched_for_as_long_as_the_node_runs_it(report) -> None:
     assert must_read_pods_for_soak(board(report), this_node(BLESSED), "2026-03-01T00:00:00Z")
+
+
+LACKS_ROUTE = replace(BLESSED, judged=replace(trials.WORSE, is_bearable=True, is_mere_loss=True))
+
+
+def test_mere_loss_fails_the_first_soak() -> None:
+    assert poll(BEGUN, 30, trial=LACKS_ROUTE).said is BoardReportKind.WORSE
+
+
+@pytest.mark.parametrize("success", [CONFIRMED, IDLE])
+def test_mere_loss_after_the_soak_does_not_stop_the_days(success: Entry) -> None:
+    seen, later = EMPTY if success.idle else WELL, "2026-01-02T12:00:00Z"
+    found = watch(success, seen, later, LACKS_ROUTE)
+    assert (found, found.days, found.unwell) == (watch(success, seen, later), 1, False)
+
+
+def test_mere_loss_does_not_fail_the_soak_with_which_an_idle_node_gets_its_load() -> None:
+    again = poll(IDLE, 100, trial=LACKS_ROUTE)
+    assert not isinstance(again, Proven)
+    assert isinstance(poll(again, 130, trial=LACKS_ROUTE), Proven)

@@ -57,6 +57,11 @@ class NodeState:
         has_only_lost = bool(self.failed_checks) and self.failed_checks <= _NOT_FOR_QUORUM
         return self.works and (self.outcome == "sound" or self.has_mere_loss or has_only_lost)
 
+    @property
+    def harmless_faults_of_boot(self) -> tuple[str, ...]:
+        """The faults of a new boot's first verdict that trialboot counts against no update."""
+        return self.faults if self.has_mere_loss and self.runs_known_good else ()
+
     def is_unharmed(self, old_faults: Collection[str]) -> bool:
         """Return whether the node works, and has no fault besides these."""
         is_as_before = self.outcome == "sound" or {*self.faults} <= {*old_faults}

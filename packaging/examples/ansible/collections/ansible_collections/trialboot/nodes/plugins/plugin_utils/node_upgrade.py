@@ -178,8 +178,7 @@ class NodeUpgrade:
         if state.phase != "steady":
             hint = _HOW_TO_GO_ON if state.has_mere_loss else ""
             raise StopError(f"Its update has not passed: {state.meaning}{hint}")
-        if state.has_mere_loss and state.runs_known_good:  # its next verdict will be sound
-            self.progress.old_faults = [*self.progress.old_faults, *state.faults]
+        self.progress.old_faults = [*self.progress.old_faults, *state.harmless_faults_of_boot]
 
     def _finish(self) -> None:
         progress, state = self.progress, self._await_verdict()
