@@ -117,6 +117,8 @@ def allow_second_trial_if_due(trial: Trial, event: SnapshotTaken, policy: TrialS
     failed = find_stopping_failure(trial.condemned, wanted)
     if failed is None or not failed.in_doubt or does_known_good_still_share_fault(trial, failed):
         return trial
+    if failed.is_shared and trial.judged is None:  # only a verdict shows what a reboot has fixed
+        return trial
     # A clock that was years ahead in the trial must not make the pause last for years.
     if abs(seconds_between(failed.at, event.at)) < _pause(trial, policy):
         return trial
@@ -130,11 +132,10 @@ def allow_second_trial_if_due(trial: Trial, event: SnapshotTaken, policy: TrialS
 def does_known_good_still_share_fault(trial: Trial, failed: Failure) -> bool:
     """Return whether the known-good has not been sound since it shared a trial's fault.
 
-    A second trial would fail by the same loss, and stop an update that is not to blame. A
-    reboot repairs nothing until its verdict says so.
+    A second trial would fail by the same loss, and stop an update that is not to blame.
     """
-    may_have_fault = trial.outcome in {None, Outcome.WORSE}
-    return may_have_fault and failed.is_shared and EVERY_CHECK not in trial.passed
+    is_worse = trial.outcome is Outcome.WORSE
+    return is_worse and failed.is_shared and EVERY_CHECK not in trial.passed
 
 
 def _pause(trial: Trial, policy: TrialSettings) -> float:
