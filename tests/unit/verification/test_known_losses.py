@@ -65,6 +65,12 @@ def test_loss_on_a_running_node_does_not_become_known(tmp_path, is_young):
     assert node.trial.judged.is_mere_loss
 
 
+def test_baseline_of_this_boot_shows_that_a_loss_did_not_come_with_it(tmp_path):
+    node = learned(tmp_path, WITH_RULE)
+    node.trial = replace(node.trial, judged=None, passed=())  # the daemon has lost its record
+    assert judge_twice(node) == ["worse", "worse"]
+
+
 def test_loss_that_counts_against_packages_does_not_become_known(tmp_path):
     node = learned(tmp_path, WITH_RULE)
     failure = PackageFailure(at=node.host.timestamp(), why="", suspects=("a@1",), losses=(RULE,))
