@@ -117,6 +117,8 @@ def allow_second_trial_if_due(trial: Trial, event: SnapshotTaken, policy: TrialS
     failed = find_stopping_failure(trial.condemned, wanted)
     if failed is None or not failed.in_doubt or does_known_good_still_share_fault(trial, failed):
         return trial
+    if failed.is_shared and trial.judged is None:  # only a verdict shows what a reboot has fixed
+        return trial
     # A clock that was years ahead in the trial must not make the pause last for years.
     if abs(seconds_between(failed.at, event.at)) < _pause(trial, policy):
         return trial
