@@ -18,6 +18,7 @@ from trialboot.core.packages.package_run_journal import (
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,
 )
+from trialboot.core.packages.packages_with_settings import list_sources_with_settings
 from trialboot.core.packages.transaction import (
     ClockReading,
     Journal,
@@ -111,6 +112,7 @@ class PackageRuns:
                 self._host, list_pids_to_check_for_exit(self.journal)
             ),
             locked=package_hook_notes.is_package_database_locked(self._host),
+            with_settings=self._read_sources_with_settings(next_boot),
         )
         self._save_package_journal(journal)
         # A list replaces the older one only once the journal has their difference. Without an
@@ -123,6 +125,13 @@ class PackageRuns:
             self._add_sources_once()
         last = self.journal[-1] if self.journal else None
         return last if last and last.settled and last.key not in settled else None
+
+    def _read_sources_with_settings(self, next_boot: NextBoot) -> tuple[str, ...]:
+        if isinstance(next_boot.packages, Unknown) or not next_boot.packages:
+            return ()
+        found = package_records.WITH_SETTINGS.load(self._host)
+        known = found if isinstance(found, tuple) else ()
+        return list_sources_with_settings(next_boot.packages, known)
 
     def _add_sources_once(self) -> None:
         installed = package_records.PACKAGES.load(self._host) if self.journal else ()

@@ -5,11 +5,14 @@ It starts no process and takes no lock.
 
 import os
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime, timezone
+from functools import partial
 from typing import Final
 
 from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.packages.packages_with_settings import has_setting_file
 from trialboot.core.packages.transaction import (
     AptHistoryRecord,
     HalfInstalledPackage,
@@ -30,6 +33,8 @@ _TAIL: Final = 16 << 10
 """Bytes to read from the end of apt's history: usually enough for the last record."""
 _LONG_TAIL: Final = 1 << 20
 """Bytes to read for a record that names thousands of packages."""
+_CHUNK: Final = 1 << 18
+"""Bytes of a package's list of files that are searched at once."""
 
 _FINISHED: Final = frozenset({"installed", "config-files", "not-installed"})
 _UNPACKED: Final = frozenset(
@@ -107,6 +112,27 @@ def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfInstal
 
 def _dpkg_status_field_value(lines: bytes, key: bytes) -> str:
     return lines.partition(key)[2].partition(b"\n")[0].decode(errors="replace")
+
+
+def select_packages_with_settings(
+    host: Host, packages: Iterable[Package]
+) -> tuple[Package, ...] | Unknown:
+    """Return those of the installed packages that have a setting for sysctl, udev or modprobe."""
+    try:
+        return tuple(each for each in packages if _has_settings(host, each))
+    except OSError as error:
+        return Unknown(f"{FOLDER}/info: {error.strerror}")
+
+
+def _has_settings(host: Host, package: Package) -> bool:
+    """Search a package's list of files. Its name has the architecture if several can coexist."""
+    for name in (f"{package.name}:{package.architecture}", package.name):
+        path = host.path(f"{FOLDER}/info/{name}.list")
+        if path.is_file():
+            with path.open("rb") as file:
+                chunks = iter(partial(file.readlines, _CHUNK), [])
+                return any(has_setting_file(b"".join(lines)) for lines in chunks)
+    return False
 
 
 def _list_dpkg_update_files(host: Host) -> tuple[str, ...] | Unknown:

@@ -3,14 +3,17 @@
 rpm's database is SQLite, its default since 4.16; the table is defined in its lib/backend/sqlite.c.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Collection, Iterable
 from datetime import datetime, timezone
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Package, Unknown
-from trialboot.core.formats.rpm_header import parse_header
+from trialboot.core.formats.rpm_header import parse_file_paths, parse_header
+from trialboot.core.packages.packages_with_settings import has_setting_file
 from trialboot.host.host import Host
 from trialboot.host.sqlite import read_rows
+
+_Packages: TypeAlias = tuple[Package, ...] | Unknown
 
 PLACES: Final = ("/usr/lib/sysimage/rpm", "/var/lib/rpm")
 _DATABASE: Final = "rpmdb.sqlite"
@@ -53,12 +56,24 @@ newest transaction has not ended."""
 
 def read_rpm_packages(host: Host) -> tuple[Package, ...] | Unknown:
     """Read all installed packages, sorted; Unknown if one of them cannot be read."""
+    return _read_headers(host, parse_package_rows)
+
+
+def select_rpm_packages_with_settings(host: Host, packages: Collection[Package]) -> _Packages:
+    """Return those of the installed packages that have a setting for sysctl, udev or modprobe."""
+
+    def has_settings(row: tuple[Any, ...]) -> bool:
+        is_wanted = isinstance(row[0], bytes) and parse_header(row[0]) in packages
+        return is_wanted and has_setting_file(b"\n".join(parse_file_paths(row[0])))
+
+    return _read_headers(host, lambda rows: parse_package_rows(filter(has_settings, rows)))
+
+
+def _read_headers(host: Host, parse: Callable[[Iterable[Any]], _Packages]) -> _Packages:
     for place in PLACES:
         if host.exists(f"{place}/{_DATABASE}"):
             database = host.path(f"{place}/{_DATABASE}")
-            found = read_rows(
-                database, _HEADERS, parse_package_rows, (_MAX_HEADER, _MAX_PACKAGES + 1)
-            )
+            found = read_rows(database, _HEADERS, parse, (_MAX_HEADER, _MAX_PACKAGES + 1))
             return Unknown(f"rpm database: {found.why}") if isinstance(found, Unknown) else found
     for place in PLACES:
         for name in _OTHER_FORMATS:

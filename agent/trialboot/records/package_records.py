@@ -16,6 +16,8 @@ PACKAGES: Final = Record(f"{STATE}/packages.json", tuple[Package, ...])
 """The package list whose changes are all in the journal of transactions."""
 PACKAGES_SEEN: Final = Record(f"{STATE}/packages-seen.json", tuple[Package, ...], is_large=True)
 """The package list of the last snapshot."""
+WITH_SETTINGS: Final = Record(f"{STATE}/packages-with-settings.json", tuple[Package, ...])
+"""Those of both lists that have a setting for sysctl, udev or modprobe."""
 PLAN: Final = Record(f"{RUN}/upgrade-plan.json", tuple[str, ...])
 """The versions that a full upgrade would install. No file: they are not known."""
 

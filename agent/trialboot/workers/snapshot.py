@@ -14,6 +14,7 @@ from trialboot.records import next_and_past_boot_records, package_records, trial
 from trialboot.records.snapshot_records import SNAPSHOT
 from trialboot.snapshot import snapshot
 from trialboot.snapshot.how_boots_ended import record_how_earlier_boots_ended
+from trialboot.snapshot.packages_with_settings import record_packages_with_settings
 from trialboot.workers import service
 from trialboot.writers import hash_cache
 
@@ -56,6 +57,8 @@ def _diff_and_store_package_list(
     except StoreError as error:
         return Unknown(str(error))
     before = package_records.PACKAGES.load(host)
+    older = before if isinstance(before, tuple) else ()
+    service.save_if_possible(lambda: record_packages_with_settings(host, older, packages))
     if before is None:
         return Unknown("there is no package list from before")
     return before if isinstance(before, Unknown) else diff_packages(before, packages)

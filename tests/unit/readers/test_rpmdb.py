@@ -15,6 +15,7 @@ from trialboot.readers.rpmdb import (
     parse_package_rows,
     read_rpm_packages,
     read_unfinished_transactions,
+    select_rpm_packages_with_settings,
 )
 
 SCHEMA = "CREATE TABLE Packages (hnum INTEGER PRIMARY KEY AUTOINCREMENT, blob BLOB NOT NULL)"
@@ -183,3 +184,11 @@ def test_unreadable_dnf_history_is_unknown_with_path_in_reason(tmp_path: Path, n
     assert read_unfinished_transactions(Host(root=tmp_path)) == Unknown(
         f"/{name}: no such table: trans"
     )
+
+
+def test_only_the_asked_packages_are_searched_for_settings(tmp_path: Path) -> None:
+    files = rpm_headers.list_files([b"/usr/lib/sysctl.d/"], {b"50-a.conf": 0})
+    database(tmp_path, APP, rpm_headers.header(*rpm_headers.KERNEL, *files), 7)
+    host = Host(root=tmp_path)
+    assert select_rpm_packages_with_settings(host, FOUND) == FOUND[1:]
+    assert select_rpm_packages_with_settings(host, FOUND[:1]) == ()

@@ -1,4 +1,4 @@
-"""Parses headers of rpm packages, as rpm's database stores them: names, versions, architecture.
+"""Parses headers of rpm packages, as rpm's database stores them: names, versions and files.
 
 The format is that of rpm's lib/header.c and of its manual, «RPM V4 Package format»: two counts, an
 index of (tag, type, offset, count), then the store that the offsets point into; big-endian.
@@ -6,7 +6,7 @@ index of (tag, type, offset, count), then the store that the offsets point into;
 
 import re
 import struct
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from trialboot.core.basic_host_facts import Package, Unknown
@@ -17,6 +17,7 @@ _NUMBER: Final = struct.Struct(">I")
 
 _NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE, _SOURCE = 1000, 1001, 1002, 1003, 1022, 1044
 _WANTED: Final = frozenset({_NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE, _SOURCE})
+_FOLDER_NUMBERS, _FILE_NAMES, _FOLDERS = 1116, 1117, 1118
 _SOURCE_FILE: Final = re.compile(r"(.+)-([^-]+-[^-]+)\.(?:no)?src\.rpm")
 _INT32, _STRING = 4, 6
 
@@ -49,21 +50,49 @@ def parse_header(raw: bytes) -> Package | Unknown:
     )
 
 
-def _parse_package_tags(raw: bytes) -> Mapping[int, str] | Unknown:
+def parse_file_paths(raw: bytes) -> list[bytes]:
+    """Return the paths of a package's files, as far as its header can be read."""
+    found = _find_entries(raw, (_FOLDER_NUMBERS, _FILE_NAMES, _FOLDERS))
+    if isinstance(found, Unknown):
+        return []
+    store, entries = found
+    values = {tag: (bytes(store[offset:]), count) for tag, _, offset, count in entries}
+    numbers, _ = values.get(_FOLDER_NUMBERS, (b"", 0))
+    names, folders = (_split_strings(*values.get(x, (b"", 0))) for x in (_FILE_NAMES, _FOLDERS))
+    places = _NUMBER.iter_unpack(numbers[: len(numbers) - len(numbers) % _NUMBER.size])
+    pairs = zip(places, names, strict=False)
+    return [folders[place] + name for (place,), name in pairs if place < len(folders)]
+
+
+def _split_strings(data: bytes, count: int) -> list[bytes]:
+    return data.split(b"\0", count)[:-1]
+
+
+def _find_entries(
+    raw: bytes, wanted: Collection[int]
+) -> tuple[memoryview, list[tuple[int, int, int, int]]] | Unknown:
+    """Return a header's store, and the entries of its index that have one of these tags."""
     if len(raw) < _COUNTS.size:
         return Unknown("an rpm header is cut off")
     entries, length = _COUNTS.unpack_from(raw)
     start = _COUNTS.size + entries * _ENTRY.size
     if entries > _MAX_ENTRIES or len(raw) < start + length:
         return Unknown("an rpm header is truncated or invalid")
-    store = memoryview(raw)[start : start + length]
+    index = _ENTRY.iter_unpack(raw[_COUNTS.size : start])
+    return memoryview(raw)[start : start + length], [x for x in index if x[0] in wanted]
+
+
+def _parse_package_tags(raw: bytes) -> Mapping[int, str] | Unknown:
+    found = _find_entries(raw, _WANTED)
+    if isinstance(found, Unknown):
+        return found
+    store, entries = found
     tags: dict[int, str] = {}
-    for tag, kind, offset, count in _ENTRY.iter_unpack(raw[_COUNTS.size : start]):
-        if tag in _WANTED:
-            value = _parse_tag_value(store, kind, offset, count)
-            if value is None:
-                return Unknown(f"an rpm header's tag {tag} cannot be read")
-            tags[tag] = value
+    for tag, kind, offset, count in entries:
+        value = _parse_tag_value(store, kind, offset, count)
+        if value is None:
+            return Unknown(f"an rpm header's tag {tag} cannot be read")
+        tags[tag] = value
     return tags
 
 

@@ -1,12 +1,12 @@
 """Compares two states of the package database, and finds the packages that a boot is made of."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import Package
-from trialboot.core.packages.vital_packages import is_vital_package
+from trialboot.core.packages.vital_packages import is_c_library, is_vital_package
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -198,10 +198,18 @@ def is_kernel_package(name: str) -> bool:
 
 
 def select_most_relevant_changes(
-    changes: tuple[PackageChange, ...], most: int
+    changes: tuple[PackageChange, ...], most: int, with_settings: Collection[str] = ()
 ) -> tuple[PackageChange, ...]:
     """Return up to `most` changes, sorted by name. Boot packages, then vital ones, are kept."""
     by_relevance = sorted(
-        changes, key=lambda x: (not has_boot_package((x.name,)), not is_vital_package(x.name), x)
+        changes,
+        key=lambda x: (not has_boot_package((x.name,)), not is_vital_change(x, with_settings), x),
     )
     return tuple(sorted(by_relevance[:most]))
+
+
+def is_vital_change(row: PackageChange, with_settings: Collection[str]) -> bool:
+    """Return whether a package is vital: by its name, as the C library, or for a setting."""
+    source = row.source or row.name
+    is_named = any(is_vital_package(x) or is_c_library(x) for x in (row.name, source))
+    return is_named or source in with_settings

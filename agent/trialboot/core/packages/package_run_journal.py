@@ -292,6 +292,7 @@ def merge_database_diff_into_journal(
     now: ClockReading,
     alive: frozenset[int],
     locked: bool,
+    with_settings: tuple[str, ...] = (),
 ) -> Journal:
     """Add the changes of the package database since it was read last, and its condition.
 
@@ -309,6 +310,7 @@ def merge_database_diff_into_journal(
             return journal
         journal = (*journal, _make_transaction_without_notes(journal, now))
     last = _with_merged_package_changes(journal[-1], changes)
+    last = replace(last, with_settings=tuple(sorted({*last.with_settings, *with_settings})))
     if last.state is not PackageRunState.OPEN:
         last = _finalize_transaction(last, condition)
     return _trim_package_journal((*journal[:-1], last))
@@ -375,7 +377,8 @@ def _are_changes_already_recorded(journal: Journal, changes: tuple[PackageChange
     if isinstance(known, Unknown):
         return False
     if journal and journal[-1].changed is not None:
-        return bool(known) and select_most_relevant_changes(changes, len(known)) == known
+        kept = select_most_relevant_changes(changes, len(known), journal[-1].with_settings)
+        return bool(known) and kept == known
     (known_gone, known_came), (gone, came) = (
         removed_and_added_versions(known),
         removed_and_added_versions(changes),
@@ -466,5 +469,5 @@ def _truncate_changes(each: Transaction, most: int) -> Transaction:
     """Keep the most relevant changes, and how many there were."""
     if isinstance(each.changes, Unknown) or len(each.changes) <= most:
         return each
-    relevant = select_most_relevant_changes(each.changes, most)
+    relevant = select_most_relevant_changes(each.changes, most, each.with_settings)
     return replace(each, changes=relevant, changed=count_changed_packages(each))

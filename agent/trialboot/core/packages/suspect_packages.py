@@ -1,7 +1,7 @@
 """Lists the packages that have changed since a node was last sound, the likely causes first."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -12,6 +12,7 @@ from trialboot.core.packages.package_changes import (
     SourceChange,
     group_by_source,
     has_boot_package,
+    is_vital_change,
     merge_package_changes,
 )
 from trialboot.core.packages.package_run_journal import KEPT
@@ -63,17 +64,22 @@ def list_changed_packages(
     for run in runs:
         if not isinstance(run.changes, Unknown):
             rows = merge_package_changes(rows, run.changes)
-    return rank_changed_packages(rows, verdict, _why_incomplete(journal, runs, since))
+    with_settings = {name for run in runs for name in run.with_settings}
+    why_incomplete = _why_incomplete(journal, runs, since)
+    return rank_changed_packages(rows, verdict, why_incomplete, with_settings)
 
 
 def rank_changed_packages(
-    rows: Sequence[PackageChange], verdict: Verdict | None, why_incomplete: str = ""
+    rows: Sequence[PackageChange],
+    verdict: Verdict | None,
+    why_incomplete: str = "",
+    with_settings: Collection[str] = (),
 ) -> ChangedPackages:
     """Return these changes without those that a rollback undoes, the likeliest causes first."""
     failed = [x for x in (verdict.checks if verdict else ()) if x.answer is CheckAnswer.FAIL]
     ranked = sorted(
         ((_rate_fit(x, failed), x) for x in group_by_source(_drop_boot_packages(rows))),
-        key=lambda pair: (-pair[0], _rate_distance(pair[1])),
+        key=lambda pair: (-pair[0], _rate_distance(pair[1], with_settings)),
     )
     # Any library's upgrade can restart a service, so then the names only order the list.
     fitting = 0 if verdict and verdict.restarted else sum(fit > 0 for fit, _ in ranked)
@@ -89,7 +95,7 @@ def keep_vital_changes(run: Transaction) -> Transaction:
     if isinstance(run.changes, Unknown):
         return run
     sources = group_by_source(run.changes)
-    vital = (x for x in sources if _is_vital(x) or _is_c_library(x) or x.name in run.with_settings)
+    vital = (x for x in sources if any(is_vital_change(y, run.with_settings) for y in x.packages))
     return replace(run, changes=tuple(row for source in vital for row in source.packages))
 
 
@@ -121,14 +127,10 @@ def _is_vital(source: SourceChange) -> bool:
     return any(map(is_vital_package, _list_names(source)))
 
 
-def _is_c_library(source: SourceChange) -> bool:
-    return not _list_names(source).isdisjoint(("glibc", "libc6"))
-
-
-def _rate_distance(source: SourceChange) -> tuple[bool, ...]:
+def _rate_distance(source: SourceChange, with_settings: Collection[str]) -> tuple[bool, ...]:
     """Return a key that sorts sources by how much a node's work depends on them, most first."""
     return (
-        not _is_vital(source),
+        not (_is_vital(source) or source.name in with_settings),
         not _USED_BY_ALL.fullmatch(source.name),
         bool(_ONLY_DATA.fullmatch(source.name)),
         source.name.startswith("lib"),

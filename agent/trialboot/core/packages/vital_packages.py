@@ -36,6 +36,11 @@ def is_vital_package(name: str) -> bool:
     return _has_word(name, _ALL)
 
 
+def is_c_library(name: str) -> bool:
+    """Return whether a package or a source is the C library."""
+    return name in {"glibc", "libc6"}
+
+
 def can_package_fail_check(name: str, check: str) -> bool:
     """Return whether a check depends on a package, as far as its name shows that."""
     return _has_word(name, _BY_CHECK.get(check, _NETWORK))

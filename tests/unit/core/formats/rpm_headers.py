@@ -26,5 +26,14 @@ def header(*entries: Entry, length: int | None = None, count: int | None = None)
     return struct.pack(">II", *counts) + index + store
 
 
+def list_files(folders: list[bytes], files: dict[bytes, int]) -> tuple[Entry, ...]:
+    """Return the entries for files, each of which has the number of its folder."""
+    return (
+        (1116, 4, len(files), struct.pack(f">{len(files)}I", *files.values())),
+        (1117, 8, len(files), b"".join(name + b"\0" for name in files)),
+        (1118, 8, len(folders), b"".join(name + b"\0" for name in folders)),
+    )
+
+
 def with_entry(entry: Entry) -> bytes:
     return header(*(old for old in KERNEL if old[0] != entry[0]), entry)

@@ -14,10 +14,11 @@ from tests.unit.core.formats.rpm_headers import (
     VERSION,
     Entry,
     header,
+    list_files,
     with_entry,
 )
 from trialboot.core.basic_host_facts import Package, Unknown
-from trialboot.core.formats.rpm_header import parse_header
+from trialboot.core.formats.rpm_header import parse_file_paths, parse_header
 
 INT32 = 4
 
@@ -89,3 +90,13 @@ def test_truncated_or_oversized_header_gives_unknown(raw: bytes) -> None:
 def test_invalid_utf8_becomes_replacement_character() -> None:
     found = parse_header(with_entry((NAME, STRING, 1, b"caf\xe9\0")))
     assert found.name == "caf\N{REPLACEMENT CHARACTER}"
+
+
+def test_each_file_is_joined_with_its_folder_if_that_exists() -> None:
+    files = list_files([b"/etc/", b"/usr/bin/"], {b"a": 1, b"b.conf": 0, b"lost": 2})
+    assert parse_file_paths(header(*files, *KERNEL)) == [b"/usr/bin/a", b"/etc/b.conf"]
+
+
+@pytest.mark.parametrize("raw", [header(*KERNEL), b"cut"], ids=["metapackage", "damaged"])
+def test_header_without_a_list_of_files_has_no_paths(raw: bytes) -> None:
+    assert parse_file_paths(raw) == []
