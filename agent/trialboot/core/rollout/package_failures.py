@@ -10,6 +10,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
+from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
@@ -105,10 +106,11 @@ def with_package_runs(
         watch = replace(watch, versions=versions, is_complete=not changed.why_incomplete)
     if last != results.last_run:
         results = replace(results, last_run=last, sound_since=NEVER, first_verdict=NEVER)
+    installed = list_versions(list_changed_packages(own, NEVER, last).rows)
     return replace(
         results,
         failures=tuple(_with_put_back(each, journal) for each in results.failures),
-        unbooted=list_versions(list_changed_packages(own, NEVER, last).rows),
+        unbooted=tuple(x for x in installed if not is_node_suspect(x)),  # those already run
         recent=tuple(sorted(set(_list_versions_of_runs(journal[-_RECENT_RUNS:])))),
         booted_run=_find_last_booted_run(journal, boot)
         if results.booted_run is None

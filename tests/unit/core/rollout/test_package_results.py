@@ -785,3 +785,9 @@ def test_withdrawn_application_is_no_loss_of_the_node_even_without_a_watch():
 @pytest.mark.parametrize("version", ["1:2-3", ""])
 def test_name_of_a_version_is_split_into_its_parts(version):
     assert split_version(name_version("a", version)) == ("a", version)
+
+
+def test_reboot_tries_nothing_new_of_a_k3s_that_already_runs():
+    node = Node()
+    node.install(k3s=("v1.35.4+k3s1", "v1.36.3+k3s1"), runc=(1, 2))
+    assert node.results.unbooted == ("runc@2",)
