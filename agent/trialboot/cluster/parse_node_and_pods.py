@@ -12,6 +12,7 @@ from trialboot.cluster.api import (
 )
 from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.node_agents import is_node_agent
+from trialboot.core.packages.node_versions import name_node_versions
 from trialboot.core.safe_text import escape_to_single_line, shorten_text
 from trialboot.core.sample.cluster_view import (
     ClusterView,
@@ -57,7 +58,7 @@ _TEXT_CAP: Final = 300
 
 
 def parse_node(node: Body, boot: str) -> ClusterView:
-    """Return what a Node object says: whether it is Ready, and its extended resources."""
+    """Return what a Node object says: whether it is Ready, its versions and extended resources."""
     status = dict_or_empty(node.get("status"))
     ready = _find_condition(status, "Ready")
     why = ready.get("message") or ready.get("reason") or "no reason is given"
@@ -67,11 +68,13 @@ def parse_node(node: Body, boot: str) -> ClusterView:
     if info.get("bootID") != boot:
         return ClusterView(is_of_this_boot=False, unready=unready)
     resources = tuple(sorted(_parse_extended_resources(dict_or_empty(status.get("allocatable")))))
+    runtime = str(info.get("containerRuntimeVersion"))
     return ClusterView(
         is_of_this_boot=True,
         unready=unready,
         is_cordoned=dict_or_empty(node.get("spec")).get("unschedulable") is True,
-        hides_sandboxes=str(info.get("containerRuntimeVersion")).startswith("cri-o"),
+        hides_sandboxes=runtime.startswith("cri-o"),
+        versions=name_node_versions(str(info.get("kubeletVersion")), runtime),
         resources=resources,
     )
 

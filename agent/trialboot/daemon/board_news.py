@@ -21,7 +21,7 @@ from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
 from trialboot.readers.package_hook_notes import read_time_of_lists
 from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
-from trialboot.records.package_records import PACKAGES, PLAN
+from trialboot.records.package_records import PACKAGES, PLAN, load_node_versions
 from trialboot.records.package_result_records import RESULTS
 from trialboot.report.board_news_json import board_news_to_json
 from trialboot.report.state_json_types import BoardNewsJson
@@ -126,6 +126,7 @@ class BoardNewsTracker:
         installed = PACKAGES.load(self._host)
         return OwnVersions(
             installed=installed if isinstance(installed, tuple) else (),
+            running=load_node_versions(self._host),
             arriving=tuple(self._arriving.items()),
             unbooted=results.unbooted if isinstance(results, PackageResults) else (),
             plan=self._plan or (),

@@ -1,4 +1,4 @@
-"""The journal of package transactions on disk, made from hook notes and package databases.
+"""The journal of package transactions on disk, from hook notes, databases and the Node.
 
 A note is deleted only after the journal that contains it is stored, and a package list is replaced
 only after the journal that contains the difference is stored. So after a power cut in between, the
@@ -11,7 +11,14 @@ from typing import Final
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.hook_note import HookNote
-from trialboot.core.packages.package_changes import has_boot_package
+from trialboot.core.packages.node_upgrades import (
+    add_node_upgrade,
+    drop_changes_of_packages,
+    list_node_changes,
+    merge_node_versions,
+)
+from trialboot.core.packages.node_versions import VersionSighting
+from trialboot.core.packages.package_changes import PackageChange, has_boot_package
 from trialboot.core.packages.package_run_journal import (
     add_missing_sources,
     apply_notes_to_package_journal,
@@ -32,6 +39,7 @@ from trialboot.host.host import Host
 from trialboot.readers import package_hook_notes
 from trialboot.records import package_records
 from trialboot.records.package_records import JOURNAL
+from trialboot.records.package_result_records import load_package_failures
 
 MAX_BYTES: Final = 8 << 20
 """The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""
@@ -125,6 +133,33 @@ class PackageRuns:
             self._add_sources_once()
         last = self.journal[-1] if self.journal else None
         return last if last and last.settled and last.key not in settled else None
+
+    def list_unrecorded_node_changes(self) -> tuple[PackageChange, ...]:
+        """Return the Node's changed versions that neither a package nor the journal has."""
+        seen = package_records.SIGHTING.load(self._host)
+        versions = seen.versions if isinstance(seen, VersionSighting) else ()
+        rows = list_node_changes(package_records.load_node_versions(self._host), versions)
+        installed = package_records.PACKAGES.load(self._host) if rows else ()
+        return drop_changes_of_packages(rows, installed if isinstance(installed, tuple) else ())
+
+    def reconcile_with_node_versions(self) -> Transaction | None:
+        """Add what a verification found in the Node's status; return the run that this adds.
+
+        That waits until the last run is settled, whose packages may have these versions.
+        """
+        host, before = self._host, self.journal
+        seen = package_records.SIGHTING.load(host)
+        if not isinstance(seen, VersionSighting) or not all(run.settled for run in before[-1:]):
+            return None
+        with suppress(StoreError):  # the next verification finds the same change
+            if rows := self.list_unrecorded_node_changes():
+                now = ClockReading(boot=self._boot, uptime=host.uptime(), time=host.timestamp())
+                failed_at = [each.at for each in load_package_failures(host)]
+                self._save_package_journal(add_node_upgrade(before, rows, seen, now, failed_at))
+            known = package_records.load_node_versions(host)
+            if (merged := merge_node_versions(known, seen.versions)) != known:
+                package_records.NODE_VERSIONS.save(host, merged)
+        return None if self.journal is before else self.journal[-1]
 
     def _read_sources_with_settings(self, next_boot: NextBoot) -> tuple[str, ...]:
         if isinstance(next_boot.packages, Unknown) or not next_boot.packages:

@@ -2,9 +2,12 @@
 
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.errors import StoreError, TrialbootError
+from trialboot.core.packages.node_upgrades import has_node_upgrade, weaken_for_node_upgrade
+from trialboot.core.packages.transaction import describe_transaction
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.verdict_timing import (
@@ -91,6 +94,9 @@ class VerdictHandler:
             journal_logging.log("what runs was not known when this verification began: once more")
             self._discard_judgement_and_reverify(0)
             return
+        if (judgement := self._follow_node_versions(judgement)) is None:
+            self._discard_judgement_and_reverify(0)
+            return
         journal_logging.log_verdict(judgement.verdict)
         if not self._host.exists(duration_and_counter_records.BOOT_DURATION):
             self._store_boot_duration()
@@ -116,6 +122,23 @@ class VerdictHandler:
         self._quiet_rounds = self._quiet_rounds + 1 if is_quiet else 0
         if self._quiet_rounds % QUIET_ROUNDS == 0:
             self._start_workers_after(judgement)
+
+    def _follow_node_versions(self, judgement: Judgement) -> Judgement | None:
+        """Record an upgrade of k3s or the like, and return what is left of the verdict.
+
+        None to verify again: the checks of a running node are strict only once the run is known.
+        """
+        runs, can_wait = self._snapshots.runs, self._runner.verdict_can_wait
+        may_be_package = can_wait and self._snapshots.has_unsettled_changes
+        if may_be_package and runs.list_unrecorded_node_changes():
+            return None
+        if added := runs.reconcile_with_node_versions():
+            journal_logging.log(describe_transaction(added))
+        if can_wait:
+            return None if added and judgement.verdict.outcome is Outcome.SOUND else judgement
+        if has_node_upgrade(runs.journal, judgement.boot) or runs.list_unrecorded_node_changes():
+            return replace(judgement, verdict=weaken_for_node_upgrade(judgement.verdict))
+        return judgement
 
     def _start_workers_after(self, judgement: Judgement) -> None:
         """Keep the CNI's programs, and look for changes that no hook or watch has reported."""

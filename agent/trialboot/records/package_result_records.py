@@ -8,6 +8,7 @@ from typing import Final
 from trialboot.core.daemon_paths import RUN, STATE, UPGRADE_STOPS
 from trialboot.core.rollout.package_results import (
     PackageFacts,
+    PackageFailure,
     PackageResults,
     UpgradeRequest,
     UpgradeTurn,
@@ -45,6 +46,12 @@ def load_package_facts(host: Host, trial: Trial) -> PackageFacts:
         turn=open_turn,
         request=request if isinstance(request, UpgradeRequest) else None,
     )
+
+
+def load_package_failures(host: Host) -> tuple[PackageFailure, ...]:
+    """Return the failures that this node reports on the board."""
+    results = RESULTS.load(host)
+    return results.failures if isinstance(results, PackageResults) else ()
 
 
 def save_upgrade_stops(host: Host, stops: UpgradeStops | None) -> None:

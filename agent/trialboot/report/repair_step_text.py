@@ -3,6 +3,7 @@
 from collections.abc import Collection, Sequence
 from typing import Final
 
+from trialboot.core.packages.node_versions import is_node_change
 from trialboot.core.packages.package_changes import SourceChange
 from trialboot.core.packages.package_commands import build_hold_command, build_source_hold_command
 from trialboot.core.packages.repair_progress import RepairProgress
@@ -10,6 +11,7 @@ from trialboot.core.packages.repair_step import (
     AddSnapshot,
     AwaitVerdict,
     Downgrade,
+    DowngradeByHand,
     FetchSnapshot,
     NoSuspectLeft,
     RebootAfterDowngrade,
@@ -69,10 +71,8 @@ def _describe_step(
     state: StateJson, step: RepairStep, *, is_of_application: bool
 ) -> tuple[str, Sequence[str]]:
     match step:
-        case Downgrade(sources, command):
-            first, *others = (f"{x.name} to {x.before}" for x in sources)
-            tied = f", and with it {', '.join(others)}" if others else ""
-            return f"downgrade {first}{tied}. {_AGAIN}", [command]
+        case Downgrade() | DowngradeByHand():
+            return _describe_downgrade(step)
         case AddSnapshot() | FetchSnapshot():
             return _describe_snapshot_step(step)
         case AwaitVerdict():
@@ -84,12 +84,23 @@ def _describe_step(
         case Reinstall(downgraded, command, following):
             return _describe_reinstall(
                 downgraded, following, is_of_application=is_of_application
-            ), [command]
+            ), [command] if command else []
         case NoSuspectLeft():
             return (
                 "no suspect is left that has a safe downgrade. Look for another cause, install "
                 "fixed packages, or undo a change by hand as packages.md says"
             ), []
+
+
+def _describe_downgrade(step: Downgrade | DowngradeByHand) -> tuple[str, Sequence[str]]:
+    if isinstance(step, DowngradeByHand):
+        return (
+            f"downgrade {step.source.name} to {step.source.before} as its own manual says: no "
+            f"package has installed it. This node notices that within ten minutes. {_AGAIN}"
+        ), []
+    first, *others = (f"{x.name} to {x.before}" for x in step.sources)
+    tied = f", and with it {', '.join(others)}" if others else ""
+    return f"downgrade {first}{tied}. {_AGAIN}", [step.command]
 
 
 def _describe_snapshot_step(step: AddSnapshot | FetchSnapshot) -> tuple[str, Sequence[str]]:
@@ -131,10 +142,14 @@ def describe_end_of_repair(
     state: StateJson, blamed: Sequence[SourceChange], held: Collection[str], *, has_snapshots: bool
 ) -> RepairAdvice | None:
     """Return what is left to do on a node that works again; None if nothing is."""
-    versions = ", ".join(f"{x.name} {x.before}" for x in blamed)
+    packages = [each for each in blamed if not is_node_change(each)]
+    versions = ", ".join(f"{x.name} {x.before}" for x in packages)
     rows: list[Row] = [("downgraded", f"{x.name} {x.before} → {x.after}") for x in blamed]
-    steps: list[tuple[str, str]] = []
-    if any(row.name not in held for source in blamed for row in source.packages):
+    steps = [
+        (f"install {x.name} {x.before} on no other node: trialboot cannot prevent that", "")
+        for x in filter(is_node_change, blamed)
+    ]
+    if any(row.name not in held for source in packages for row in source.packages):
         where = text_if_in_cluster(
             state, " on all nodes, after the same downgrade on those that have it,"
         )
@@ -142,8 +157,8 @@ def describe_end_of_repair(
             f"keep {versions} from coming back: hold it{where} until a newer version is out. "
             "If only apt's automatic upgrades install packages, and take turns, no hold is needed"
         )
-        steps.append((todo, build_source_hold_command(blamed)))
-    elif blamed:
+        steps.append((todo, build_source_hold_command(packages)))
+    elif packages:
         where = text_if_in_cluster(state, " on all nodes")
         rows.append(("held", f"once a fix is out, let it in with «apt-mark unhold»{where}"))
     if has_snapshots:

@@ -10,6 +10,7 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.failure_cause import sort_cause_first
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Outcome
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import had_nothing_to_check
 from trialboot.features.bundle.kept_verdicts import keep_verdict
@@ -34,6 +35,7 @@ from trialboot.verification.judge_samples import (
     VerdictInputs,
 )
 from trialboot.verification.kernel_log_errors import remember_errors_if_sound
+from trialboot.verification.node_versions import record_node_versions
 from trialboot.verification.sample import take_host_sample
 from trialboot.workers import service
 
@@ -54,6 +56,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     expectations = verification.read_boot_expectations(host, config)
     booted = host.monotonic() - min(host.uptime(), config.verify.minimum_settle_seconds)
     recordings: list[VerdictInputs] = []
+    began = host.timestamp()
     judgement, observation = verify_with_load_test(
         host, config, partial(report_progress, host), look, expectations, record=recordings.append
     )
@@ -64,7 +67,7 @@ def work(host: Host, look: verification.Look = take_host_sample) -> None:
     objects = read_bpf_objects(host)
     with_headroom = add_notes_on_bpf_verifier_limit(judgement, objects)
     verdict_records.JUDGEMENT.save(host, with_headroom)
-    _store_what_was_learned(host, expectations, judgement, observation)
+    _store_what_was_learned(host, expectations, judgement, observation, began)
     if (
         expectations.on_trial
         and not expectations.before
@@ -98,12 +101,19 @@ def report_progress(host: Host, pending: SampleWithoutVerdict) -> None:
 
 
 def _store_what_was_learned(
-    host: Host, expectations: BootExpectations, judgement: Judgement, observation: NodeSample
+    host: Host,
+    expectations: BootExpectations,
+    judgement: Judgement,
+    observation: NodeSample,
+    began: Timestamp,
 ) -> None:
     """Store the baseline and the pings' answers, unless a package run has begun meanwhile.
 
-    A sound verdict may then have only noted what a package has just removed.
+    A sound verdict may then have only noted what a package has just removed. The same holds if
+    this verification is the first to see an upgrade of k3s.
     """
+    if record_node_versions(host, observation, began) and not expectations.on_trial:
+        return
     is_lenient = (
         judgement.verdict.outcome is Outcome.SOUND and not expectations.follows_package_run
     )

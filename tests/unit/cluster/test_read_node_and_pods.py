@@ -425,3 +425,9 @@ def test_arbitrary_json_is_parsed_without_error(body: Body) -> None:
     assert len(parse_never_restarting_pods({"items": [body]}, "node-a")) <= 1
     assert parse_service(body) is None or parse_service(body).address
     assert with_ready_endpoints(Service(address="10.96.0.1", port=443), body).port == 443
+
+
+def test_versions_count_only_once_the_kubelet_has_reported_in_this_boot() -> None:
+    info = {"kubeletVersion": "v1.36.3", "containerRuntimeVersion": "containerd://2.1.9"}
+    now, old = (parse_node({"status": {"nodeInfo": {**info, "bootID": x}}}, "a") for x in "ab")
+    assert ([each.version for each in now.versions], old.versions) == (["v1.36.3", "v2.1.9"], ())

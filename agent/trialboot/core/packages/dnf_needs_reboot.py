@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.package_changes import has_boot_package
-from trialboot.core.packages.transaction import NO_REPORT, Journal
+from trialboot.core.packages.transaction import NO_MANAGER, NO_REPORT, Journal
 
 CORE_PACKAGES: Final = frozenset({"glibc", "systemd", "dbus", "dbus-broker", "dbus-daemon"})
 """dnf 4's own list, without the packages that a boot set is made of."""
@@ -25,6 +25,7 @@ def do_new_packages_need_reboot(journal: Journal, boot: str, added: Iterable[str
         change.name in names and change.after
         for run in journal
         if run.boot == boot and not isinstance(run.changes, Unknown)
+        if run.manager != NO_MANAGER
         if run.manager != NO_REPORT or run.opened_at >= _FIRST_LOOK
         for change in run.changes
     )

@@ -7,6 +7,8 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Package
 from trialboot.core.board_news import FailedVersions
+from trialboot.core.packages.node_versions import is_node_version
+from trialboot.core.packages.version_order import is_older_version
 from trialboot.core.status_enums import Exposure
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
@@ -24,6 +26,8 @@ class OwnVersions:
     installed: tuple[Package, ...] = ()
     arriving: tuple[tuple[str, str], ...] = ()
     """Name and version of each package of a run whose changes `installed` still lacks."""
+    running: tuple[Package, ...] = ()
+    """The kubelet and the runtime that its Node reports."""
     unbooted: tuple[str, ...] = ()
     plan: tuple[str, ...] = ()
     lists_at: Timestamp = NEVER
@@ -82,6 +86,8 @@ def _classify(
     is_open: bool,
 ) -> Exposure | None:
     source, _, version = failed.partition("@")
+    if is_node_version(source, version):
+        return _classify_node_version(source, version, own.running)
     version = _EPOCH_OR_REBUILD.sub("", version)
     if source in gets:
         return Exposure.UNBOOTED if version in gets[source] else None
@@ -89,7 +95,14 @@ def _classify(
         return Exposure.UNBOOTED
     if version in has.get(source, ()):
         return Exposure.BOOTED
-    if failed in own.plan:
-        return Exposure.PLANNED
     is_older = any(_list_numbers(each) < _list_numbers(version) for each in has.get(source, ()))
-    return Exposure.POSSIBLE if is_open and is_older else None
+    guess = Exposure.POSSIBLE if is_open and is_older else None
+    return Exposure.PLANNED if failed in own.plan else guess
+
+
+def _classify_node_version(name: str, version: str, running: Iterable[Package]) -> Exposure | None:
+    """Classify a version that no plan lists, so that it concerns any node with an older one."""
+    own = next((each.version for each in running if each.name == name), "")
+    if own == version:
+        return Exposure.BOOTED
+    return Exposure.POSSIBLE if own and is_older_version(own, version) else None

@@ -316,6 +316,12 @@ def merge_database_diff_into_journal(
     return _trim_package_journal((*journal[:-1], last))
 
 
+def add_finished_run(journal: Journal, run: Transaction) -> Journal:
+    """Add a run that neither notes nor the package database show, and give it its key."""
+    key = _make_unique_transaction_key(journal, run.boot, run.opened_at, 0)
+    return _trim_package_journal((*journal, replace(run, key=key)))
+
+
 def add_missing_sources(journal: Journal, installed: Iterable[Package]) -> Journal | None:
     """Name the sources that releases up to 0.8.0 did not record, as the package list has them.
 

@@ -13,6 +13,7 @@ from trialboot.core.packages.apt_answers import (
     SimulatedInstall,
     list_replaced_packages,
 )
+from trialboot.core.packages.node_versions import is_node_change
 from trialboot.core.packages.package_changes import PackageChange, SourceChange
 from trialboot.core.packages.package_commands import (
     build_apt_command,
@@ -35,6 +36,13 @@ class Downgrade:
 
     sources: tuple[SourceChange, ...]
     command: str
+
+
+@dataclass(frozen=True, slots=True)
+class DowngradeByHand:
+    """Downgrade a suspect that no package manager has installed, such as k3s."""
+
+    source: SourceChange
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +79,7 @@ class Reinstall:
 
     downgraded: tuple[SourceChange, ...]
     command: str
+    """Empty if no package manager has installed them."""
     following: SourceChange | None
 
 
@@ -81,6 +90,7 @@ class NoSuspectLeft:
 
 RepairStep: TypeAlias = (
     Downgrade
+    | DowngradeByHand
     | AddSnapshot
     | FetchSnapshot
     | AwaitVerdict
@@ -109,6 +119,8 @@ def choose_repair_step(
         return again, []
     skipped: Skipped = []
     for source in progress.untried:
+        if is_node_change(source) and not progress.is_earlier_repair(source):
+            return DowngradeByHand(source), skipped
         found = _plan_downgrade((source,), progress, apt)
         if not isinstance(found, str):
             return found, skipped
@@ -123,6 +135,8 @@ def _plan_reinstall(
     rows = _list_rows(in_vain)
     safe = (x for x in progress.untried if not _why_not_put_back((x,), progress))
     following = next(safe, None)
+    if by_hand := tuple(filter(is_node_change, in_vain)):
+        return Reinstall(by_hand, "", following)
     if why_not_only_upgraded(rows):
         return None
     if apt is None:
@@ -147,7 +161,7 @@ def _plan_downgrade(
     if apt is None:  # nothing simulates dnf, so no package may have replaced another one
         why = why_not_only_upgraded(progress.changed.rows)
         return why or Downgrade(sources, build_dnf_command(rows))
-    others = [each for each in progress.changed.sources if each not in sources]
+    others = [x for x in progress.changed.sources if not (x in sources or is_node_change(x))]
     replaced = list_replaced_packages(apt.read_replaces(rows), _list_rows(others))
     if tied := _select_sources(others, replaced):
         return _plan_downgrade((*sources, *tied), progress, apt)

@@ -12,6 +12,8 @@ from trialboot.core.timestamp import NEVER, Timestamp
 
 NO_REPORT: Final = "not told"
 """The manager of a change without notes."""
+NO_MANAGER: Final = "no package manager"
+"""The manager of a change that only the Node's status shows, such as an upgrade of k3s."""
 
 
 class PackageRunState(TextEnum):

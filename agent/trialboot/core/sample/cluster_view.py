@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import ClassVar
 
+from trialboot.core.basic_host_facts import Package
 from trialboot.core.timestamp import NEVER, Timestamp
 
 
@@ -120,7 +121,7 @@ class ClusterView:
     """The result of one poll of the API server."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"left_to_soak", "tasks", "agents", "hides_sandboxes"}
+        {"left_to_soak", "tasks", "agents", "hides_sandboxes", "versions"}
     )
 
     is_of_this_boot: bool
@@ -130,6 +131,8 @@ class ClusterView:
     is_cordoned: bool = False
     hides_sandboxes: bool = False
     """The runtime is CRI-O, whose sandboxes have no process."""
+    versions: tuple[Package, ...] = ()
+    """Those of the kubelet and the runtime, as `name_node_versions` names them."""
     resources: tuple[tuple[str, int], ...] = ()
     """Each allocatable extended resource, with its amount."""
     pods: tuple[NodePod, ...] = ()

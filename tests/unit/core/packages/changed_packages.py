@@ -10,5 +10,10 @@ def row(name, before="1", after="2", architecture="amd64", source=""):
     )
 
 
+def k3s(before="v1.35.4+k3s1", after="v1.36.3+k3s1", name="k3s"):
+    """Return a change that only the Node shows."""
+    return row(name, before, after, architecture="")
+
+
 def run(*rows, time="5"):
     return Transaction(key=time, manager="apt", boot="b", opened_at=1, time=time, changes=rows)

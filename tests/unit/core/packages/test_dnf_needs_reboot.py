@@ -7,7 +7,7 @@ import pytest
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.dnf_needs_reboot import do_new_packages_need_reboot
 from trialboot.core.packages.package_changes import PackageChange
-from trialboot.core.packages.transaction import NO_REPORT, Transaction
+from trialboot.core.packages.transaction import NO_MANAGER, NO_REPORT, Transaction
 
 
 def run(name: str, after: str = "2") -> Transaction:
@@ -20,6 +20,7 @@ def run(name: str, after: str = "2") -> Transaction:
     [
         (run("glibc"), True),
         (run("containerd"), True),
+        (replace(run("containerd"), manager=NO_MANAGER), False),
         (run("vim"), False),
         (run("kernel-core"), False),
         (run("dbus-daemon", after=""), False),

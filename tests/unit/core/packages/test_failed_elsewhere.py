@@ -82,3 +82,20 @@ def test_steps_of_apt_and_dnf_name_what_arrives() -> None:
         "new": "1:1",
         "runc": "2:1.3.2-1.fc43",
     }
+
+
+@pytest.mark.parametrize(
+    ("running", "exposure"),
+    [
+        ("k3s v1.36.3+k3s1", "possible"),
+        ("k3s v1.36.3+k3s2", "booted"),
+        ("k3s v1.36.10+k3s1", None),
+        ("kubelet v1.30.0", None),
+    ],
+)
+def test_failed_k3s_concerns_an_older_node_whatever_apt_plans(running, exposure) -> None:
+    name, version = running.split()
+    own = OwnVersions(running=(Package(name=name, architecture="", version=version),), lists_at=AT)
+    failure = replace(FAILURE, versions=("k3s@v1.36.3+k3s2",))
+    found = find_exposures([failure], own, add_seconds(AT, GUESS_LASTS))
+    assert found == (((exposure, failure),) if exposure else ())

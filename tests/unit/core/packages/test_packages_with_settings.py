@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.packages.changed_packages import row, run
-from trialboot.core.basic_host_facts import Package
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.packages.package_run_journal import ROWS, merge_database_diff_into_journal
 from trialboot.core.packages.packages_with_settings import (
     has_setting_file,
@@ -71,3 +71,8 @@ def test_vital_packages_survive_in_a_run_that_is_too_large() -> None:
     journal = merged((), changes, "tuned")
     assert keep_vital_changes(journal[0]).changes == vital
     assert merged(journal, changes, "tuned") == journal, "the same changes are added only once"
+
+
+def test_run_with_unknown_changes_may_have_had_a_vital_one() -> None:
+    unread = replace(run(), changes=Unknown("locked"))
+    assert keep_vital_changes(unread) == unread

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import asdict, replace
 from typing import Final
 
+from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import PackagesFailed
 from trialboot.core.rollout.package_results import get_source
@@ -28,6 +29,7 @@ _GOES_ON: Final = (
     "Those that lack the suspects may try them, and a second failure stops them"
 )
 _WAIT: Final = "wait for a newer version; packages.md has the other ways out"
+_BY_HAND: Final = "no package installs {}, so nothing keeps it off other nodes: do not install it"
 _PLAY: Final = (
     "cannot leave suspects out: {}hold the stopped ones before you run it again, "
     "unless a newer version is out"
@@ -95,6 +97,8 @@ def render_package_failures(
         chosen = (choose_step(x, wanted, newer, is_gone=x.node in board.nodes.gone) for x in same)
         steps = dict.fromkeys(filter(None, chosen if stopped else ()))
         them = "some" if each.suspects[1:] else "them"
+        by_hand = [version for version in stopped if is_node_suspect(version)]
+        packages = [version for version in stopped if version not in by_hand]
         held = _find_waits_of_other_updates(found, lacking)
         free = [name for name in lacking if name not in held]
         is_repaired = not any(x.unwell for x in same)
@@ -106,7 +110,8 @@ def render_package_failures(
             (f"lack {them}", free and f"{join_names(free)}: other updates go on"),
             *((f"lack {them}", f"{x}: other updates wait too: {why}") for x, why in held.items()),
             ("waiting", skipping and f"{join_names(skipping)}: the whole upgrade waits"),
-            ("the play", stopped and _PLAY.format("" if is_repaired else "after the repair, ")),
+            ("by hand", by_hand and _BY_HAND.format(join_names(by_hand))),
+            ("the play", packages and _PLAY.format("" if is_repaired else "after the repair, ")),
             ("to do", "" if steps else _WAIT if stopped else _GOES_ON),
         )
         yield ""
@@ -114,9 +119,11 @@ def render_package_failures(
         yield from (SuggestedCommand(step.command, step.text) for step in steps)
         if skipping:
             label = f"To let other updates go on, with apt on {join_names(skipping)}:"
-            yield from _suggest_hold(stopped, label)
+            yield from _suggest_hold(packages, label)
         elif is_repaired and not (lacking or steps):
-            yield from _suggest_hold(stopped, "For the play, with apt on each node that lacks it:")
+            yield from _suggest_hold(
+                packages, "For the play, with apt on each node that lacks it:"
+            )
 
 
 def _suggest_hold(stopped: Sequence[str], label: str) -> Iterator[Block]:

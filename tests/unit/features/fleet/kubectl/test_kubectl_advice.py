@@ -78,6 +78,12 @@ def test_status_advises_to_hold_a_stopped_version_for_the_play(failure, has_advi
     assert ("unhold it when a newer version is out" in said) == has_command
 
 
+def test_status_advises_no_hold_for_a_version_that_no_package_installs():
+    said = ask("status", replace(PACKAGE_FAILURE, suspects=("k3s@v1.36.3+k3s1",)))
+    assert "no package installs k3s@v1.36.3+k3s1" in said
+    assert "hold" not in said
+
+
 @pytest.mark.parametrize("line", ["status", "why w1"])
 @pytest.mark.parametrize(
     ("reason", "todo"),
