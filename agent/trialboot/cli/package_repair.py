@@ -8,26 +8,25 @@ from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
+from trialboot.core.package_failure_suspects import find_start_of_failures, list_lasting_failures
 from trialboot.core.packages.package_changes import SourceChange
 from trialboot.core.packages.package_commands import is_rpm
 from trialboot.core.packages.repair_progress import (
     RepairProgress,
     find_repair_progress,
     find_start_of_repair,
-    find_start_of_suspects,
     list_downgrades_in_effect,
 )
 from trialboot.core.packages.repair_step import Downgrade, choose_repair_step
 from trialboot.core.packages.snapshot_archive import SOURCES_FILE
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.rollout.package_results import PackageFailure, PackageResults, split_version
+from trialboot.core.rollout.package_results import PackageFailure, get_source, split_version
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.timestamp import NEVER
 from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
 from trialboot.host.host import Host
 from trialboot.readers.apt_versions import InstalledApt, read_held_packages
 from trialboot.records.package_records import JOURNAL
-from trialboot.records.package_result_records import RESULTS
+from trialboot.records.package_result_records import load_package_failures
 from trialboot.records.trial_records import read_trial
 from trialboot.report.advice import WHY
 from trialboot.report.changed_package_rows import has_cure_without_downgrade
@@ -47,12 +46,13 @@ def find_repair_advice(host: Host, state: StateJson, *, verbose: bool) -> Repair
     if is_busy or not state["verdict"]:
         return None
     others = state["other_packages"] if is_verdict_worse(state) else None
-    journal, results = JOURNAL.load(host) or (), RESULTS.load(host)
+    journal = JOURNAL.load(host) or ()
     if isinstance(journal, Unknown):
         todo = f"run «{WHY}» in a shell of root, which it needs to find the next step"
-        return RepairAdvice(todo, ["sudo -i"]) if others and others["sources"] else None
-    failures = results.failures if isinstance(results, PackageResults) else ()
-    return _advise_by_records(host, state, journal, failures, verbose=verbose)
+        is_reported = any(x["lasts"] and x["suspects"] for x in state["package_failures"])
+        has_suspects = is_reported or (others and others["sources"])
+        return RepairAdvice(todo, ["sudo -i"]) if has_suspects else None
+    return _advise_by_records(host, state, journal, load_package_failures(host), verbose=verbose)
 
 
 def _advise_by_records(
@@ -63,20 +63,19 @@ def _advise_by_records(
     *,
     verbose: bool,
 ) -> RepairAdvice | None:
-    is_sound = require_present(state["verdict"])["outcome"] == Outcome.SOUND
-    # The record follows a sound verdict only a moment later.
-    lasting = [
-        each for each in failures if each.losses and (each.is_of_applications or not is_sound)
-    ]
+    outcome, others = require_present(state["verdict"])["outcome"], state["other_packages"]
+    lasting = list_lasting_failures(failures, outcome)
     ended = (each for each in failures if not (each.losses or each.in_doubt))
     blamed = list_downgrades_in_effect(journal, _split(x for each in ended for x in each.suspects))
-    is_repaired = is_sound
-    if lasting or (state["other_packages"] and is_verdict_worse(state)):
+    is_repaired = outcome == Outcome.SOUND
+    if lasting or (others and is_verdict_worse(state)):
         names = frozenset(source.name for source in blamed)
         progress = replace(_read_progress(host, journal, lasting, blamed), blamed=names)
         # A loss that the node had before may keep the verdict worse.
         is_repaired = not (lasting or names.isdisjoint(progress.tried))
-        if (progress.tried or progress.untried) and not is_repaired:
+        has_suspects = lasting or not require_present(others)["are_suspects"]
+        is_step_left = has_suspects and (progress.tried or progress.untried)
+        if is_step_left and not is_repaired:
             return _advise_on_fault(host, state, progress, lasting, verbose=verbose)
     if not is_repaired:
         return None
@@ -87,29 +86,16 @@ def _advise_by_records(
 def _read_progress(
     host: Host, journal: Journal, lasting: Sequence[PackageFailure], blamed: Sequence[SourceChange]
 ) -> RepairProgress:
-    """Return the progress with the suspects that the node has reported, if it has any.
-
-    The runs since the node was last sound become more with the reboot in a repair, so they count
-    only for a fault that came with a boot, or for which no reported suspect is left.
-    """
+    """Return the progress with the reported suspects, or else all since the node was sound."""
     trial = read_trial(host)
-    starts = [find_start_of_suspects(journal, _split(x.suspects), x.at) for x in lasting]
     last_sound = read_last_sound_boot_time_if_needed(host, trial, journal)
-    if any(each.followed_boot for each in lasting):
-        starts.append(last_sound)
-    repair_start = min(
-        (find_start_of_repair(journal, _split(x.suspects), x.at, blamed) for x in lasting),
-        default=NEVER,
-    )
-    if since := min(filter(None, starts), default=NEVER):
-        found = find_repair_progress(
-            journal, since, trial.boot, trial.judged, repair_start=repair_start
-        )
-        if found.tried or found.untried or not last_sound:
-            return found
-    return find_repair_progress(
-        journal, last_sound, trial.boot, trial.judged, repair_start=repair_start
-    )
+    if not lasting:
+        return find_repair_progress(journal, last_sound, trial.boot, trial.judged)
+    since = find_start_of_failures(journal, lasting, last_sound) or min(x.at for x in lasting)
+    start = min(find_start_of_repair(journal, _split(x.suspects), x.at, blamed) for x in lasting)
+    found = find_repair_progress(journal, since, trial.boot, trial.judged, repair_start=start)
+    names = frozenset(get_source(version) for each in lasting for version in each.suspects)
+    return replace(found, suspects=names)
 
 
 def _advise_on_fault(

@@ -1,10 +1,16 @@
 """Keeps the history of past boots up to date. A failure here never stops a trial."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 from datetime import timedelta
 
 from trialboot import __version__
 from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.package_failure_suspects import (
+    list_lasting_failures,
+    list_suspects,
+    would_suspects_be_recorded,
+)
 from trialboot.core.packages.run_times_and_restarts import (
     is_during_package_run,
     list_services_that_may_explain,
@@ -12,6 +18,7 @@ from trialboot.core.packages.run_times_and_restarts import (
 )
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.rollout.package_results import PackageFailure
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.events import Judgement
@@ -108,8 +115,27 @@ class HistoryRecorder:
         return history
 
 
-def add_changed_packages(host: Host, runs: Journal, judgement: Judgement) -> Judgement:
-    """Add to a worse verdict what has changed since the node was last sound, if that is known."""
+def add_changed_packages(
+    host: Host,
+    runs: Journal,
+    judgement: Judgement,
+    trial: Trial,
+    failures: Iterable[PackageFailure],
+) -> Judgement:
+    """Add to a worse verdict its suspects, or what has changed since the node was last sound."""
+    verdict = judgement.verdict
+    if verdict.outcome is not Outcome.WORSE:
+        return judgement
+    since = read_last_sound_boot_time(host, judgement.at, runs)
+    lasting = list_lasting_failures(failures, verdict.outcome)
+    if lasting or would_suspects_be_recorded(trial):
+        return replace(judgement, packages=list_suspects(runs, lasting, since, verdict).rows)
+    changed = list_changed_packages(runs, since, judgement.at, verdict).rows if since else ()
+    return replace(judgement, packages=changed)
+
+
+def add_restarted_services(host: Host, runs: Journal, judgement: Judgement) -> Judgement:
+    """Add to a worse verdict the services whose restart in a package run may explain it."""
     is_worse = judgement.verdict.outcome is Outcome.WORSE
     if not (is_worse and (since := read_last_sound_boot_time(host, judgement.at, runs))):
         return judgement
@@ -119,6 +145,4 @@ def add_changed_packages(host: Host, runs: Journal, judgement: Judgement) -> Jud
         for unit in list_services_that_may_explain(judgement.verdict)
         if times and is_during_package_run(read_start_of_unit(host, f"{unit}.service"), times)
     )
-    verdict = replace(judgement.verdict, restarted=restarted)
-    changed = list_changed_packages(runs, since, judgement.at, verdict)
-    return replace(judgement, verdict=verdict, packages=changed.rows)
+    return replace(judgement, verdict=replace(judgement.verdict, restarted=restarted))

@@ -27,7 +27,7 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.event_loop import DueTime
-from trialboot.daemon.history import add_changed_packages
+from trialboot.daemon.history import add_changed_packages, add_restarted_services
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.features.history.history_file import HISTORY
 from trialboot.host.host import Host
@@ -94,7 +94,7 @@ class PackageResultTracker:
         self.follow_journal()
         self.follow_accepted_losses()
         journal, turn = self._runs.journal, load_package_facts(self._host, trial).turn
-        judgement = add_changed_packages(self._host, journal, judgement)
+        judgement = add_restarted_services(self._host, journal, judgement)
         is_half = next_boot is None or bool(list_half_installed_packages(next_boot.condition))
         self._store(
             with_package_verdict(
@@ -110,7 +110,7 @@ class PackageResultTracker:
         if turn and self._results.sound_since:
             self._verify.mark(turn.sound_for)
         return replace(
-            judgement,
+            add_changed_packages(self._host, journal, judgement, trial, self._results.failures),
             verdict=weaken_if_packages_explain(self._results, judgement.verdict),
             had_turn=has_turn_brought_loss(self._results, turn, judgement.verdict),
         )

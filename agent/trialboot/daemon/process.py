@@ -50,6 +50,7 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failures
+from trialboot.records.package_result_records import load_package_failures
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.records.waiting_package_records import load_waiting_packages
 from trialboot.report.accepted_losses_json import losses_to_json
@@ -119,7 +120,7 @@ class Daemon:
         self._judging = VerdictHandler(tools, snapshots, runner, settings)
         self._verifications = self._judging.verifications
         self._packages = packages = PackageResultTracker(
-            host, snapshots.runs, self._verifications.due, runner.node.update_labels
+            host, snapshots.runs, self._verifications.due, self._publish_package_results
         )
         self._judging.add_suspects = lambda found: packages.follow_verdict(
             runner.decision.trial, found, runner.next_boot
@@ -224,6 +225,10 @@ class Daemon:
         if self._behind.behind != before:
             self._publisher.write_state_file()
 
+    def _publish_package_results(self) -> None:
+        self._runner.node.update_labels()
+        self._publisher.write_state_file()
+
     # --- workers that have ended
 
     def _pass_on_news_of_poll(self) -> None:
@@ -314,6 +319,7 @@ class Daemon:
             trouble=self._publisher.trouble_lines,
             counters=self._publisher.counters,
             transactions=snapshots.runs.journal,
+            package_failures=load_package_failures(self._host),
             ends=next_and_past_boot_records.load_boot_ends(self._host),
             probation_seconds=runner.policy.probation_seconds,
             failed_differences=read_changes_of_failed_update(self._host, trial),

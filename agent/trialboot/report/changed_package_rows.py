@@ -4,12 +4,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.failure_cause import NETWORKD
-from trialboot.core.packages.package_changes import describe_versions
 from trialboot.report.common_screen_rows import Row, labeled_rows
 from trialboot.report.monitoring_summary import is_verdict_worse
+from trialboot.report.package_failure_rows import NO_SUSPECT, describe_gap, list_sources
 from trialboot.report.state_json_types import OtherPackagesJson, StateJson
 
-_MAX_SOURCES: Final = 6
 _RESTART_OF_NETWORKD: Final = (
     "deletes routes and rules as it starts",
     "restart what had set them, usually the CNI's agent; «trialboot doctor» says how to keep them",
@@ -44,16 +43,20 @@ def changed_package_rows(
         harm, cure = _RESTART_OF_NETWORKD if unit == NETWORKD else _RESTART_OF_RUNTIME
         yield "restart", f"a package run has restarted {unit}, which {harm}"
         yield "cure", cure
+    if others["are_suspects"]:  # each failure has rows of its own
+        if not (others["sources"] or any(x["lasts"] for x in state["package_failures"])):
+            yield "packages", NO_SUSPECT
+        return
     if has_repair and others["count"] == 0:
         return
     fits = any(source["likely"] for source in others["sources"])
     is_explained = fits or others["restarted"] or not is_verdict_worse(state)
     remark = "" if is_explained else "; none is known to cause such a fault"
-    lines = _list_sources(others, remark, verbose=verbose, is_beside_update=is_beside_update)
+    lines = _describe_changes(others, remark, verbose=verbose, is_beside_update=is_beside_update)
     yield from labeled_rows("packages", lines)
 
 
-def _list_sources(
+def _describe_changes(
     others: OtherPackagesJson, remark: str, *, verbose: bool, is_beside_update: bool
 ) -> Iterator[str]:
     other, shown = " other" * is_beside_update, others["sources"]
@@ -65,11 +68,5 @@ def _list_sources(
         return
     how = "also changed, and not rolled back" if other else "changed since it was last sound"
     yield f"{how}{remark}:"
-    shown = shown[: None if verbose else _MAX_SOURCES]
-    for x in shown:
-        versions = describe_versions(x["name"], x["before"], x["after"], x["packages"])
-        yield f"{versions}, likely" if x["likely"] else versions
-    if left := others["source_count"] - len(shown):
-        yield f"… and {left} more{'' if verbose else ' (--verbose)'}"
-    if others["unknown"]:
-        yield f"this list is incomplete: {others['unknown']}"
+    yield from list_sources(shown, others["source_count"], verbose=verbose)
+    yield from describe_gap(others["unknown"])

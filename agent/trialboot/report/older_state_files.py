@@ -42,6 +42,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "losses": None,
         "observed": {"counts": {}, "good": None, "entry": "", "last": None},
         "other_packages": None,
+        "package_failures": [],
         "out_of_service_seconds": None,
         "previous": None,
         "probation": None,
@@ -109,7 +110,14 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     "next.protection": {"this_boot_only": []},
     "observed.last": {"differences": None},
     "observed.last.brought": {"earlier_runs": 0},
-    "other_packages": {"hold": "", "restarted": [], "settings": [], "undo": "", "why_no_undo": ""},
+    "other_packages": {
+        "are_suspects": False,
+        "hold": "",
+        "restarted": [],
+        "settings": [],
+        "undo": "",
+        "why_no_undo": "",
+    },
     "verdict": {"elsewhere": False, "idle": [], "only_cni": False, "work_fails": False},
 }
 """The values of missing keys, by the path of their object. A path leads through lists."""

@@ -24,6 +24,7 @@ from trialboot.core.rollout.may_reboot import (
     current_half_installed_packages,
     list_reboot_holds,
 )
+from trialboot.core.rollout.package_results import PackageFailure
 from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot, find_hold
 from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import KnownGoodComparison, Phase
@@ -68,7 +69,10 @@ from trialboot.core.waiting_packages import NOTHING_WAITS, WaitingPackages
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.blocked_drain_json import blocked_drain_to_json
 from trialboot.report.board_answer_json import fleet_answer_to_json
-from trialboot.report.changed_packages_json import changed_packages_to_json
+from trialboot.report.changed_packages_json import (
+    changed_packages_to_json,
+    package_failures_to_json,
+)
 from trialboot.report.failure_json import failure_to_json
 from trialboot.report.probation_and_crashes_json import (
     crashes_to_json,
@@ -148,6 +152,7 @@ class StateFileInputs(RebootFacts):
     """The known-good is not in the boot store yet."""
     transactions: tuple[Transaction, ...] = ()
     """Package transactions, newest last."""
+    package_failures: tuple[PackageFailure, ...] = ()
     last_sound_start: Timestamp = NEVER
     """Since when package changes may have caused a fault; empty if that is not known."""
     foreseen_settings: tuple[Change, ...] = ()
@@ -213,8 +218,18 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         ),
         "losses": view.losses,
         "other_packages": changed_packages_to_json(
-            trial, view.transactions, view.last_sound_start, view.at, view.foreseen_settings
+            trial,
+            view.transactions,
+            view.last_sound_start,
+            view.at,
+            view.foreseen_settings,
+            failures=view.package_failures,
         ),
+        "package_failures": [
+            *package_failures_to_json(
+                trial, view.transactions, view.last_sound_start, view.package_failures
+            )
+        ],
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
         "awaits_verdict": is_boot_still_being_judged(trial),

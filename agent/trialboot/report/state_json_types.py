@@ -226,9 +226,24 @@ class LostSettingJson(TypedDict):
     after: str
 
 
+class PackageFailureJson(TypedDict):
+    """A failure of packages that this node reports on the board."""
+
+    at: Timestamp
+    why: str
+    lasts: bool
+    applications: bool
+    in_doubt: bool
+    superseded: bool
+    suspect_count: int
+    suspects: list[SourceChangeJson]
+    unknown: str
+
+
 class OtherPackagesJson(TypedDict):
     """The package changes that a rollback does not undo."""
 
+    are_suspects: bool
     count: int | None
     changes: list[PackageChangeJson]
     source_count: int
@@ -530,6 +545,7 @@ class StateJson(BlameJson):
     observed: ObservedJson
     losses: LossesJson | None
     other_packages: OtherPackagesJson | None
+    package_failures: list[PackageFailureJson]
     refused: RefusedJson | None
     verdict: VerdictJson | None
     awaits_verdict: bool

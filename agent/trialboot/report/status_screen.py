@@ -29,6 +29,7 @@ from trialboot.report.headline_and_advice import choose_most_urgent_status
 from trialboot.report.monitoring_summary import format_duration
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
 from trialboot.report.next_screen import failed_firmware_rows, summarize_next_boot
+from trialboot.report.package_failure_rows import suspect_rows
 from trialboot.report.screen_frame import Screen
 from trialboot.report.screen_layout import (
     Block,
@@ -84,6 +85,7 @@ def build_status_screen(
     rows = [
         *_boot_set_rows(state, verbose=verbose),
         *(() if live else _verdict_rows(state, progress, verbose=verbose)),
+        *(suspect_rows(state, verbose=verbose) if is_full else ()),
         *(_failed_boot_set_rows(state, verbose=verbose) if is_full else ()),
         *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
         *failed_firmware_rows(state),

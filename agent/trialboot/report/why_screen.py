@@ -53,6 +53,7 @@ from trialboot.report.observe_mode import (
     last_observed_boot,
     observed_boot_failure_reasons,
 )
+from trialboot.report.package_failure_rows import package_failure_rows
 from trialboot.report.repair_advice import RepairAdvice, list_advice_with_repair
 from trialboot.report.screen_frame import Screen
 from trialboot.report.screen_layout import (
@@ -161,6 +162,7 @@ def build_why_screen(
             state, verbose=verbose, is_beside_update=False, has_repair=bool(repair)
         )
     rows += [
+        *package_failure_rows(state, verbose=verbose),
         *(repair.rows if repair else ()),
         *_crash_rows(state, verbose=verbose),
         *second_trial_rows(state, verbose=verbose),
@@ -229,6 +231,7 @@ def _build_observed_boot_screen(
         ),
         *_package_change_rows(boot, situation, verbose=verbose),
         *(manual_rollback_rows(state, boot) if is_broken else ()),
+        *package_failure_rows(state, verbose=verbose),
         *(repair.rows if repair else ()),
         *_crash_rows(state, verbose=verbose),
         *rows_on_why_change_is_not_tried(state, verbose=verbose),

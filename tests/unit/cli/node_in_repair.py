@@ -16,6 +16,7 @@ from trialboot.core.rollout.package_failures import with_package_runs, with_pack
 from trialboot.core.rollout.package_results import PackageResults
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import Timestamp, add_seconds
+from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
@@ -46,11 +47,17 @@ class NodeInRepair:
     results: PackageResults = field(default_factory=PackageResults)
     verdict: Verdict = PROVEN
     is_verdict_due: bool = False
+    was_sound: bool = False
 
     @property
     def trial(self) -> Trial:
         broken = "b" if any(check.stops_work for check in self.verdict.checks) else ""
-        found = trial(Phase.STEADY, judged=self.verdict, broken=broken)
+        found = trial(
+            Phase.STEADY,
+            judged=self.verdict,
+            broken=broken,
+            passed=(EVERY_CHECK,) * self.was_sound,
+        )
         return replace(found, boot=BootId(f"boot-{self.boots}"))
 
     def record_run(self, *changes: PackageChange) -> None:
@@ -87,7 +94,8 @@ class NodeInRepair:
     def state(self, **inputs: Any) -> Any:
         due = () if self.is_verdict_due else None
         facts = {"at": self.now, "transactions": self.journal, "last_sound_start": BEGIN}
-        return state(self.trial, **{**facts, "failing_so_far": due, **inputs})
+        facts |= {"package_failures": self.results.failures, "failing_so_far": due}
+        return state(self.trial, **{**facts, **inputs})
 
     def why(self, *, verbose: bool = False, **inputs: Any) -> str:
         """Return the screen as a pipe gets it."""

@@ -59,8 +59,10 @@ from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Check, Verdict
 from trialboot.daemon import perform_actions
 from trialboot.daemon.action_retries import plan_retry
+from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.operator_requests import convert_request_to_event
+from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_poll import decide_entry_and_permission
@@ -79,6 +81,7 @@ from trialboot.records import (
     node_object_records,
     trial_records,
 )
+from trialboot.records.package_result_records import load_package_failures
 from trialboot.report import state_file
 from trialboot.report.state_json import StateFileInputs, build_state_json
 from trialboot.snapshot.how_boots_ended import UPTIMES, record_how_earlier_boots_ended
@@ -428,7 +431,11 @@ class Life(Node):
         self.verifying = False
         if self.decision.trial.judged is None:
             records.save(self.host, duration_and_counter_records.BOOT_DURATION, 104.0)
-        self.happens(Judgement(boot=self.boot, at=self.host.timestamp(), verdict=verdict))
+        runs = PackageRuns(self.host, self.boot)
+        tracker = PackageResultTracker(self.host, runs, DueTime(self.host), lambda: None)
+        found = Judgement(boot=self.boot, at=self.host.timestamp(), verdict=verdict)
+        tracker.follow_verdict(self.decision.trial, found, self.next_boot)
+        self.happens(found)
         if not self.going_down:
             self._look()
 
@@ -514,6 +521,7 @@ class Life(Node):
                 ends=next_and_past_boot_records.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
+                package_failures=load_package_failures(self.host),
                 failed_differences=read_changes_of_failed_update(self.host, trial),
                 last_sound_start=read_last_sound_boot_time_if_needed(
                     self.host, trial, self.journal

@@ -917,14 +917,15 @@ def test_why_screen_lists_only_packages_changed_since_last_sound_boot(root: Path
     node.upgrade(NEW)
     node.observe_changes()
     node.restart()
-    node.judge(SOUND)
+    for _ in ("the trial", "the next check"):
+        node.judge(SOUND)
     node.packages["iptables"] = "1.8.8-1"
     _install_fixed_build(node)
     for _ in ("the candidate", "the known-good"):
         node.restart()
         node.judge(NO_ROUTES)
     said = run(node, "why", io.StringIO())
-    assert re.search(r"not rolled back:\s+iptables 1.8.8-1 \(new\), likely\n  \w", said)
+    assert re.search(r"suspected of this fault:\s+iptables 1.8.8-1 \(new\), likely\n  \w", said)
 
 
 def test_why_screen_hides_old_failure_reason_after_a_later_trial(root: Path) -> None:

@@ -26,11 +26,14 @@ class RepairProgress:
     """Whether the node has booted since the last of them."""
     blamed: frozenset[str] = frozenset()
     """The sources whose downgrade has ended an earlier failure."""
+    suspects: frozenset[str] | None = None
+    """The sources that the node has reported; None if all that have changed are suspects."""
 
     @property
     def untried(self) -> tuple[SourceChange, ...]:
         """The suspects that were never downgraded, the likeliest first."""
-        return tuple(each for each in self.changed.sources if each.name not in self.tried)
+        left = (each for each in self.changed.sources if each.name not in self.tried)
+        return tuple(x for x in left if self.suspects is None or x.name in self.suspects)
 
     def is_earlier_repair(self, source: SourceChange) -> bool:
         """Return whether a suspect is itself the downgrade that has ended an earlier failure."""
@@ -52,7 +55,7 @@ def find_repair_progress(
     seen: set[str] = set()
     tried: set[str] = set()
     in_effect: dict[str, tuple[SourceChange, str]] = {}
-    for run, source in _list_source_changes(journal, since):
+    for run, source in list_source_changes(journal, since):
         earlier, _ = in_effect.pop(source.name, (source, ""))
         if source.name in seen and run.time > repair_start and _is_downgrade(source):
             tried.add(source.name)
@@ -73,7 +76,7 @@ def find_start_of_suspects(
     """Return the time of the first run that brought a failure's suspects; empty if not known."""
     brought = {
         source.name: run.time
-        for run, source in _list_source_changes(journal, NEVER)
+        for run, source in list_source_changes(journal, NEVER)
         if run.time <= failed_at and (source.name, source.after) in versions
     }
     return min(brought.values(), default=NEVER)
@@ -91,7 +94,7 @@ def find_start_of_repair(
     """
     times = (
         run.time
-        for run, source in _list_source_changes(journal, NEVER)
+        for run, source in list_source_changes(journal, NEVER)
         if (source.name, source.after) in versions or source in earlier_repairs
     )
     return max((time for time in times if time <= failed_at), default=NEVER)
@@ -101,13 +104,14 @@ def list_downgrades_in_effect(
     journal: Journal, versions: Collection[tuple[str, str]]
 ) -> tuple[SourceChange, ...]:
     """Return the downgrades from these sources' versions that no later run has replaced."""
-    last = {source.name: source for _, source in _list_source_changes(journal, NEVER)}
+    last = {source.name: source for _, source in list_source_changes(journal, NEVER)}
     return tuple(x for x in last.values() if (x.name, x.before) in versions and _is_downgrade(x))
 
 
-def _list_source_changes(
+def list_source_changes(
     journal: Journal, since: Timestamp
 ) -> Iterator[tuple[Transaction, SourceChange]]:
+    """Yield each change of a source from a time on, with its run."""
     for run in journal:
         if run.time >= since and not isinstance(run.changes, Unknown):
             yield from ((run, source) for source in group_by_source(run.changes))

@@ -4,13 +4,14 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from tests.unit.core.packages.changed_packages import row
+from tests.unit.core.packages.changed_packages import k3s, row
 from trialboot.core.packages.apt_answers import ListedVersion, PackageIndex, SimulatedInstall
 from trialboot.core.packages.package_changes import group_by_source
 from trialboot.core.packages.repair_progress import RepairProgress
 from trialboot.core.packages.repair_step import (
     AddSnapshot,
     AwaitVerdict,
+    DowngradeByHand,
     FetchSnapshot,
     NoSuspectLeft,
     RebootAfterDowngrade,
@@ -187,3 +188,28 @@ def test_dnf_gets_one_suspect_unless_any_package_came_or_went():
     assert choose_repair_step(suspects(runc, replace(other, after="")), None)[0] == NoSuspectLeft()
     progress = after_downgrade(down=[replace(runc, before="2", after="1")])
     assert choose_repair_step(progress, None)[0].command == "dnf install runc-2.x86_64"
+
+
+@pytest.mark.parametrize("apt", [Apt(), None], ids=["apt", "dnf"])
+def test_k3s_is_downgraded_and_installed_again_without_a_command(apt):
+    progress = suspects(k3s(), *RUNC)
+    assert choose_repair_step(progress, apt)[0] == DowngradeByHand(progress.untried[0])
+    step, _ = choose_repair_step(after_downgrade(down=(k3s("v2.0", "v1.0"), *DOWN)), apt)
+    assert ([each.name for each in step.downgraded], step.command) == (["k3s"], "")
+
+
+def test_k3s_is_not_led_back_to_a_version_that_has_failed():
+    progress = replace(suspects(k3s("v2.0", "v1.0")), blamed=frozenset({"k3s"}))
+    skipped = [("k3s", "k3s v2.0 has failed on this node")]
+    assert choose_repair_step(progress, Apt()) == (NoSuspectLeft(), skipped)
+
+
+def test_runtime_that_no_package_has_installed_never_joins_a_command_of_apt():
+    apt = Apt(plans={"runc=1": SimulatedInstall(removed=frozenset({"containerd"}))})
+    _, skipped = choose_repair_step(suspects(row("runc"), k3s(name="containerd")), apt)
+    assert skipped == [("runc", "apt would remove containerd")]
+
+
+def test_changed_package_that_is_no_suspect_gets_no_downgrade():
+    progress = replace(suspects(row("tzdata"), row("runc")), suspects=frozenset({"runc"}))
+    assert choose_repair_step(progress, Apt())[0].command == f"{APT} runc=1"

@@ -2,22 +2,33 @@
 
 import logging
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, NEXT_BOOT, TRIAL, incident
-from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, SOUND, UNKEPT, WORSE, judged
+from tests.unit.core.trial.samples import (
+    ARMED,
+    BLESSING,
+    ON_TRIAL,
+    SOUND,
+    STEADY,
+    UNKEPT,
+    WORSE,
+    judged,
+)
 from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
+from trialboot.core.rollout.package_results import PackageFailure
 from trialboot.core.trial.queries.downtime import Downtime
-from trialboot.core.trial.state import Decision
+from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.verdict import Check, CheckAnswer
-from trialboot.daemon.history import HistoryRecorder, add_changed_packages
+from trialboot.daemon.history import HistoryRecorder, add_changed_packages, add_restarted_services
 from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import BootResult
 from trialboot.host import records
@@ -145,10 +156,14 @@ def test_worse_verdict_gets_the_packages_since_the_last_sound_boot(host: Host) -
         for at, row in (("2020-01-01T00:00:00Z", replace(runc, name="curl")), (LATE, runc))
     )
     worse, sound = (replace(judged(verdict), at=LATE) for verdict in (WORSE, SOUND))
-    assert add_changed_packages(host, (old, new), worse) == worse, "no boot is known"
+    add = partial(add_changed_packages, host, (old, new), trial=Trial(), failures=())
+    assert add(worse) == worse, "no boot is known"
     records.save(host, HISTORY, incident().history)
-    assert add_changed_packages(host, (old, new), worse).packages == (runc,)
-    assert add_changed_packages(host, (old, new), sound) == sound
+    assert add(worse).packages == (runc,)
+    failure = PackageFailure(at=LATE, why="w", suspects=("curl@2",), losses=("a",))
+    assert add(worse, failures=(failure,)).packages == old.changes
+    assert add(worse, trial=replace(STEADY, judged=SOUND)).packages == ()
+    assert add(sound) == sound
 
 
 LATE_MICROSECONDS = 1_893_456_000 * 10**6
@@ -179,5 +194,5 @@ def test_worse_verdict_names_a_service_that_a_suspect_run_has_restarted(
         for at in ("2020-01-01T00:00:00Z", LATE)
     )
     records.save(host, HISTORY, incident().history)
-    found = add_changed_packages(replace(host, call=call), runs, worse)
+    found = add_restarted_services(replace(host, call=call), runs, worse)
     assert found.verdict.restarted == restarted
