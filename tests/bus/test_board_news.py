@@ -10,6 +10,8 @@ import pytest
 from tests.bus.cluster_member import Member, member
 from tests.bus.states_before_upgrade import DAY
 from trialboot.core.daemon_paths import SPOOL
+from trialboot.core.packages.node_versions import name_node_versions
+from trialboot.records.package_records import NODE_VERSIONS
 from trialboot.workers import plan
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
@@ -80,6 +82,15 @@ def test_lists_from_before_the_failure_do_not_rule_its_version_out(node: Member)
     node.wait(1)
     assert "an upgrade may install glibc@2, which has failed on c" in read(node, "motd")
     assert "zfs" not in read(node, "motd")
+
+
+def test_failed_k3s_is_shown_to_whoever_logs_in_on_a_node_with_an_older_one(node: Member) -> None:
+    NODE_VERSIONS.save(node.host, name_node_versions("v1.35.4+k3s1", ""))
+    report(node, "c", "failure of packages", suspects=["k3s@v1.36.3+k3s1"], why="no DNS")
+    node.wait(600)
+    fetch_lists(node)
+    notice = " ".join(read(node, "motd").split())
+    assert "an upgrade may install k3s@v1.36.3+k3s1, which has failed on c" in notice
 
 
 def test_warning_is_ready_before_the_run_that_installs_the_version_ends(node: Member) -> None:

@@ -1,5 +1,7 @@
 """The real daemon and workers keep package results, also with a wrong clock or a power cut."""
 
+import re
+
 import pytest
 
 from tests.bus.cluster_member import Member, member
@@ -76,6 +78,9 @@ def test_pod_that_crashes_in_the_soak_stops_the_version_that_is_put_back() -> No
         report_crash_loop(pods, "web", node.host.timestamp())
         node.wait(300, step=150)
         assert describe(node) >= {"sound", "no-turn", "failure", "no-cordoned"}
+        (failure,) = node.state()["package_failures"]
+        named = {f"{x['name']}@{x['after']}" for x in failure["suspects"]}
+        assert named == set(re.findall(r"\w+@\w+", node.server.board["node.a"])) != set()
         downgrade(node)
         report_running(pods, "web", node.host.timestamp())
         verify(node)
