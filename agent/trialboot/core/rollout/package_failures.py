@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
@@ -94,10 +95,11 @@ def with_package_runs(
     watch = update_watch(results, journal, boot, work=work, now=now)
     if last != results.last_run:
         results = replace(results, last_run=last, sound_since=NEVER, first_verdict=NEVER)
+    installed = list_versions(list_changed_packages(own, NEVER, last).rows)
     return replace(
         results,
         failures=tuple(_with_put_back(each, journal) for each in results.failures),
-        unbooted=list_versions(list_changed_packages(own, NEVER, last).rows),
+        unbooted=tuple(x for x in installed if not is_node_suspect(x)),  # those already run
         recent=tuple(sorted(set(_list_versions_of_runs(journal[-_RECENT_RUNS:])))),
         booted_run=_find_last_booted_run(journal, boot)
         if results.booted_run is None

@@ -919,3 +919,9 @@ def test_pods_that_an_older_release_has_excused_blame_no_package(verdicts, count
     for verdict in verdicts:
         node.judge(verdict)
     assert len(node.failures) == count
+
+
+def test_reboot_tries_nothing_new_of_a_k3s_that_already_runs():
+    node = Node()
+    node.install(k3s=("v1.35.4+k3s1", "v1.36.3+k3s1"), runc=(1, 2))
+    assert node.results.unbooted == ("runc@2",)

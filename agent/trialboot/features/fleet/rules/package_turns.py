@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board import Board, Gate, PackageWait
 from trialboot.core.rollout.board_entries import (
@@ -215,7 +216,9 @@ def find_upgrade_stops(board: Board) -> UpgradeStops | None:
 
 
 def _list_suspects(board: Board) -> list[str]:
-    return sorted({version for each in list_package_failures(board) for version in each.suspects})
+    """Return the suspects that an upgrade of packages could install."""
+    found = {version for each in list_package_failures(board) for version in each.suspects}
+    return sorted(version for version in found if not is_node_suspect(version))
 
 
 def _why_paused(board: Board) -> str:

@@ -415,3 +415,10 @@ def test_server_that_works_with_a_loss_uses_none_of_the_budget():
     turn = new_control_plane_turn("a", STEADY, NOW)
     assert wait(fleet(turn, upgrading("b")), ASKS)
     assert wait(fleet(replace(turn, serves=True), upgrading("b")), ASKS) is None
+
+
+def test_stopped_k3s_holds_no_upgrade_even_if_its_plan_is_unknown():
+    on = fleet(replace(failed("a"), suspects=("k3s@v1.36.3+k3s1",)))
+    blind = PackageFacts(request=UpgradeRequest(at=NOW, plan=Unknown("no python3-apt")))
+    assert poll(on, blind).upgrade_turn
+    assert find_upgrade_stops(on) is None
