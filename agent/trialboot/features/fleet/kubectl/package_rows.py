@@ -30,6 +30,8 @@ _GOES_ON: Final = (
 )
 _WAIT: Final = "wait for a newer version; packages.md has the other ways out"
 _BY_HAND: Final = "no package installs {}, so nothing keeps it off other nodes: do not install it"
+_TOO_MANY: Final = "all upgrades wait: more versions have failed on {} than the board can name"
+_NARROW: Final = "Find the culprit with «trialboot why» on {}. Or free all its suspects:"
 _PLAY: Final = (
     "cannot leave suspects out: {}hold the stopped ones before you run it again, "
     "unless a newer version is out"
@@ -44,7 +46,11 @@ def _list_current_failures(
     """Return the failures of packages that are recent or awaited: lasting and new ones first."""
     failures = sorted(list_package_failures(board), key=lambda x: (x.unwell, x.at), reverse=True)
     since = add_seconds(now, -_SHOWN_FOR)
-    return [each for each in failures if each.at > since or any(_find_nodes(found, each.suspects))]
+    return [
+        each
+        for each in failures
+        if each.at > since or each.overflows or any(_find_nodes(found, each.suspects))
+    ]
 
 
 def with_package_failures(
@@ -75,7 +81,9 @@ def find_package_headlines(
     """Yield a headline for each failure that lasts, or holds an upgrade or a reboot."""
     for each in _list_current_failures(found, board, now):
         is_felt = each.unwell or any(_find_nodes(found, each.suspects))
-        if is_felt and (stopped := _list_stopped(board, each)):
+        if each.overflows:
+            yield Headline(TextColor.BAD, "STOPPED", _TOO_MANY.format(each.node))
+        elif is_felt and (stopped := _list_stopped(board, each)):
             text = f"{join_names(stopped, 2)} failed on {each.node}"
             yield Headline(TextColor.BAD, "STOPPED", text)
 
@@ -88,7 +96,9 @@ def render_package_failures(
     if waits := [*describe_waiting_packages(asdict(x) for y in summaries for x in y.waiting)]:
         yield from ("", Table(waits))
     failures = _list_current_failures(found, board, now)
-    for each in {x.suspects: x for x in failures}.values():
+    for node in sorted({each.node for each in failures if each.overflows}):
+        yield SuggestedCommand(f"kubectl trialboot retry {node}", _NARROW.format(node))
+    for each in {x.suspects: x for x in failures if x.suspects}.values():
         same = [x for x in failures if x.suspects == each.suspects]
         stopped = _list_stopped(board, each)
         having, skipping, lacking = _find_nodes(found, each.suspects)

@@ -14,6 +14,7 @@ from trialboot.core.rollout.board_entries import (
     RebootRequested,
     Rejected,
     Soaking,
+    Stalled,
     Trying,
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
@@ -95,8 +96,9 @@ def gather_evidence(
 
 
 def _holds_all_groups(report: Entry) -> bool:
-    """Return whether applications fail on a node. A drain can send them to any other."""
-    return isinstance(report, Passed) and report.unwell and bool(report.failing)
+    """Return whether applications or agents fail in a soak. Other groups run them too."""
+    has_failing = isinstance(report, Passed) and report.unwell and bool(report.failing)
+    return has_failing or (isinstance(report, Stalled) and not report.relapsed)
 
 
 def awaits_rollback_for_applications(board: Board, report: Entry) -> bool:

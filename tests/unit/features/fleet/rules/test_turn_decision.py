@@ -24,6 +24,7 @@ from trialboot.core.rollout.board import (
     Permission,
 )
 from trialboot.core.rollout.board_entries import ANY, Entry, Failed
+from trialboot.core.rollout.board_entries import Stalled
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
 from trialboot.features.fleet.rules.turn_decision import (
@@ -168,6 +169,13 @@ def test_failed_soak_holds_all_node_groups_until_its_node_is_back_or_deleted(lik
     assert answer(*proofs(2), replace(bad, unwell=False)).is_granted
     gone = replace(board(*proofs(2), bad), nodes=NodeObjectFacts(gone=frozenset("a")))
     assert decide_permission(gone, "me", NEW, now=at(600)).is_granted
+
+
+@pytest.mark.parametrize("relapsed", [False, True])
+def test_agent_that_fails_a_soak_holds_all_node_groups_unless_it_had_passed(relapsed) -> None:
+    soaking = says("a", BoardReportKind.SOUND, like="mlx5")
+    bad = soaking.as_kind(Stalled, boot="b", why="the agent is gone", relapsed=relapsed)
+    assert answer(*proofs(2), bad).is_granted is relapsed
 
 
 def test_nodes_that_await_their_rollbacks_do_not_hold_each_other() -> None:
