@@ -9,6 +9,7 @@ from tests.fleet.hosts import Host
 from tests.fleet.rebooters import NIGHT, is_reboot_due, may_reboot_repair
 from tests.fleet.site import Site
 from trialboot.cli.may_reboot import SERVER_WAITS, may_reboot_command
+from trialboot.core.status_enums import Phase
 
 Step: TypeAlias = Generator[float, None, bool]
 """It yields the seconds of each pause, and returns whether it has succeeded."""
@@ -49,13 +50,18 @@ def drain(site: Site, host: Host) -> Step:
 
 
 def await_verdict(site: Site, host: Host) -> Step:
-    """Wait until a host is at rest and its verdict is in, for an hour at most."""
+    """Wait until a host has its verdict and no trial or rollback is under way, for an hour."""
     until = site.agenda.seconds + HOUR
-    while not host.is_at_rest or host.is_verifying or host.node.is_going_back:
+    while not _has_verdict(host) or host.is_verifying or host.node.is_going_back:
         if site.agenda.seconds >= until:
             return False
         yield MINUTE
     return is_reached(site, host)
+
+
+def _has_verdict(host: Host) -> bool:
+    trial = host.node.trial
+    return host.is_at_rest or bool(host.is_up and trial.judged and trial.phase is Phase.STRANDED)
 
 
 def uncordon(site: Site, host: Host) -> None:
