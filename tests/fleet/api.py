@@ -33,8 +33,6 @@ class Api:
     ready: dict[str, bool] = field(default_factory=dict)
     """Whether each Node is Ready."""
     servers: frozenset[str] = frozenset()
-    idle: dict["Member", None] = field(default_factory=dict)
-    """The nodes whose next report depends on those of others."""
     counting: dict["Member", float] = field(default_factory=dict)
     """When each node would add a day to its success. It does so once somebody asks."""
     sizes: dict[str, int] = field(default_factory=dict)
@@ -64,8 +62,6 @@ class Api:
         self.refused.clear()
         self.unmoved.clear()
         self.on_write(node, text)
-        for member in self.idle:
-            member.resume_polls()
         if news := before ^ list_digests(self.board.reports_by(node)):
             for member in self.members:
                 member.hear_of(news)

@@ -52,11 +52,7 @@ from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watche
 from trialboot.features.fleet.rules.board_poll import build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
 from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
-from trialboot.features.fleet.rules.evidence_on_update import (
-    RECENT_DAYS,
-    find_next_trial_of_other_node,
-    is_soak_waiting_for_load,
-)
+from trialboot.features.fleet.rules.evidence_on_update import RECENT_DAYS
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     PollResult,
     collect_own_node_facts,
@@ -162,7 +158,6 @@ class Member(Node):
     def hangs(self) -> None:
         self._timer += 1
         self._api.members.pop(self, None)
-        self._api.idle.pop(self, None)
         self._api.counting.pop(self, None)
 
     # --- what it answers ------------------------------------------------------------------------
@@ -260,12 +255,6 @@ class Member(Node):
     def _list_own_losses(self) -> list[str]:
         return []
 
-    def resume_polls(self) -> None:
-        """Poll at the product's pace again, because the board has changed."""
-        if self._skips_every:
-            self.wake()
-        self._stirred = self._agenda.seconds
-
     def _schedule(self) -> None:
         """Set the timer. Ever more polls are skipped while nothing happens to an open report."""
         now, pause = self._agenda.seconds, self._seconds_until_poll()
@@ -326,14 +315,7 @@ class Member(Node):
 
     def _is_waiting_for_news(self) -> bool:
         """Return whether only a verdict, new pods or another node can change this node's entry."""
-        if not self._is_open:
-            return True
-        board = self._api.board
-        return self in self._api.idle and all(
-            not _is_pending(one)
-            and not (is_soak_waiting_for_load(one) and find_next_trial_of_other_node(board, one))
-            for one in board.reports_by(self.name)
-        )
+        return not self._is_open
 
     def _soak_left(self) -> float:
         entry = self._last.entry if self._last else None
@@ -418,16 +400,10 @@ class Member(Node):
         reports = api.board.reports_by(self.name)
         last = next((one for one in reports if claim and one.candidate == claim.candidate), None)
         self._is_open = isinstance(last, Failed) or any(
-            isinstance(one, Soaking)
-            or is_soak_waiting_for_load(one)
-            or _is_pending(one)
-            or is_report_on_boot_without_trial(one)
+            isinstance(one, Soaking) or _is_pending(one) or is_report_on_boot_without_trial(one)
             for one in reports
         )
-        api.idle.pop(self, None)
         api.counting.pop(self, None)
-        if last and is_soak_waiting_for_load(last):
-            api.idle[self] = None
         if isinstance(last, Proven) and last.days < (
             RECENT_DAYS if api.board.rules.budget else MAX_DAYS
         ):

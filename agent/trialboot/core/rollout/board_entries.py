@@ -209,7 +209,7 @@ class Proven(Passed):
     vacant: bool = False
     """For `idle`: the node has had no application for long, so none is expected."""
     rechecked: bool = False
-    """For `idle`: the next node's drain has brought none either."""
+    """For `idle`: the node is empty, or lacks only its volumes. False if its applications fail."""
 
     @property
     def lacks_usual_work(self) -> bool:

@@ -25,9 +25,6 @@ from trialboot.report.screen_layout import (
 )
 
 _MAX_NAMES: Final = 6
-_BUDGET_OF_ONE: Final = (
-    "if you drain nodes, a budget of 1 lets a kernel reach only one node a day; 2 avoids that"
-)
 
 
 def render_budget_rows(
@@ -40,8 +37,6 @@ def render_budget_rows(
     users = find_users_of_budget(found, board, now)
     share = f" ({budget} of {board.nodes.count}, at least 2)" if budget.is_percent else ""
     yield "budget", f"{len(users)} of {size} in use{share}"
-    if size == 1 and len(found) > 1:
-        yield warning_text("slow"), _BUDGET_OF_ONE
     if users:
         yield "at risk", describe_nodes_at_risk(users, _MAX_NAMES)
     if names := [each.node.name for each in find_next_nodes(found)]:

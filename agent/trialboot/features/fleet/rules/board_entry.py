@@ -47,7 +47,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     gather_evidence,
     is_confirmed_success,
     is_firmware_due_for_own_trial,
-    is_soak_waiting_for_load,
+    do_all_applications_fail,
     is_unexpired_reboot_request,
     list_blamed_applications,
 )
@@ -275,7 +275,7 @@ def _is_success_needed(
 
 def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
     """Return whether `ENOUGH` older successes of the node group say all that this one says."""
-    if own.doubted or own.unwell or is_soak_waiting_for_load(own) or len(board.entries) < ENOUGH:
+    if own.doubted or own.unwell or do_all_applications_fail(own) or len(board.entries) < ENOUGH:
         return False
     proven = gather_evidence(board, own.node, own.candidate, now).proven
     older = (e for e in proven if e.at <= own.at and e.days >= min(own.days, RECENT_DAYS))

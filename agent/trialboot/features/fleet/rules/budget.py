@@ -26,6 +26,7 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     DAY,
     RECENT_DAYS,
     count_days_with_update,
+    do_all_applications_fail,
     is_confirmed_success,
     is_entry_about_any_part,
 )
@@ -163,24 +164,9 @@ def _find_exposure_after_soak(
         return exposure if lasts and is_suspect else None
     if not is_confirmed_success(report, board.rules, now):
         return AtRiskReason.SOAKING
-    is_idle = report.lacks_usual_work and _lacks_work(board, report, candidate, now)
-    return AtRiskReason.IDLE if is_idle else None
-
-
-def _lacks_work(board: Board, report: Proven, candidate: BoardUpdate, now: Timestamp) -> bool:
-    """Return whether a node that has soaked without load still counts.
-
-    It does until a drain has passed it by, and the change has worked under load somewhere. Only a
-    drain brings work, so a day after its soak the node makes room for one. It counts again as soon
-    as pods arrive, because it then soaks again.
-    """
-    loaded = (each for each in board.reports if isinstance(each, Proven) and not each.idle)
-    if report.rechecked and (
-        not is_entry_about_any_part(report, candidate.parts)
-        or any(is_entry_about_any_part(each, report.candidate.parts) for each in loaded)
-    ):
-        return False
-    return seconds_between(report.at, now) < DAY
+    # Such a node could not show a fault. Its applications may never work, so a day is the limit.
+    is_blind = do_all_applications_fail(report) and seconds_between(report.at, now) < DAY
+    return AtRiskReason.IDLE if is_blind else None
 
 
 def _is_recent(report: Entry, now: Timestamp) -> bool:

@@ -226,16 +226,12 @@ def _report_of_deleted_node(report: Entry) -> Entry:
     return replace(report, retries=False) if isinstance(report, Failed) else report
 
 
-def is_soak_waiting_for_load(report: Entry) -> bool:
-    """Return whether a node has soaked without load, and the next drain may still bring some."""
+def do_all_applications_fail(report: Entry) -> bool:
+    """Return whether a node has soaked while none of its applications worked, and none does yet.
+
+    Releases up to 0.10.0 report any soak without load so, until the next drain has passed them by.
+    """
     return isinstance(report, Proven) and report.idle and not report.rechecked
-
-
-def find_next_trial_of_other_node(board: Board, report: Entry) -> Entry | None:
-    """Return the next trial or soak of another node, with any change: its drain moves pods."""
-    others = (e for e in board.reports_by_others(report.node) if e.node not in board.nodes.gone)
-    later = (e for e in others if isinstance(e, Trying | Passed) and e.at > report.at)
-    return min(later, key=lambda each: (each.is_under_way, each.at), default=None)
 
 
 def is_confirmed_success(entry: Entry, rules: BoardSettings, now: Timestamp) -> bool:

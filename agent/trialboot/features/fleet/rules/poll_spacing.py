@@ -17,10 +17,10 @@ from trialboot.core.rollout.board_entries import (
     RollbackFinished,
 )
 from trialboot.core.status_enums import Outcome
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import is_exempt_from_permission
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.evidence_on_update import DAY, is_soak_waiting_for_load
+from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.poll_times import jitter_fraction
 from trialboot.features.fleet.rules.turn_decision import is_named_as_canary
 
@@ -36,17 +36,17 @@ def decide_poll_spacing(
     The pauses are random, so that some node soon notices a free turn or a recall.
     """
     mean = nodes * received / CLUSTER_RATE
-    if mean < FRESH or _is_urgent(board, this):
+    if mean < FRESH or _is_urgent(board, this, now):
         return 0.0
     return float(round(min(DAY, FRESH + 2 * mean * jitter_fraction(f"{this.node} {now}"))))
 
 
-def _is_urgent(board: Board, this: OwnNodeFacts) -> bool:
+def _is_urgent(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether this node needs a repair, or other nodes or the operator may wait for it."""
     trial = this.trial
     is_settled = all(
         isinstance(each, RollbackFinished | ApplicationComparisonReport)
-        or (isinstance(each, Proven) and not (each.unwell or is_soak_waiting_for_load(each)))
+        or (isinstance(each, Proven) and not (each.unwell or _may_get_load(each, now)))
         for each in board.reports_by(this.node)
     )
     return bool(
@@ -58,3 +58,8 @@ def _is_urgent(board: Board, this: OwnNodeFacts) -> bool:
         or is_named_as_canary(board.rules, this.node)
         or board.rules.gate is Gate.OPEN
     )
+
+
+def _may_get_load(report: Proven, now: Timestamp) -> bool:
+    """Return whether the next drain may let a node soak under load, which widens the rollout."""
+    return report.lacks_usual_work and seconds_between(report.at, now) < DAY

@@ -49,7 +49,7 @@ from trialboot.core.trial.state_machine.second_trial import (
 )
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
-from trialboot.features.fleet.rules.evidence_on_update import DAY, is_soak_waiting_for_load
+from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.poll_state import (
     CONTROL_PLANE,
     PollState,
@@ -206,7 +206,7 @@ def do_others_wait_for_own_report(last: PollState | None) -> bool:
         or isinstance(report, Soaking | Upgrading)
         or is_report_on_boot_without_trial(report)
         or (isinstance(report, Failed) and report.unwell)
-        or is_soak_waiting_for_load(report)
+        or (isinstance(report, Proven) and report.lacks_usual_work)
         for report in list_reports(last.entry if last else None)
     )
 

@@ -18,12 +18,7 @@ from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.verdict import is_sound_but_for_mere_loss
 from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
-from trialboot.features.fleet.rules.evidence_on_update import (
-    DAY,
-    RECENT_DAYS,
-    find_next_trial_of_other_node,
-    is_soak_waiting_for_load,
-)
+from trialboot.features.fleet.rules.evidence_on_update import DAY, RECENT_DAYS
 
 WATCH_LASTS: Final = 15 * DAY
 """Seconds for which a success can be taken back. They cover two weekly reboot windows."""
@@ -125,13 +120,14 @@ def _end_soak(report: Passed, why: str, seen: SoakObservation, one_soak_ago: Tim
     if why:
         relapsed = isinstance(report, Stalled) and report.relapsed and not seen.blamed
         return report.as_kind(Stalled, at=at, why=why, relapsed=relapsed)
+    is_idle = bool(seen.missing_work) or seen.is_vacant
     return report.as_kind(
         Proven,
         at=at,
         why=seen.risk,
-        idle=bool(seen.missing_work) or seen.is_vacant,
+        idle=is_idle,
         vacant=seen.is_vacant,
-        rechecked=seen.is_vacant,
+        rechecked=is_idle and not seen.do_all_fail,
         days=0,
     )
 
@@ -208,21 +204,12 @@ def recheck_success(
     is_worse = trial.outcome is Outcome.WORSE and not is_sound
     unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
     report = replace(report, unwell=unwell, why=seen.risk)
-    if is_soak_waiting_for_load(report):
-        report = replace(report, rechecked=_has_drain_passed_by(board, report, seen, now))
+    if report.idle and not seen.out_of_service:
+        report = replace(report, rechecked=not seen.do_all_fail)
     # Without a budget the days widen a rollout, so only those under load count there.
     has_worked = board.rules.budget or not seen.missing_work or report.idle
     is_well = is_sound and has_worked and not seen.out_of_service
     return replace(report, days=days) if is_well else report
-
-
-def _has_drain_passed_by(
-    board: Board, report: Proven, seen: SoakObservation, now: Timestamp
-) -> bool:
-    """Return whether the next node's pods have had time to come here. A cordon may last."""
-    following = find_next_trial_of_other_node(board, report)
-    patience = DAY if seen.out_of_service else board.rules.soak / 2
-    return isinstance(following, Passed) and seconds_between(following.at, now) >= patience
 
 
 def boot_id_on_board(trial: Trial) -> str:

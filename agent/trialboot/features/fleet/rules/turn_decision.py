@@ -42,13 +42,11 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     awaits_rollback_for_applications,
     count_distinct_nodes,
     count_inconclusive_failures,
-    find_next_trial_of_other_node,
     gather_evidence,
     is_confirmed_success,
     is_entry_about_any_part,
     is_only_firmware,
     is_same_node_group,
-    is_soak_waiting_for_load,
     is_unexpired_reboot_request,
     list_tested_parts,
     select_successes_of_healthy_nodes,
@@ -268,8 +266,6 @@ def _wait_for_node(asked: _Question, other: Entry) -> Permission:
             wait = BoardWaitReason.FAULT
         case _ if is_overdue:
             wait = BoardWaitReason.SILENT
-        case Proven(idle=True, why=""):
-            wait = BoardWaitReason.RECHECK
         case Proven() | Failed() if other.why:
             wait = BoardWaitReason.UNHEALTHY
         case _:
@@ -337,8 +333,6 @@ def _holds_turn(asked: _Question, other: Entry) -> bool:
     board = asked.board
     if other.node in board.nodes.gone:
         return False
-    if is_soak_waiting_for_load(other) and not asked.evidence.loaded:
-        return isinstance(find_next_trial_of_other_node(board, other), Passed)
     if isinstance(other, Passed):
         return not is_confirmed_success(other, board.rules, asked.now)
     return other.is_under_way or _has_requested_reboot_first(asked, other)

@@ -32,7 +32,6 @@ class BoardWaitReason(Enum):
     BROKEN = "healthy nodes do not reboot while the budget is in use by {node}: {why}"
     MAJORITY = "most of the control plane waits until it has run for «servers_wait» on {node}"
     SERVER_BEHIND = "{node} has missed the last update of the control plane, and goes first"
-    RECHECK = "{node} soaked without load, and has not reported since the next node's reboot"
     SECOND_TRIAL = "{node} is to try it a second time: {why}"
     PAUSE = "its trial on {node} was inconclusive less than an hour ago: {why}"
     SERVER_AWAY = "the control plane node {node} is being rebooted, or not sound yet"
@@ -50,4 +49,4 @@ class BoardWaitReason(Enum):
         )
 
 
-_QUEUED: Final = frozenset({BoardWaitReason.TRYING, BoardWaitReason.SOAK, BoardWaitReason.RECHECK})
+_QUEUED: Final = frozenset({BoardWaitReason.TRYING, BoardWaitReason.SOAK})

@@ -107,11 +107,6 @@ def test_update_that_is_not_to_blame_and_gets_no_second_trial_needs_a_retry(entr
     )
 
 
-@pytest.mark.parametrize(("budget", "is_slow"), [("1", True), ("2", False), ("10%", False)])
-def test_budget_of_one_is_called_slow(budget, is_slow):
-    assert ("slow if you drain nodes" in ask("status", budget=budget)) == is_slow
-
-
 def test_failure_with_too_many_suspects_is_shown_for_as_long_as_it_holds_all_upgrades():
     old = replace(PACKAGE_FAILURE, at="2025-01-01T00:00:00Z", suspects=(), overflows=True)
     screen = ask("status", old)

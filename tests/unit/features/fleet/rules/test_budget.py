@@ -112,12 +112,9 @@ RISKS = {
     "hung on another recent change": ([proven(candidate=OLD)], DOWN, "not reporting"),
     "long off": ([proven(at=LONG_AGO, candidate=OLD)], DOWN, None),
     "off after two good days": ([proven(days=2)], DOWN, None),
-    "without load": ([proven(idle=True)], {}, "without load"),
-    "never has any": ([proven(idle=True, vacant=True, rechecked=True)], {}, None),
-    "passed by a drain": ([proven(idle=True, rechecked=True), proven("b")], {}, None),
-    "but nobody has had load": ([proven(idle=True, rechecked=True)], {}, "without load"),
-    "on an earlier change": ([proven(idle=True, rechecked=True, candidate=OLD)], {}, None),
-    "empty for a day": ([proven(idle=True, at=YESTERDAY), proven("b", idle=True)], {}, None),
+    "all its applications fail": ([proven(idle=True), proven("b")], {}, "without load"),
+    "they have for a day": ([proven(idle=True, at=YESTERDAY)], {}, None),
+    "it is only empty": ([proven(idle=True, rechecked=True)], {}, None),
     "deleted": ([proven()], GONE, None),
 }
 

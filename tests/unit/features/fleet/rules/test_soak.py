@@ -181,7 +181,7 @@ def test_next_poll_is_scheduled_no_later_than_end_of_soak(
 # --- load, and the time after the confirmation --------------------------------------------------
 
 EMPTY = SoakObservation(missing_work="no application runs here")
-IDLE = replace(CONFIRMED, idle=True)
+IDLE = replace(CONFIRMED, idle=True, rechecked=True)
 SECOND = replace(IDLE, node="second", at=at(60))
 
 
@@ -195,17 +195,16 @@ def why_third(*entries: Entry) -> str:
 
 def test_empty_soaks_let_one_node_go_at_a_time() -> None:
     assert poll(BEGUN, 50, EMPTY) == IDLE
-    many = [replace(IDLE, node=str(n), rechecked=True) for n in range(20)]
+    many = [replace(IDLE, node=str(n)) for n in range(20)]
     assert why_third(*many) == "passed on 20: this node is next"
     assert why_third(*many, says("a", BoardReportKind.TRYING, 590)) == "a tries it first"
 
 
-def test_third_node_waits_until_the_first_has_seen_the_drain_of_the_second() -> None:
-    assert why_third(IDLE, SECOND) == BoardWaitReason.RECHECK.describe("me")
-    assert watch(IDLE, EMPTY, at(74)) == watch(IDLE, CORDONED, at(75)) == IDLE
-    rechecked = replace(IDLE, rechecked=True)
-    assert watch(IDLE, EMPTY, at(75)) == watch(IDLE, STUCK, "2026-02-01T00:00:00Z") == rechecked
-    assert why_third(rechecked, SECOND) == "passed on 2: this node is next"
+def test_node_says_for_as_long_as_all_its_applications_fail() -> None:
+    failing, blind = replace(EMPTY, do_all_fail=True), replace(IDLE, rechecked=False)
+    assert poll(BEGUN, 50, failing) == watch(IDLE, failing, at(75)) == blind
+    assert watch(blind, CORDONED, at(75)) == blind
+    assert watch(blind, EMPTY, at(75)) == watch(blind, STUCK, "2026-02-01T00:00:00Z") == IDLE
 
 
 def test_idle_node_soaks_again_when_load_comes() -> None:

@@ -12,7 +12,6 @@ from trialboot.core.rollout.board_entries import Trying
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.features.fleet.rules.board_poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
-from trialboot.features.fleet.rules.evidence_on_update import find_next_trial_of_other_node
 from trialboot.features.fleet.rules.turn_decision import decide_permission
 
 GO, WAIT, FAILED = BoardAnswer.GO, BoardAnswer.WAIT, BoardAnswer.FAILED
@@ -85,7 +84,11 @@ CASES = {
     "a worker with part of the change is not first": ([OFFER], SERVER | {"wants": BOTH}, GO),
     "a worker with more of it is": ([replace(OFFER, candidate=BOTH)], SERVER, WAIT),
     "also after a proof in another pool": ([OFFER, FOREIGN], SERVER, WAIT),
-    "a proof under load needs no recheck": ([IDLE, says("b", BoardReportKind.SOUND, 50)], {}, GO),
+    "a proof under load, beside one without": (
+        [IDLE, says("b", BoardReportKind.SOUND, 50)],
+        {},
+        GO,
+    ),
     "firmware that failed with a kernel stays blocked": (
         [says("a", BoardReportKind.WORSE, 0, *BOTH.parts)],
         {"wants": replace(NEW, parts=(FIRMWARE,))},
@@ -106,15 +109,6 @@ def answer(entries, wants=NEW, rules=None, **how):
 @pytest.mark.parametrize(("entries", "how", "expected"), CASES.values(), ids=CASES)
 def test_answer(entries, how, expected):
     assert answer(entries, **how) is expected
-
-
-def test_idle_node_is_rechecked_after_the_next_soak_of_another_node():
-    own = replace(IDLE, earlier=(says("a", BoardReportKind.SOUND, 20, *BOTH.parts),))
-    following = says("c", BoardReportKind.SOUND, 40)
-    found = board(
-        own, says("b", BoardReportKind.TRYING, 30), says("d", BoardReportKind.SOUND, 50), following
-    )
-    assert find_next_trial_of_other_node(found, IDLE) == following
 
 
 def test_late_node_counts_its_delay_from_when_it_was_armed():
