@@ -9,7 +9,12 @@ from trialboot.core.rollout.board import Board, NodeObjectFacts
 from trialboot.core.rollout.board_entries import Entry, Failed
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
+from trialboot.features.fleet.rules.board_format import (
+    entry_key,
+    is_same_on_board,
+    parse_board,
+    serialize_entry,
+)
 from trialboot.features.fleet.rules.board_poll import (
     derive_node_facts,
     must_list_nodes,
@@ -50,7 +55,7 @@ class Api:
 
     def write(self, node: str, entry: Entry | None) -> bool:
         """Store a node's entry; return whether it has changed."""
-        if entry == self.board.entry_for_node(node):
+        if is_same_on_board(entry, self.board.entry_for_node(node)):
             return False
         text = serialize_entry(entry) if entry else ""
         self.sizes[node] = len(text)

@@ -4,7 +4,7 @@ import io
 from pathlib import Path
 
 from tests.unit.core.trial.faults import worse_by
-from tests.unit.screens.life import Life
+from tests.unit.screens.life import Life, life
 from tests.unit.screens.steady_nodes import steady_after_the_readme
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
@@ -37,7 +37,8 @@ def test_package_is_named_again_when_it_comes_back_after_a_repair(root: Path) ->
 
 
 def test_node_that_records_no_failure_gets_the_hold_with_the_downgrade(root: Path) -> None:
-    node = steady_after_the_readme(root)
+    node = life(root)  # it only observes
+    node.judge(SOUND)
     for version, verdict in (("1", SOUND), ("2", NO_ROUTES)):
         node.apt.listed.append(("iproute2", version))
         install(node, version)

@@ -28,6 +28,7 @@ from trialboot.features.fleet.rules.board_format import (
     NAME,
     NAMESPACE,
     entry_key,
+    is_same_on_board,
     parse_board,
     serialize_entry,
 )
@@ -97,8 +98,7 @@ def write_entry(api: ApiClient, board: Board, node: str, entry: Entry | None) ->
         now = _raise_if_board_deleted(read_board(api))  # find out whether the write arrived
     if now.version == board.version:  # it did not; a version accepts at most one write
         return _patch_board_if_unchanged(api, board, data)
-    found = now.entry_for_node(node)
-    if (found and serialize_entry(found)) == (entry and serialize_entry(entry)):
+    if is_same_on_board(entry, now.entry_for_node(node)):
         return now
     raise ConflictError(f"{_BOARD} was changed by others while the API server did not answer")
 
@@ -116,7 +116,7 @@ def update_entry_with_retries(
             return None
         found = replace(found, nodes=board.nodes)
         entry = decide(found)
-        if entry == found.entry_for_node(node):
+        if is_same_on_board(entry, found.entry_for_node(node)):
             return found
         with suppress(ConflictError):
             return replace(write_entry(api, found, node, entry), nodes=board.nodes)

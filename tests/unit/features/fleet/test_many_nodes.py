@@ -92,3 +92,16 @@ def test_concurrent_nodes_claim_exactly_the_available_turns_using_few_requests(
     server.add_board(proofs)
     assert sum(at_once(server, tmp_path, 40, ask_for_a_place).values()) == 8
     assert len(server.log) < 5 * 40, "and not all again for each write"
+
+
+def test_entry_is_not_written_again_for_what_the_board_does_not_keep(
+    server: ApiServer, tmp_path: Path
+) -> None:
+    def report_twice(api: ApiClient, board: Board, name: str) -> None:
+        wordy = entry(BoardReportKind.WORSE, name, why="no route is left; " * 100)
+        update_entry_with_retries(api, board, name, lambda _: wordy)
+        update_entry_with_retries(api, read(api), name, lambda _: wordy)
+
+    server.add_board()
+    at_once(server, tmp_path, 1, report_twice)
+    assert [method for method, _ in sent(server)].count("PATCH") == 1

@@ -208,6 +208,13 @@ def serialize_entry(entry: Entry) -> str:
     return _to_compact_json(_entry_to_dict(entry))
 
 
+def is_same_on_board(entry: Entry | None, stored: Entry | None) -> bool:
+    """Return whether writing an entry would change nothing. The board keeps only a part of one."""
+    if entry is None or stored is None:
+        return entry is stored
+    return entry == stored or serialize_entry(entry) == serialize_entry(stored)
+
+
 def _entry_to_dict(report: Entry) -> dict[str, Any]:
     entry = report.to_stored_form()
     # Two keys, so that releases up to 0.5.0 still heed the trouble of nodes like them.
