@@ -43,11 +43,11 @@ from trialboot.features.fleet.rules.evidence_on_update import (
     RECENT_DAYS,
     count_days_with_update,
     count_distinct_nodes,
+    do_all_applications_fail,
     find_kernel_part,
     gather_evidence,
     is_confirmed_success,
     is_firmware_due_for_own_trial,
-    do_all_applications_fail,
     is_unexpired_reboot_request,
     list_blamed_applications,
 )

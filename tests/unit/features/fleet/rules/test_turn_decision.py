@@ -23,8 +23,7 @@ from trialboot.core.rollout.board import (
     NodeObjectFacts,
     Permission,
 )
-from trialboot.core.rollout.board_entries import ANY, Entry, Failed
-from trialboot.core.rollout.board_entries import Stalled
+from trialboot.core.rollout.board_entries import ANY, Entry, Failed, Stalled
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
 from trialboot.features.fleet.rules.turn_decision import (
