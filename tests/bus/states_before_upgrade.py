@@ -1,8 +1,9 @@
 """The states in which an upgrade may find a node, as stories that a release's own code lives.
 
 `python -m tests.bus.states_before_upgrade STATE FOLDER [SAVED]` saves the node as FOLDER/node, in
-the middle of a package run. FOLDER/control.json has what follows if that run lacks trialboot. With SAVED, the node is one that
-an earlier release has saved. As for `cluster_member.py`, releases run this file with their code.
+the middle of a package run. FOLDER/control.json has what follows if that run lacks trialboot. With
+SAVED, the node is one that an earlier release has saved. As for `cluster_member.py`, releases run
+this file with their code.
 """
 
 import json
