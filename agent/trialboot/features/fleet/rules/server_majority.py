@@ -104,7 +104,7 @@ def _find_aged_parts(
 def _has_missed_kernel(own: Passed | None, old: Sequence[Proven], candidate: BoardUpdate) -> bool:
     """Return whether a server has waited for a kernel that this one has replaced."""
     had = {*candidate.parts, *(own.candidate.parts if own else ())}
-    later = (each for each in old if running_since(each) > (own.at if own else NEVER))
+    later = (x for x in old if running_since(x) > (running_since(own) if own else NEVER))
     missed = {find_kernel_part(each.candidate) for each in later} - {"", *had}
     return bool(missed and find_kernel_part(candidate))
 

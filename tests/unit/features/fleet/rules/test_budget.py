@@ -244,6 +244,15 @@ MAJORITIES = {
     "a day later": ([proven("a", since="2025-12-31T00:00:00Z")], {}, GO),
     "it was reset since": ([proven("a"), replace(AGED, since=at(0))], {}, WAIT),
     "the only server has missed an update": ([proven("w"), MISSED], {"servers": "x"}, GO),
+    "also if load has made it soak its own again since": (
+        [
+            proven("w"),
+            MISSED,
+            replace(HAD, candidate=replace(NEW, parts=("kernel 0",)), since=LONG_AGO, at=at(0)),
+        ],
+        {"servers": "x"},
+        GO,
+    ),
     "another node's firmware is none": ([proven("w"), GPU], {"servers": "x"}, WAIT),
     "nor do others miss this one's": ([replace(GPU, node="x")], {}, GO),
     "it has not": ([proven("w"), MISSED, HAD], {"servers": "x"}, WAIT),
