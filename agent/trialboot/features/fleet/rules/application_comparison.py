@@ -101,6 +101,18 @@ def compare_with_nodes_without_update(
     )
 
 
+def without_hold_of_lone_application(seen: SoakObservation) -> SoakObservation:
+    """Return an observation that holds nothing if one application fails, and not by the update.
+
+    It may stay broken for weeks. No drain would move it to a node that could show that.
+    """
+    holding = [one for one in seen.failing if one.digest in seen.holding]
+    is_alone = len({one.name for one in holding}) == 1
+    if is_alone and all(one.has_other_cause for one in holding):
+        return replace(seen, holding=(), risk="")
+    return seen
+
+
 def _list_blamed(board: Board, node: str) -> set[str]:
     """Return what a node blames on any update. Two updates with one bug excuse nothing."""
     return {digest for each in board.reports_by(node) for digest in list_blamed_applications(each)}

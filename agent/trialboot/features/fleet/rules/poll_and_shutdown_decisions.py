@@ -18,6 +18,7 @@ from trialboot.core.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.application_comparison import (
     compare_with_nodes_without_update,
     is_last_update_long_settled,
+    without_hold_of_lone_application,
 )
 from trialboot.features.fleet.rules.bad_soak import (
     why_bad_soak_rolls_back,
@@ -167,6 +168,7 @@ def decide_poll(
         seen = compare_with_nodes_without_update(
             board, this, watched.candidate, this.observed, is_past_stale=is_stale
         )
+        seen = without_hold_of_lone_application(seen) if is_stale else seen
         if watched.at < trial.forgiven_at:  # after «retry» they are only reported
             seen = replace(this.observed, reported=seen.reported, failing=seen.failing)
         this = replace(this, observed=seen)

@@ -13,6 +13,7 @@ from trialboot.core.checks.application_health import learn_usual_application_hea
 from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled, Trying
 from trialboot.core.rollout.package_results import MAX_FAILING
+from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.trial_settings import TrialSettings
@@ -25,6 +26,7 @@ from trialboot.features.fleet.rules.board_entry import (
 from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
 from trialboot.features.fleet.rules.board_settings import SHIPPED
 from trialboot.features.fleet.rules.budget import AtRiskReason, find_nodes_at_risk
+from trialboot.features.fleet.rules.evidence_on_update import DAY
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
@@ -187,6 +189,20 @@ def test_node_watches_the_update_that_it_has_returned_to():
 )
 def test_that_watch_ends_with_retry_and_needs_a_verdict(change):
     assert not returned(returned(PASSED), **change).unwell
+
+
+@pytest.mark.parametrize(
+    ("failing", "passed", "days", "holds"),
+    [("d", "d", 1, True), ("d", "d", 2, False), ("de", "de", 2, True), ("d", "", 2, True)],
+)
+def test_lone_application_that_had_passed_holds_for_two_days(failing, passed, days, holds):
+    past, had = (learn_usual_application_health(view(*apps(x)), NOW) for x in (failing, passed))
+    baseline = replace(BASELINE, passed=tuple(one.digest for one in had.applications))
+    pods, now = view(*broken(failing), *apps("xyz"), gpus=2), add_seconds(CLAIM.at, days * DAY)
+    seen = check_workloads_during_soak(pods, baseline, usual=past, ignored=(), soak=1800, now=now)
+    this, found = this_node(BLESSED, observed=seen), shipped(PASSED)
+    result = decide_poll(found, this, None, renews=False, boot="b", clock=now, now=now)
+    assert (result.entry.unwell, result.asked.failing_applications) == (holds, (*failing,))
 
 
 def test_applications_pass_only_after_the_time_of_this_updates_soak():
