@@ -109,10 +109,14 @@ def test_later_update_passes_a_stopped_version_only_if_that_is_left_out(tmp_path
     assert found == {(leaves_out, OLD)}
 
 
-def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path):
-    world = after_days(1, tmp_path, nodes=20, fault=None, has_libc=False)
+@pytest.mark.parametrize(("source", "hours"), [("tzdata", 3), ("systemd", 5)])
+def test_good_package_reaches_twenty_nodes_in_one_morning(tmp_path, source, hours):
+    """A vital one waits for the reboots of its first two nodes."""
+    world = PackageWorld(replace(LAYOUT, nodes=20, fault=None, has_libc=False), tmp_path)
+    world.archive |= dict.fromkeys((source, "pam", "curl"), NEW)
+    world.agenda.run_for(DAY)
     assert not any(map(world.list_upgradable, world.hosts))
-    assert world._last_upgrade_at < APT_TIMER + 3 * HOUR
+    assert APT_TIMER < world._last_upgrade_at < APT_TIMER + hours * HOUR
 
 
 def test_half_of_the_nodes_stay_in_service_if_all_reboot_without_asking(tmp_path):

@@ -34,6 +34,7 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
         "package_waits": [],
         "storage_unknown": "",
         "storage_unread": False,
+        "tests_new_pods": False,
         "has_given_up": False,
         "lacks_budget": False,
         "soak_trouble": "",

@@ -60,7 +60,7 @@ def test_soak_compares_with_the_work_before_the_drain(host: Host) -> None:
             missing_work="no application with a volume runs here"
         )
         verify(host, "new", failing)
-    assert soak(host, "new", usual) == SoakObservation()
+    assert soak(host, "new", usual) == SoakObservation(loaded_since=at(20))
 
 
 @pytest.mark.parametrize(("has_soaked", "names"), [(False, "a, b"), (True, "b")])

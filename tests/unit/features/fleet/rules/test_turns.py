@@ -55,10 +55,15 @@ CASES = {
         TOLERANT,
         FAILED,
     ),
-    "a stall in another pool yields to proof": (
-        [*PROVEN, replace(STALLED, candidate=FOREIGN.candidate)],
+    "a relapse in another pool yields to proof": (
+        [*PROVEN, replace(STALLED, candidate=FOREIGN.candidate, relapsed=True)],
         {},
         GO,
+    ),
+    "a soak that stalls in another pool holds until it fails": (
+        [*PROVEN, replace(STALLED, candidate=FOREIGN.candidate)],
+        {},
+        WAIT,
     ),
     "another pool widens what this one has proven": ([PROVEN[0], FOREIGN, *trying(1)], {}, GO),
     "another pool does not overrule a rehearsal": (
