@@ -38,7 +38,7 @@ _WAIT: Final = make_option(
     "--wait", type=parse_seconds, default=0.0, metavar="TIME", help="wait for a yes, as in 1h30m"
 )
 GROUPS: Final = {
-    "Look": (
+    "Start here": (
         Subcommand(
             "cli.status.status_command",
             "show whether this node is fine, waits, or needs you (the default)",
@@ -48,6 +48,13 @@ GROUPS: Final = {
             make_flag("--watch", "redraw until this boot has a verdict and trialboot is ready"),
             make_flag("--short", "one line"),
             make_flag("--exit-code", "for monitoring: exit with 1 warning, 2 critical, 3 unknown"),
+        ),
+        Subcommand(
+            "cli.status.why_command",
+            "show the last trial: its cause, its result, and what to do",
+            "trialboot why --json | jq -r .failure.why",
+            JSON,
+            VERBOSE,
         ),
         Subcommand(
             "cli.status.next_command",
@@ -62,37 +69,6 @@ GROUPS: Final = {
                 "--exit-code", "exit with 1 if it changes something, 2 if that is not known"
             ),
         ),
-        Subcommand(
-            "cli.status.why_command",
-            "show the last trial: its cause, its result, and what to do",
-            "trialboot why --json | jq -r .failure.why",
-            JSON,
-            VERBOSE,
-        ),
-        Subcommand(
-            "cli.history.history_command",
-            "list past boots and their duration",
-            "trialboot history",
-            JSON,
-        ),
-        Subcommand(
-            "cli.fleet.fleet_command",
-            "show what other nodes report about the pending update",
-            "trialboot fleet",
-            JSON,
-        ),
-        Subcommand(
-            "cli.report.report_command",
-            "write one trial as an HTML page, or as a bundle for a bug report",
-            "trialboot report --output incident.html",
-            make_flag("--bundle", "write what reproduces the verdict, in place of the page"),
-            make_option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
-            make_option(
-                "--output", default="", metavar="FILE", help="write to FILE, not to stdout"
-            ),
-        ),
-    ),
-    "Set up": (
         Subcommand(
             "cli.doctor.doctor_command",
             "show whether to arm this host, and what it recovers from",
@@ -115,6 +91,57 @@ GROUPS: Final = {
                 ),
             ),
         ),
+        Subcommand(
+            "cli.may_reboot.may_reboot_command",
+            "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 wait",
+            "trialboot may-reboot --wait 1h && systemctl reboot",
+            JSON,
+            _WAIT,
+            make_flag("--no-reserve", "only ask, and take no turn: for monitoring"),
+            make_flag("--detailed", "for scripts: tell more kinds of no apart by the exit status"),
+        ),
+    ),
+    "Look closer": (
+        Subcommand(
+            "cli.history.history_command",
+            "list past boots and their duration",
+            "trialboot history",
+            JSON,
+        ),
+        Subcommand(
+            "cli.fleet.fleet_command",
+            "show what other nodes report about the pending update",
+            "trialboot fleet",
+            JSON,
+        ),
+        Subcommand(
+            "cli.commands_without_daemon.verify_command",
+            "check this boot now; exits with 0 sound, 1 worse, 2 unsure",
+            "trialboot verify --verbose",
+            JSON,
+            VERBOSE,
+        ),
+        Subcommand(
+            "cli.commands_without_daemon.contract_command",
+            "show the baseline that each boot is compared with",
+            "trialboot contract | grep route",
+            JSON,
+            make_flag(
+                "--forget", "set the baseline aside; the next sound verdict learns a new one"
+            ),
+        ),
+        Subcommand(
+            "cli.report.report_command",
+            "write one trial as an HTML page, or as a bundle for a bug report",
+            "trialboot report --output incident.html",
+            make_flag("--bundle", "write what reproduces the verdict, in place of the page"),
+            make_option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
+            make_option(
+                "--output", default="", metavar="FILE", help="write to FILE, not to stdout"
+            ),
+        ),
+    ),
+    "Set up": (
         Subcommand(
             "cli.arming.arm_command",
             "let trialboot act: each update boots once, as a trial",
@@ -157,98 +184,6 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "cli.install.install_command",
-            "install the daemon on a host without trialboot's package",
-            "trialboot install --dry-run",
-            make_flag("--dry-run", "only print what would be written"),
-        ),
-        Subcommand(
-            "cli.install.uninstall_command",
-            "give the boot loader back, and remove what was installed",
-            "trialboot uninstall",
-            YES,
-        ),
-    ),
-    "Test": (
-        Subcommand(
-            "cli.may_reboot.may_reboot_command",
-            "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 wait",
-            "trialboot may-reboot --wait 1h && systemctl reboot",
-            JSON,
-            _WAIT,
-            make_flag("--no-reserve", "only ask, and take no turn: for monitoring"),
-            make_flag("--detailed", "for scripts: tell more kinds of no apart by the exit status"),
-        ),
-        Subcommand(
-            "cli.may_upgrade.may_upgrade_command",
-            "take this node's turn for an upgrade of packages; exits with 0 yes, 3 no",
-            "apt-get update && trialboot may-upgrade --wait 1h && apt-get dist-upgrade",
-            JSON,
-            _WAIT,
-            make_flag("--automatic", "ask for what unattended-upgrades would install"),
-            make_flag("--done", "the upgrade has ended: give back a turn that it has not used"),
-        ),
-        Subcommand(
-            "cli.kured.kured_command",
-            "serve as kured's sentinel command, or as its init container",
-            "trialboot kured sentinel",
-            make_option(
-                "step",
-                choices=["sentinel", "reserve", "wait"],
-                help="sentinel: exit with 0 if kured is to reboot; reserve: the same, and take "
-                "the turn; wait: until no trial runs",
-            ),
-            make_flag("--uncordon", "with wait: remove kured's cordon as soon as kured may start"),
-            make_flag("--no-reserve", "with sentinel: never take a turn; the reboot command does"),
-            make_flag(
-                "--reboot-required", "with sentinel, reserve: also reboot for /run/reboot-required"
-            ),
-        ),
-        Subcommand(
-            "cli.commands_without_daemon.verify_command",
-            "check this boot now; exits with 0 sound, 1 worse, 2 unsure",
-            "trialboot verify --verbose",
-            JSON,
-            VERBOSE,
-        ),
-        Subcommand(
-            "cli.replay.replay_command",
-            "judge a bundle again, on any machine; exits with 0 sound, 1 worse, 2 unsure",
-            "trialboot replay bundle.json.gz --contract contract.toml",
-            make_option(
-                "bundle", metavar="BUNDLE", help="a file from «trialboot report --bundle»"
-            ),
-            JSON,
-            VERBOSE,
-            make_option(
-                "--config",
-                default="",
-                metavar="FILE",
-                help="use this trialboot.toml, not the node's",
-            ),
-            make_option(
-                "--contract",
-                default="",
-                metavar="FILE",
-                help="use this contract.toml, not the node's",
-            ),
-        ),
-        Subcommand(
-            "cli.rehearse.rehearse_command",
-            "test the next kernel without a reboot; exits with 0 accepted, 1 refused, 2 not known",
-            "trialboot rehearse",
-            JSON,
-        ),
-        Subcommand(
-            "cli.commands_without_daemon.contract_command",
-            "show the baseline that each boot is compared with",
-            "trialboot contract | grep route",
-            JSON,
-            make_flag(
-                "--forget", "set the baseline aside; the next sound verdict learns a new one"
-            ),
-        ),
-        Subcommand(
             "cli.drill.drill_command",
             "reboot into a failure on purpose, to test the rollback; it reboots twice, so "
             "drain the node first",
@@ -258,15 +193,6 @@ GROUPS: Final = {
             ),
             YES,
             make_flag("--call-off", "cancel a drill that waits for its boot"),
-        ),
-        Subcommand(
-            "cli.commands_without_daemon.run_command",
-            "run in the foreground, in observe mode",
-            "trialboot run --once",
-            make_option(
-                "--port", type=parse_port, default=9477, help="for the metrics (default 9477)"
-            ),
-            make_flag("--once", "exit instead of serving the metrics"),
         ),
     ),
     "Decide": (
@@ -326,6 +252,82 @@ GROUPS: Final = {
             "declare this boot good, and make it the known-good",
             "trialboot bless checked by hand",
             REASON,
+            YES,
+        ),
+    ),
+    "For scripts and special cases": (
+        Subcommand(
+            "cli.may_upgrade.may_upgrade_command",
+            "take this node's turn for an upgrade of packages; exits with 0 yes, 3 no",
+            "apt-get update && trialboot may-upgrade --wait 2h && apt-get dist-upgrade",
+            JSON,
+            _WAIT,
+            make_flag("--automatic", "ask for what unattended-upgrades would install"),
+            make_flag("--done", "the upgrade has ended: give back a turn that it has not used"),
+        ),
+        Subcommand(
+            "cli.kured.kured_command",
+            "serve as kured's sentinel command, or as its init container",
+            "trialboot kured sentinel",
+            make_option(
+                "step",
+                choices=["sentinel", "reserve", "wait"],
+                help="sentinel: exit with 0 if kured is to reboot; reserve: the same, and take "
+                "the turn; wait: until no trial runs",
+            ),
+            make_flag("--uncordon", "with wait: remove kured's cordon as soon as kured may start"),
+            make_flag("--no-reserve", "with sentinel: never take a turn; the reboot command does"),
+            make_flag(
+                "--reboot-required", "with sentinel, reserve: also reboot for /run/reboot-required"
+            ),
+        ),
+        Subcommand(
+            "cli.rehearse.rehearse_command",
+            "test the next kernel without a reboot; exits with 0 accepted, 1 refused, 2 not known",
+            "trialboot rehearse",
+            JSON,
+        ),
+        Subcommand(
+            "cli.replay.replay_command",
+            "judge a bundle again, on any machine; exits with 0 sound, 1 worse, 2 unsure",
+            "trialboot replay bundle.json.gz --contract contract.toml",
+            make_option(
+                "bundle", metavar="BUNDLE", help="a file from «trialboot report --bundle»"
+            ),
+            JSON,
+            VERBOSE,
+            make_option(
+                "--config",
+                default="",
+                metavar="FILE",
+                help="use this trialboot.toml, not the node's",
+            ),
+            make_option(
+                "--contract",
+                default="",
+                metavar="FILE",
+                help="use this contract.toml, not the node's",
+            ),
+        ),
+        Subcommand(
+            "cli.commands_without_daemon.run_command",
+            "run in the foreground, in observe mode",
+            "trialboot run --once",
+            make_option(
+                "--port", type=parse_port, default=9477, help="for the metrics (default 9477)"
+            ),
+            make_flag("--once", "exit instead of serving the metrics"),
+        ),
+        Subcommand(
+            "cli.install.install_command",
+            "install the daemon on a host without trialboot's package",
+            "trialboot install --dry-run",
+            make_flag("--dry-run", "only print what would be written"),
+        ),
+        Subcommand(
+            "cli.install.uninstall_command",
+            "give the boot loader back, and remove what was installed",
+            "trialboot uninstall",
             YES,
         ),
     ),

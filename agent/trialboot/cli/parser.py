@@ -25,6 +25,13 @@ _OWN_OPTIONS: Final = ("-h", "--help", "--version")
 _OPTION: Final = re.compile(r"--[a-z-]+")
 _USAGE: Final = "trialboot [COMMAND] [OPTION]..."
 _ABOUT: Final = "Automatic rollback for kernel, firmware and boot updates."
+_PLUGIN: Final = "For the whole cluster, use the plugin «kubectl trialboot»:"
+_PLUGIN_ROWS: Final = (
+    ("status, why, retry", "show all nodes, explain one, or withdraw its failures"),
+    ("pause, resume", "stop new trials and automatic upgrades, or go on"),
+    ("recall", "take an update back from all nodes"),
+)
+_ONLY_IN_PLUGIN: Final = ("pause", "resume", "recall")
 
 
 class Subcommand:
@@ -68,6 +75,7 @@ class _Parser(argparse.ArgumentParser):
         for title, group in self.groups.items():
             rows = [(one.names[0].ljust(width), one.text.partition(";")[0]) for one in group]
             blocks += ["", ColoredText(TextColor.STRONG, f"{title}:"), Table(rows)]
+        blocks += ["", ColoredText(TextColor.STRONG, _PLUGIN), Table(_PLUGIN_ROWS)]
         blocks += ["", "«trialboot COMMAND --help» shows options and an example."]
         blocks += ["«trialboot --version» shows the version."]
         style = detect_terminal_style(sys.stdout)._replace(color=False)
@@ -95,6 +103,8 @@ def parse_command_line(groups: Groups, words: Sequence[str]) -> dict[str, Any]:
     words = _normalize_argv(words)
     named = [one for group in groups.values() for one in group if words[0] in one.names]
     parser, commands = build_parser({"": named} if named else groups)
+    if words[0] in _ONLY_IN_PLUGIN:
+        _exit_with_pointer_to_plugin(parser, words[0])
     if not named and not words[0].startswith("-"):
         _exit_with_suggestion(parser, "no such command:", words[0], [*commands, "help", "version"])
     options, unknown = parser.parse_known_args(words)
@@ -115,6 +125,11 @@ def _normalize_argv(words: Sequence[str]) -> list[str]:
         return ["--version"]
     is_own = any(option.startswith(first) for option in _OWN_OPTIONS)  # they can be abbreviated
     return [_DEFAULT, *words] if first.startswith("-") and not is_own else [first, *others]
+
+
+def _exit_with_pointer_to_plugin(parser: _Parser, command: str) -> NoReturn:
+    hint = f"Run 'kubectl trialboot {command}' on your own machine. It acts on the whole cluster."
+    parser.error(f"no such command on a node: {command}\n{hint}")
 
 
 def _exit_with_suggestion(parser: _Parser, what: str, word: str, known: Iterable[str]) -> NoReturn:

@@ -1,5 +1,6 @@
 """Tests the help, the default command, and the answers to typing mistakes."""
 
+import re
 import shlex
 from itertools import chain
 from pathlib import Path
@@ -11,6 +12,7 @@ from tests.unit.cli.shell import Shell
 from trialboot import __version__
 from trialboot.cli.commands import GROUPS
 from trialboot.cli.parser import Subcommand, parse_command_line
+from trialboot.features.fleet.kubectl import arguments as plugin
 
 
 def exit_code_of(shell: Shell, *words: str) -> object:
@@ -29,6 +31,24 @@ def test_help_lists_the_commands_in_groups(shell: Shell, word: str) -> None:
     assert exit_code_of(shell, word) == 0
     recorded.compare(Path(__file__).with_name("help.txt"), shell.out)
     assert max(map(len, shell.out.splitlines())) <= 80
+
+
+def test_help_begins_with_the_daily_commands_and_names_all_of_the_plugin(shell: Shell) -> None:
+    assert exit_code_of(shell, "--help") == 0
+    own, _, of_plugin = shell.out.partition("'kubectl trialboot'")
+    listed = re.findall(r"(?m)^  ([\w-]+) ", own)
+    assert listed[:5] == ["status", "why", "next", "doctor", "may-reboot"]
+    assert set(plugin._COMMANDS) <= set(re.findall(r"\w+", of_plugin))
+
+
+def test_each_command_that_only_the_plugin_has_points_there(shell: Shell) -> None:
+    own = {name for command in chain(*GROUPS.values()) for name in command.names}
+    names = sorted(plugin._COMMANDS.keys() - own)
+    assert "pause" in names
+    for name in names:
+        assert exit_code_of(shell, name) == 2
+        assert (shell.out, shell.calls) == ("", [])
+        assert f"Run 'kubectl trialboot {name}'" in shell.err
 
 
 @pytest.mark.parametrize(
