@@ -123,6 +123,25 @@ def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Pat
     ] == [*job["relabel_configs"], {"replacement": "trialboot", "target_label": "job"}]
 
 
+@pytest.mark.parametrize("base", ["", "https://wiki.example.org/trialboot/alerts.html"])
+def test_each_alert_links_to_its_heading_at_the_base_url(tmp_path: Path, base: str) -> None:
+    options = ("--set=monitoring.oneKernel=true", f"--set=monitoring.runbookBaseUrl={base}")
+    files = rendered(tmp_path, *options)["ConfigMap", "trialboot-prometheus"]["data"]
+    names = yaml.safe_load(files["prometheus.yml"])["rule_files"]
+    groups = [one for name in names for one in yaml.safe_load(files[name])["groups"]]
+    links = {
+        rule["alert"]: rule["annotations"]["runbook_url"]
+        for group in groups
+        for rule in group["rules"]
+        if rule.get("alert", "").startswith("Trialboot")
+    }
+    page = base or "file:///usr/share/doc/trialboot/alerts.md"
+    assert {"TrialbootRecovered", "TrialbootRebootsPaused", "TrialbootOneKernel"} <= links.keys()
+    assert links == {alert: f"{page}#{alert.lower()}" for alert in links}
+    found = rendered(tmp_path, *OPERATOR, *options)
+    assert found["PrometheusRule", "trialboot"]["spec"]["groups"] == groups
+
+
 @pytest.mark.parametrize(
     ("option", "said"),
     [
@@ -132,6 +151,8 @@ def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Pat
         ("--set=board.soak=soon", "soak"),
         ("--set=board.failures=0", "failures"),
         ("--set=testPod=no", "testPod"),
+        ("--set=monitoring.runbookBaseUrl=wiki.example.org", "runbookBaseUrl"),
+        ("--set=monitoring.runbookBaseUrl=https://example.org/alerts#top", "runbookBaseUrl"),
     ],
 )
 def test_invalid_chart_value_is_rejected(tmp_path: Path, option: str, said: str) -> None:

@@ -2,7 +2,7 @@
 # A pause (gate) and a recall are not values, so that no upgrade or rollback undoes them.
 board:
   # How many nodes may be at risk at once: a number, or a share. A new board gets 10%.
-  # With 0, no node starts a trial. Avoid 1 if nodes are drained: only one a day gets a kernel.
+  # With 0, no node starts a trial.
   budget: null
   # How long a change must have run before most control plane nodes get it. A new board gets 1d.
   # Argo CD and «helm template» cannot see that a board is new: add values-new-board.yaml there.
@@ -42,6 +42,10 @@ monitoring:
   rebootGate: true
   # An alert for a cluster whose nodes all run the same kernel.
   oneKernel: false
+  # Where you serve the manual's page of alerts, such as https://wiki.example.org/alerts.html.
+  # Each alert links to its own heading there. If empty, the links name the file on the nodes,
+  # which does not open from a pager.
+  runbookBaseUrl: ""
 
 dashboard:
   enabled: true

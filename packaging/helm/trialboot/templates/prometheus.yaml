@@ -10,10 +10,13 @@
 {{- if $monitoring.rebootGate }}{{ $ruleFiles = append $ruleFiles "reboot-gate.yml" }}{{ end }}
 {{- if $monitoring.oneKernel }}{{ $ruleFiles = append $ruleFiles "trialboot-one-kernel.rules.yml" }}{{ end }}
 
+{{- $installedRunbook := "file:///usr/share/doc/trialboot/alerts.md" }}
+{{- $runbook := $monitoring.runbookBaseUrl | default $installedRunbook }}
+
 {{- if eq $form "operator" }}
 {{- $groups := list }}
 {{- range $ruleFiles }}
-{{- $groups = concat $groups (print "files/" . | $.Files.Get | fromYaml).groups }}
+{{- $groups = concat $groups (print "files/" . | $.Files.Get | replace $installedRunbook $runbook | fromYaml).groups }}
 {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -61,6 +64,6 @@ data:
           - {source_labels: [__meta_kubernetes_node_label_topology_kubernetes_io_zone], target_label: zone}
   {{- range $ruleFiles }}
   {{ . }}: |
-    {{- print "files/" . | $.Files.Get | trim | nindent 4 }}
+    {{- print "files/" . | $.Files.Get | replace $installedRunbook $runbook | trim | nindent 4 }}
   {{- end }}
 {{- end }}
