@@ -1,7 +1,7 @@
 # Values for kured's own Helm chart: kured reboots a node when trialboot says so, and the node
 # stays cordoned until its boot has passed. Every node needs trialboot 0.5.0 or newer.
 # Some values repeat the chart's defaults, so that they hold over a kured that was set up otherwise.
-# See /usr/share/doc/trialboot/kured.md.
+# See /usr/share/doc/trialboot/reboots.md.
 
 configuration:
   # kured asks each minute, also outside its window, so only the reboot command takes a turn.

@@ -1,7 +1,7 @@
 # The alerts named RebootGate* pause kured, and should page nobody. Those for nodes and DaemonSets
 # need kube-state-metrics. A gate whose metrics Prometheus lacks never fires, so a warning tells of
 # storage that is installed and not scraped.
-# See /usr/share/doc/trialboot/kured.md.
+# See /usr/share/doc/trialboot/reboots.md.
 
 groups:
   - name: reboot-gate

@@ -1,1 +1,1 @@
-"""Mutation tests: docs/testing.md describes them."""
+"""Mutation tests: docs/dev/testing.md describes them."""

@@ -42,7 +42,9 @@ def main() -> int:
         print(report.describe_due_jobs(due, results), flush=True)
         jobs = [job for job in JOBS if job.name in due]
         run_jobs(jobs, asked.package, results, len(os.sched_getaffinity(0)))
-    report.replace_block(REPOSITORY / "docs/seen.md", report.booted_tables(results.attempts()))
+    report.replace_block(
+        REPOSITORY / "docs/support-matrix.md", report.booted_tables(results.attempts())
+    )
     left = find_due()
     print(report.summary(results), report.describe_due_jobs(left, results), sep="\n")
     return 1 if left and not asked.waive else 0

@@ -151,7 +151,7 @@ UPGRADES_HEAD: Final = ("the node went through",)
 UPGRADES: Final = (
     Row(
         "whole-node",
-        ("6.12 to 7.2, then a rollback, as [a whole node](testing.md#the-whole-node)",),
+        ("6.12 to 7.2, then a rollback, as [a whole node](dev/testing.md#the-whole-node)",),
         (story("whole_node", "upgrade_is_kept_and_bad_argument_is_rolled_back", ""),),
     ),
     Row(

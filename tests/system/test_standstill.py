@@ -149,7 +149,7 @@ def test_verification_during_startup_does_not_block_default_target(
     assert machine.run(("systemctl", "is-active", "slow.service", "default.target")) == (
         "active\nactive\n"
     )
-    # As docs/operations/verdict.md says: systemd counts jobs, whosever they are. (The first
+    # As docs/operations/checks.md says: systemd counts jobs, whosever they are. (The first
     # verification does not wait for the end of this start: a container has its host's uptime.)
     assert machine.try_run(("systemctl", "is-system-running"))[1] == "starting\n"
 

@@ -210,7 +210,7 @@ def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
 def test_documented_phase_diagram_matches_transition_table() -> None:
     moves = "".join(f"    {one} --> {other}: {word}\n" for (one, other), word in LEGAL.items())
     drawn = f"```mermaid\nstateDiagram-v2\n    [*] --> steady\n{moves}```\n"
-    compare_block(ROOT / "docs/architecture.md", "phases", drawn)
+    compare_block(ROOT / "docs/dev/architecture.md", "phases", drawn)
 
 
 @pytest.mark.parametrize(

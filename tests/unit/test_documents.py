@@ -131,7 +131,7 @@ def test_man_page_lists_every_command_and_option() -> None:
 def test_manual_lists_doctor_rows_and_protection_levels() -> None:
     rows = section(page("docs/operations/doctor.md"), "Rows")
     assert set(re.findall(r"\*\*(.+?)\*\*", rows)) == set(ROWS)
-    table = section(page("docs/operations/arming.md"), "Levels of protection")
+    table = section(page("docs/operations/single-host.md"), "Levels of protection")
     levels = re.findall(r"(?m)^\| `([\w-]+)` \|", table)
     assert levels == [str(level) for level in ProtectionLevel]
 
@@ -170,7 +170,7 @@ def test_documented_holds_of_a_reboot_match_code() -> None:
         for one in REBOOT_HOLDS
     )
     head = "| hold | means | exit code | ends with | alert | overruled by |\n" + "|---" * 6 + "|"
-    compare_block(ROOT / "docs/operations/kured.md", "holds", f"{head}\n{rows}")
+    compare_block(ROOT / "docs/operations/reboots.md", "holds", f"{head}\n{rows}")
 
 
 def test_every_journal_message_id_is_documented() -> None:
@@ -283,7 +283,8 @@ def test_documented_identifiers_exist() -> None:
     missing = [
         (document.name, text)
         for document in PAGES
-        if document.parent.name != "operations" and document.stem not in {"seen", "CHANGELOG"}
+        if document.parent.name != "operations"
+        and document.stem not in {"support-matrix", "CHANGELOG"}
         for text in literals(document)
         if is_identifier(text) and not words.issuperset(re.findall(rb"\w+", text.encode()))
     ]
@@ -292,7 +293,7 @@ def test_documented_identifiers_exist() -> None:
 
 def listed_modules(title: str) -> set[str]:
     """Return the modules and packages in the first column of a table of the architecture."""
-    table = page("docs/architecture.md").split(f"\n### {title}\n")[1].partition("\n#")[0]
+    table = page("docs/dev/architecture.md").split(f"\n### {title}\n")[1].partition("\n#")[0]
     paths = (path for cell in ROW.findall(table) for path in re.findall(r"`(.*?)`", cell))
     return {
         f"trialboot/{path}".removesuffix(".py").rstrip("/").replace("/", ".") for path in paths
@@ -310,13 +311,13 @@ def test_documented_lists_of_trusted_code_match_import_linter_rules() -> None:
 
 
 def test_architecture_lists_every_feature() -> None:
-    tree = page("docs/architecture.md").split("\n  features/")[1].partition("\n  report/")[0]
+    tree = page("docs/dev/architecture.md").split("\n  features/")[1].partition("\n  report/")[0]
     features = sorted(path.parent.name for path in PACKAGE.glob("features/*/__init__.py"))
     assert re.findall(r"(?m)^    (\w+)/", tree) == features
 
 
 def test_each_decision_that_the_source_cites_is_explained() -> None:
-    numbers = re.findall(r"(?m)^### (\d+)\. ", page("docs/decisions.md"))
+    numbers = re.findall(r"(?m)^### (\d+)\. ", page("docs/dev/decisions.md"))
     code = "".join(path.read_text(encoding="utf-8") for path in PACKAGE.rglob("*.py"))
     assert len(numbers) == len(set(numbers))
     assert set() < set(re.findall(r"\bADR (\d+)", code)) <= set(numbers)
@@ -371,7 +372,7 @@ def test_man_page_example_reboots_only_if_change_is_pending_and_reboot_is_safe(
 
 
 def test_python_example_in_testing_md_runs() -> None:
-    _, _, after = page("docs/testing.md").partition("```python\n")
+    _, _, after = page("docs/dev/testing.md").partition("```python\n")
     story, _, _ = after.partition("```")
     assert "assert " in story
     exec(story, {})  # noqa: S102  our own page

@@ -1,7 +1,7 @@
 """Secure Boot: trials on a machine that starts nothing unsigned.
 
 Debian's own chain, from Microsoft's keys in the firmware: shim, GRUB and kernels as Debian signed
-them. docs/operations/one-shots.md says what was seen here.
+them. docs/operations/platforms.md says what was seen here.
 """
 
 from __future__ import annotations

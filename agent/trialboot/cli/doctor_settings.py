@@ -182,7 +182,7 @@ def _require_grub_loader(host: Host) -> Grub | GrubBls:
     why = loader.why if isinstance(loader, Unknown) else "its boot loader is not GRUB"
     raise LoaderError(
         f"{why}: put {_PANIC} on the command line by hand, with systemd-boot in "
-        "/etc/kernel/cmdline; see by-hand.md"
+        "/etc/kernel/cmdline; see platforms.md"
     )
 
 

@@ -170,5 +170,5 @@ def _stop_daemon_and_restore_loader(host: Host, environment: PythonEnvironment) 
             systemd.start_or_restart_trialboot_units(host, "start", *_STARTED)
         raise HostError(
             f"nothing was removed: the boot loader could not be given back: {error}. Repair "
-            f"that, or give it back by hand (by-hand.md) and run {install_system_files.REMOVE}"
+            f"that, or give it back by hand (recovery.md) and run {install_system_files.REMOVE}"
         ) from error

@@ -2,7 +2,7 @@
 # Upgrades nodes one by one, the workers first, and stops at the first node that fails.
 # With drain=true, a node is drained before it installs, and is then rebooted. Without that, a node
 # reboots only if its next boot changes. After an interruption, run the same command again.
-# The variables are listed in /usr/share/doc/trialboot/ansible.md.
+# The variables are listed in /usr/share/doc/trialboot/board.md.
 # The steps are in the folder 'collections', which has to stay beside this file.
 - name: Check the inventory
   ansible.builtin.import_playbook: collections/ansible_collections/trialboot/nodes/playbooks/check_inventory.yml

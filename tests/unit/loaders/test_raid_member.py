@@ -178,7 +178,7 @@ def test_member_becomes_usable_after_its_boot_sectors_are_zeroed(tmp_path):
     node = raid_node(tmp_path)
     occupied(node)
     assert member(node).why_unusable()
-    # As one-shots.md says. A file would be cut where a device is not.
+    # As platforms.md says. A file would be cut where a device is not.
     zeros = f"if=/dev/zero of={tmp_path}/dev/sda1 bs=4096 count=1 conv=fsync,notrunc"
     subprocess.run(["dd", *zeros.split()], check=True, capture_output=True)
     assert (tmp_path / "dev/sda1").read_bytes() == DISK

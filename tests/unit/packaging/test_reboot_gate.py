@@ -180,7 +180,7 @@ def test_gate_fires_exactly_while_a_reboot_would_harm(
 
 
 def test_prometheus_accepts_the_manuals_job_for_the_blackbox_exporter(tmp_path: Path) -> None:
-    page = (ROOT / "docs/operations/kured.md").read_text()
+    page = (ROOT / "docs/operations/reboots.md").read_text()
     (jobs,) = re.findall(r"(?s)```yaml\n(- job_name: node-traffic\n.*?)```", page)
     # Debian builds Prometheus without that discovery.
     jobs = jobs.replace("kubernetes_sd_configs: [{role: node}]", "static_configs: [targets: [n1]]")

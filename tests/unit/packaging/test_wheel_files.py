@@ -125,7 +125,7 @@ def test_installed_manual_has_no_dead_link(tmp_path: Path) -> None:
     files = install_system_files.collect_files_to_install(folder_host(tmp_path), environment)
     pages = "".join(content.decode() for path, content in files.items() if path.endswith(".md"))
     targets = set(re.findall(r"\]\(([^:#)]+)[#)]", pages))
-    assert {"seen.md", "trialboot.1.md", "SECURITY.md"} < targets
+    assert {"support-matrix.md", "trialboot.1.md", "SECURITY.md"} < targets
     assert {each for each in targets if f"/{DOCUMENTS}/{each}" not in files} == set()
 
 

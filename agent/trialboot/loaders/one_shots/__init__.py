@@ -1,1 +1,1 @@
-"""Carries one-shots: one module per carrier in the table of docs/operations/one-shots.md."""
+"""Carries one-shots: one module per carrier in the table of docs/operations/platforms.md."""

@@ -34,7 +34,7 @@ from trialboot.loaders.one_shots.trial_env_file import TrialEnvCarrier
 _METADATA: Final = "1.2"
 _BLOCK: Final = 512
 _UUID: Final = re.compile(r"([0-9A-F]{4})([0-9A-F]{4})-", re.ASCII)
-_REMEDY: Final = "«Old bytes in a RAID member» in one-shots.md"
+_REMEDY: Final = "«Old bytes in a RAID member» in platforms.md"
 """The instructions for emptying the sectors. A boot loader in the partition would need them."""
 
 

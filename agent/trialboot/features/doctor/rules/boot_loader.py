@@ -25,7 +25,7 @@ from trialboot.features.doctor.rules.facts_and_rows import (
 )
 
 _VARIABLE: Final = "the EFI variable LoaderEntryOneShot"
-_WITHOUT_BLOCK: Final = "see «What carries the one-shot» in one-shots.md"
+_WITHOUT_BLOCK: Final = "see «What carries the one-shot» in platforms.md"
 """The loader's reasons say what would help, which differs between loaders."""
 
 
@@ -314,7 +314,7 @@ def check_free_space_in_boot(host: DoctorFacts) -> DoctorRow:
     free, needed = format_mebibytes(host.boot.free), format_mebibytes(host.boot.needed)
     text = f"{free} free, a boot set takes {needed}"
     remove = "remove old kernels" if host.rpm else "apt-get autoremove"
-    remedy = f"{remove}, or see «/boot is full» in by-hand.md"
+    remedy = f"{remove}, or see «/boot is full» in recovery.md"
     if host.boot.free < max(host.boot.needed, ALMOST_FULL):
         return lowers(text, remedy)
     wanted = (SETS_FOR_PACKAGE_RUN + SETS_KEPT) * host.boot.needed - host.boot.kept

@@ -129,5 +129,5 @@ def check_automatic_reboots(host: DoctorFacts) -> DoctorRow | None:
         f"{reboot.program} reboots this node without asking or draining: more nodes than the "
         f"budget or the servers' quorum allows can be down at once{storage}",
         f"set {reboot.setting} to «{reboot.off}» in {reboot.file or '/etc/apt/apt.conf.d'}, and "
-        "let kured or the Ansible play drain and reboot instead: see kured.md",
+        "let kured or the Ansible play drain and reboot instead: see reboots.md",
     )

@@ -37,7 +37,7 @@ _KERNEL: Final = 2
 _NETWORKD_PROTOCOLS: Final = frozenset({4, 9, 16})  # static, ra and dhcp of linux/rtnetlink.h
 _DEFAULT_RULES: Final = frozenset({(0, 255), (32766, 254), (32767, 253)})
 """Priority and table of the rules that the kernel starts with."""
-_ON_LINK: Final = "move that gateway to a [Route] section with GatewayOnLink=yes: see doctor.md"
+_ON_LINK: Final = "move that gateway to a [Route] section with GatewayOnLink=yes: see platforms.md"
 _SIDE_EFFECTS: Final = {
     "yes": "the host then keeps its address even after the DHCP lease has ended",
     "static": "an address that you remove from the file then stays until the next boot",
@@ -82,7 +82,7 @@ def _check_files_in_use_exist(networkd: NetworkdFacts) -> DoctorRow | None:
                 f"it runs {link} by {file.path}, which is gone: unless another file covers "
                 f"{link}, the next boot or update of systemd can cost that link its address",
                 f"restore the configuration of {link}; until then do not reboot, restart "
-                "networkd or run «netplan apply»: see doctor.md",
+                "networkd or run «netplan apply»: see platforms.md",
                 is_urgent=True,
             )
     return None
@@ -140,7 +140,7 @@ def check_setting_suffices(networkd: NetworkdFacts) -> DoctorRow | None:
         f"even with {FOREIGN_ROUTES}=no, a restart of {_name_version(networkd.version)} can "
         f"replace the address of {', '.join(keep)}, which deletes the CNI's routes there",
         f"put KeepConfiguration={value} under [Network] in {folder}/keep.conf, "
-        f"and do not reload networkd; {_SIDE_EFFECTS[value]}: see doctor.md",
+        f"and do not reload networkd; {_SIDE_EFFECTS[value]}: see platforms.md",
     )
 
 

@@ -46,5 +46,5 @@ def check_observed_boots(host: DoctorFacts) -> DoctorRow | None:
     )
     if kept == len(results):
         return fine(text, is_prominent=True)
-    remedy = "arm if the causes below were real faults; if not, see observe.md"
+    remedy = "arm if the causes below were real faults; if not, see wrong-verdict.md"
     return note(text, remedy, is_prominent=True)

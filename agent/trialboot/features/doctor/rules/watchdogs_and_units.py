@@ -64,7 +64,7 @@ def _remedy_for_missing_panic_argument(host: DoctorFacts) -> str:
     if not obstacles_to_reboot_after_panic("next", host.following):
         return "set from the next boot on"
     if loader == SYSTEMD_BOOT:
-        return "add panic=10 to /etc/kernel/cmdline: see by-hand.md"
+        return "add panic=10 to /etc/kernel/cmdline: see platforms.md"
     if loader == GRUB_BLS and not host.has_grubby:
         return "install grubby, then run doctor again"
     return "trialboot doctor --set panic"
@@ -76,7 +76,7 @@ def check_hardware_watchdog(host: DoctorFacts) -> DoctorRow:
     good = "" if isinstance(identities, Unknown) else ", ".join(identities)
     remedy = (
         "enable it in the firmware's setup, if it has one, and load its driver "
-        f"({host.architecture.watchdogs}); softdog does not count: see arming.md"
+        f"({host.architecture.watchdogs}); softdog does not count: see single-host.md"
     )
     row = _row_from_problems(hardware_watchdog_obstacles(identities), good, remedy, identities)
     return row._replace(brief="no hardware watchdog found")

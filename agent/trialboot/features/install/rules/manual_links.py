@@ -5,7 +5,7 @@ from collections.abc import Container
 from typing import Final
 
 _RELATIVE_LINK: Final = re.compile(r"\[([^\[\]]+)\]\((?:\.\./)*([\w./-]+)(#[\w-]+)?\)")
-_MERGED_FOLDERS: Final = re.compile(r"^(?:docs/|operations/|man/|packaging/)+")
+_MERGED_FOLDERS: Final = re.compile(r"^(?:docs/|operations/|dev/|man/|packaging/)+")
 
 
 def relink_page(page: str, installed: Container[str]) -> str:

@@ -12,6 +12,7 @@ INSTALLED = {"why.md", "trialboot.1.md", "README.md", "examples/a.yaml", "b.yaml
     [
         ("why.md#suspects", "[it](why.md#suspects)"),
         ("docs/operations/why.md", "[it](why.md)"),
+        ("../dev/why.md", "[it](why.md)"),
         ("../man/trialboot.1.md#state", "[it](trialboot.1.md#state)"),
         ("../../packaging/examples/a.yaml", "[it](examples/a.yaml)"),
         ("../../packaging/examples/b.yaml", "[it](b.yaml)"),

@@ -7,7 +7,7 @@ from typing import Any
 
 @dataclass(frozen=True)
 class Settings:
-    """The operator's choices. upgrade.yml has their defaults, and ansible.md explains them."""
+    """The operator's choices. upgrade.yml has their defaults, and board.md explains them."""
 
     drain: bool
     kubectl: str
