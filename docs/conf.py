@@ -21,6 +21,8 @@ myst_heading_anchors = 4
 smartquotes = False  # they would turn the two hyphens of an option into a dash
 highlight_language = "text"
 html_theme = "furo"
+html_static_path = ["site.css"]
+html_css_files = ["site.css"]
 html_copy_source = html_show_copyright = html_use_index = False
 html_show_search_summary = False  # a browser cannot fetch the excerpts without a server
 
@@ -50,6 +52,8 @@ def _adapt_page(app: Sphinx, name: str, source: list[str]) -> None:
     text = source[0].replace("```mermaid", "```text")
     if name == root_doc:
         text += _make_navigation(Path(app.srcdir, f"{_CONTENTS}.md").read_text(encoding="utf-8"))
+    elif text.startswith("# Moved: "):  # a stub, which neither the sidebar nor the search shows
+        text = f"---\norphan: true\nnosearch: true\n---\n{text}"
     elif name.startswith("docs/man/"):
         text = _add_title_to_man_page(name, text)
     source[0] = text

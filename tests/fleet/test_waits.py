@@ -18,8 +18,8 @@ from trialboot.features.fleet.rules.failures_that_stop_update import PAUSE, RETR
 from trialboot.features.fleet.rules.server_majority import YIELD_LASTS
 from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
 
-STEERING = (PACKAGING.parent / "docs/operations/steering.md").read_text()
-PAGE = STEERING.split("\n## What an update waits for\n")[1].partition("\n## ")[0]
+WAITS = (PACKAGING.parent / "docs/operations/why-it-waits.md").read_text()
+PAGE = WAITS.split("\n## What an update waits for\n")[1].partition("\n## ")[0]
 ROWS = [
     [cell.strip() for cell in line.split("|")[1:-1]]
     for line in PAGE.splitlines()

@@ -332,7 +332,7 @@ def test_documented_scrape_config_is_valid(tmp_path: Path) -> None:
     promtool = program_of("promtool")
     if promtool is None:
         pytest.skip("promtool is missing: packaging/set-up brings it")
-    text = (ROOT / "docs/operations/alerts.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs/operations/metrics.md").read_text(encoding="utf-8")
     (example,) = re.findall(r"(?s)```yaml\n(.*?)```", text)
     # Debian's build has no discovery for Kubernetes.
     discovery = "kubernetes_sd_configs: [{role: node}]"

@@ -106,7 +106,7 @@ def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Pat
     groups = [one for name in plain["rule_files"] for one in yaml.safe_load(files[name])["groups"]]
     (job,) = plain["scrape_configs"]
     (manual,) = re.findall(
-        r"(?s)```yaml\n(.*?)```", (ROOT / "docs/operations/alerts.md").read_text()
+        r"(?s)```yaml\n(.*?)```", (ROOT / "docs/operations/metrics.md").read_text()
     )
     assert [job] == [
         {**one, "scrape_interval": "30s"} for one in yaml.safe_load(manual)["scrape_configs"]

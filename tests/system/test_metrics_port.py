@@ -8,7 +8,7 @@ import pytest
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed
 
-PAGE = Path(__file__).parents[2] / "docs/operations/cluster.md"
+PAGE = Path(__file__).parents[2] / "docs/operations/metrics.md"
 POD, STRANGER = "10.42.3.4", "192.0.2.7"
 FETCH = """
 import http.client, sys

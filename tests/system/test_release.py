@@ -85,7 +85,7 @@ def test_apt_installs_and_upgrades_from_the_repository(
 ) -> None:
     served = fresh.place / "srv/release"
     make_repository(served, fresh.place / OLDER[1:], key)
-    page = (REPOSITORY / "docs/operations/single-host.md").read_text()
+    page = (REPOSITORY / "docs/operations/platforms.md").read_text()
     (source,) = re.findall(r'echo "(deb \[signed-by.*)" >', page)
     line = source.replace("$URL", "http://127.0.0.1:8000")
     fresh.write("/etc/apt/sources.list.d/trialboot.list", f"{line}\n")

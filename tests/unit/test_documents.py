@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import pytest
 
+from tests.manual import PAGES, ROOT, STUBS, list_anchors
 from tests.programs import require_program
 from tests.unit.recorded import compare_block
 from trialboot import __version__
@@ -20,7 +21,7 @@ from trialboot.config import Config
 from trialboot.core import errors
 from trialboot.core.errors import TrialbootError
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS
+from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS, RebootHold
 from trialboot.core.status_enums import Phase, ProtectionLevel, RebootRefusal
 from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal_logging
@@ -33,9 +34,7 @@ if sys.version_info >= (3, 11):
 else:
     import tomli as tomllib
 
-ROOT: Final = Path(__file__).parents[2]
 MANUALS: Final = sorted((ROOT / "docs/man").glob("*.md"))
-PAGES: Final = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 ROW: Final = re.compile(r"^\| (`[^|]*`|[0-9]+) \|", re.MULTILINE)
 PACKAGE: Final = ROOT / "agent/trialboot"
 SOURCE_FOLDERS: Final = ("agent", "debian", "docs", "packaging", "systemd", "tests")
@@ -147,7 +146,7 @@ def test_every_key_of_state_file_is_documented() -> None:
     state = report.build_state_json(
         report.StateFileInputs(at="", mode="observe", trial=Trial(), next_boot=None)
     )
-    assert named(section(page("docs/man/trialboot.1.md"), "STATE")) == set(state)
+    assert named(section(page("docs/man/trialboot-state.5.md"), "KEYS")) == set(state)
 
 
 def test_documented_metrics_table_matches_code() -> None:
@@ -160,17 +159,24 @@ def test_documented_metrics_table_matches_code() -> None:
 
 
 def test_documented_holds_of_a_reboot_match_code() -> None:
-    def link(alerts: str) -> str:
-        return ", ".join(f"[{name}](alerts.md#{name.lower()})" for name in alerts.split(", "))
+    def make_row(hold: RebootHold) -> str:
+        alerts = ", ".join(f"[{x}](alerts.md#{x.lower()})" for x in hold.alert.split(", "))
+        end = f"It ends with {hold.ends_with}."
+        return f"| `{hold.name}` | {hold.meaning} {end} | {hold.overruled_by} | {alerts} |\n"
 
-    codes = {RebootRefusal.OTHER: "1", RebootRefusal.NONE: "0"}
-    rows = "".join(
-        f"| `{one.name}` | {one.meaning} | {codes.get(one.refusal, '3')} | {one.ends_with} "
-        f"| {link(one.alert)} | {one.overruled_by} |\n"
-        for one in REBOOT_HOLDS
+    leads = {
+        RebootRefusal.OTHER: "A reboot is not safe, and `may-reboot` exits with 1:",
+        RebootRefusal.HELD_BACK: "A reboot would not try the update, and the exit code is 3:",
+        RebootRefusal.TURN: "The reboot has to wait, and the exit code is 3 too:",
+        RebootRefusal.NONE: "`may-reboot` says yes, but kured would drain the node in vain:",
+    }
+    assert {hold.refusal for hold in REBOOT_HOLDS} == leads.keys()
+    head = "| name | meaning | overruled by | alert |\n|---|---|---|---|\n"
+    tables = (
+        f"{lead}\n\n{head}" + "".join(make_row(x) for x in REBOOT_HOLDS if x.refusal is refusal)
+        for refusal, lead in leads.items()
     )
-    head = "| hold | means | exit code | ends with | alert | overruled by |\n" + "|---" * 6 + "|"
-    compare_block(ROOT / "docs/operations/reboots.md", "holds", f"{head}\n{rows}")
+    compare_block(ROOT / "docs/operations/why-it-waits.md", "holds", "\n".join(tables))
 
 
 def test_every_journal_message_id_is_documented() -> None:
@@ -193,22 +199,7 @@ def test_contents_list_every_page_once() -> None:
     contents = ROOT / "docs/operations/index.md"
     targets = re.findall(r"(?m)^- \[.+?\]\((.+?)\)", contents.read_text(encoding="utf-8"))
     listed = [(contents.parent / target).resolve() for target in targets]
-    assert sorted([*listed, contents, ROOT / "README.md"]) == PAGES
-
-
-@pytest.mark.parametrize(
-    ("name", "heading"),
-    [
-        ("by-hand", "`/boot` is full"),
-        ("one-shots", "Old bytes in a RAID member"),
-        ("one-shots", "What carries the one-shot"),
-        *((name, "") for name in ("arming", "cluster", "kured", "observe", "steering")),
-        ("metrics", ""),
-        *((name, "") for name in ("bundles", "doctor", "firmware", "index", "wrong-verdict")),
-    ],
-)
-def test_pages_that_released_screens_name_stay(name: str, heading: str) -> None:
-    assert f"# {heading}" in page(f"docs/operations/{name}.md")
+    assert sorted([*listed, *STUBS, contents, ROOT / "README.md"]) == PAGES
 
 
 def test_readme_names_real_targets_and_this_version() -> None:
@@ -238,15 +229,9 @@ def test_relative_links_and_anchors_resolve(document: Path) -> None:
         there = document.parent / target if target else document
         if not there.exists():
             broken.append(target)
-        elif anchor:
-            headings = re.findall(r"(?m)^#+ (.*)$", there.read_text(encoding="utf-8"))
-            if anchor[1:] not in map(_anchor, headings):
-                broken.append(target + anchor)
+        elif anchor and anchor[1:] not in list_anchors(there):
+            broken.append(target + anchor)
     assert not broken, " ".join(broken)
-
-
-def _anchor(heading: str) -> str:
-    return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
 
 
 def literals(document: Path) -> set[str]:

@@ -111,8 +111,8 @@ def _find_in_manual(page: str, pattern: str) -> str:
 
 def play(cluster: Cluster, code: int, **variables: object) -> Output:
     """Run the manual's command with its URL while time passes, and check the exit status."""
-    url = _find_in_manual("ansible.md", r"(?m)(?<=^url=).*")
-    words = shlex.split(_find_in_manual("cluster.md", r"ansible-playbook .*upgrade\.yml.*"))
+    url = _find_in_manual("reboots.md", r"(?m)(?<=^url=).*")
+    words = shlex.split(_find_in_manual("reboots.md", r"ansible-playbook .*upgrade\.yml.*"))
     every = json.dumps({"url": url, "long_pause": 10} | variables)
     log = write(cluster.folder, "play.log", "")
     seen_at: dict[str, float] = {}

@@ -1,6 +1,6 @@
 """Lists everything that can hold a reboot, with what ends it, tells of it and overrules it.
 
-`may_reboot.py` decides which of these apply. The manual's table is generated from these rows.
+`may_reboot.py` decides which of these apply. The manual's tables are generated from these rows.
 """
 
 from collections.abc import Iterable

@@ -1,7 +1,7 @@
 """Decides whether a node may try its candidate now.
 
-The seven rules stand in the order of the seven questions in docs/operations/rollouts.md. The
-first rule that has an answer gives it.
+The seven rules stand in the order of the seven questions in docs/operations/rollout-rules.md.
+The first rule that has an answer gives it.
 """
 
 from collections.abc import Iterable, Iterator
