@@ -161,7 +161,7 @@ def test_documented_metrics_table_matches_code() -> None:
 def test_documented_holds_of_a_reboot_match_code() -> None:
     def make_row(hold: RebootHold) -> str:
         alerts = ", ".join(f"[{x}](alerts.md#{x.lower()})" for x in hold.alert.split(", "))
-        end = f"It ends with {hold.ends_with}."
+        end = f"*Ends with:* {hold.ends_with}."
         return f"| `{hold.name}` | {hold.meaning} {end} | {hold.overruled_by} | {alerts} |\n"
 
     leads = {
