@@ -70,7 +70,8 @@ def compare_with_nodes_without_update(
     # The node that gave an answer may have forgotten it since, or be gone.
     same = (each for each in board.reports if is_entry_about_any_part(each, candidate.parts))
     worked |= {digest + update for each in same for digest in list_blamed_applications(each)}
-    ever, void = {*this.work.worked, *(key[:8] for key in worked)}, _list_blamed(board, this.node)
+    ever = {*this.work.worked, *(key[:8] for key in worked)}
+    void = _list_blamed(board, this, candidate)
     known = [one for one in seen.failing if one.worked_before or one.digest in ever]
     # Their order must not depend on `broken`, or an answer would displace its own question.
     asked = sorted(seen.failing, key=lambda one: (one.failed_before, one not in known))
@@ -113,9 +114,21 @@ def without_hold_of_lone_application(seen: SoakObservation) -> SoakObservation:
     return seen
 
 
-def _list_blamed(board: Board, node: str) -> set[str]:
-    """Return what a node blames on any update. Two updates with one bug excuse nothing."""
-    return {digest for each in board.reports_by(node) for digest in list_blamed_applications(each)}
+def _list_blamed(board: Board, this: OwnNodeFacts, candidate: BoardUpdate) -> set[str]:
+    """Return the applications whose failure here cannot excuse an update: it may share their bug.
+
+    Those are what this node blames on any update, and what others blame on a kernel that it has
+    run in place of this update. Its own blame is gone once its second trial has begun.
+    """
+    kernels = {one.release for one in (this.trial.known_good, this.trial.previous) if one}
+    others = (
+        each
+        for each in board.reports_by_others(this.node)
+        if find_kernel_release(each.candidate) in kernels
+        and not is_entry_about_any_part(each, candidate.parts)
+    )
+    reports = (*board.reports_by(this.node), *others)
+    return {digest for each in reports for digest in list_blamed_applications(each)}
 
 
 def is_loss_shared(board: Board, report: PackagesFailed) -> bool:
@@ -160,7 +173,6 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
 
     A node that is no control only says that an application has worked, under a key without update.
     """
-    void = _list_blamed(board, this.node)
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
             results = _list_results_without(board, this, report, now)
@@ -172,6 +184,7 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
             results, update = {}, ""
         else:
             continue
+        void = _list_blamed(board, this, report.candidate) if report.failing else set()
         for digest in report.failing:
             if digest in results and (results[digest] or digest not in void):
                 yield digest + update, results[digest]

@@ -156,6 +156,25 @@ PREVIOUS = replace(NEW, parts=(f"kernel {BLESSED.previous.release} #1",))
 FAILED = SOAKING.as_kind(Failed, node="a", blamed=(DB,), boot_set="other")
 
 
+@pytest.mark.parametrize(
+    ("kernel", "excuses"),
+    [(BLESSED.known_good.release, False), (BLESSED.previous.release, False), ("other", True)],
+)
+def test_failure_under_a_kernel_that_another_node_blames_for_it_excuses_nothing(kernel, excuses):
+    blaming = replace(FAILED, node="b", candidate=replace(NEW, parts=(f"kernel {kernel} #1",)))
+    found = board(blaming, replace(ASKING, node="a", candidate=NEXT))
+    answers = build_comparison_report(found, this_node(BLESSED, work=WORK), NOW)
+    assert bool(answers.broken) == excuses
+
+
+def test_failure_before_an_update_excuses_it_although_another_node_blames_it():
+    update = replace(NEW, parts=(f"kernel {BLESSED.known_good.release} #1",))
+    work = KnownWorkloads(fingerprint=CLAIM.fingerprint, usual=BROKEN, earlier=BROKEN)
+    this = this_node(BLESSED, claim=replace(CLAIM, candidate=update), work=work)
+    found = board(replace(ASKING, node="a", candidate=update, blamed=(DB,)))
+    assert build_comparison_report(found, this, NOW).broken
+
+
 LATER = replace(CLAIM, fingerprint="given up", candidate=NEXT, at=at(70))
 
 
