@@ -73,8 +73,15 @@ def _is_hold_told_enough(board: Board, report: PackagesFailed) -> bool:
     if not is_mere_hold(report) or len(board.entries) < ENOUGH:
         return False
     failures = (x for x in board.reports_by_others(report.node) if isinstance(x, PackagesFailed))
-    same = (x for x in failures if is_mere_hold(x) and {*report.suspects} <= {*x.suspects})
-    return report.complete and len({each.node for each in same}) >= ENOUGH
+    same = (each for each in failures if is_mere_hold(each) and _holds_as_much(each, report))
+    return len({each.node for each in same}) >= ENOUGH
+
+
+def _holds_as_much(other: PackagesFailed, report: PackagesFailed) -> bool:
+    """Return whether another report holds every upgrade that this one would."""
+    has_versions = {*report.suspects, *report.unnamed} <= {*other.suspects, *other.unnamed}
+    has_gaps = (report.complete or not other.complete) and other.overflows >= report.overflows
+    return has_versions and has_gaps
 
 
 def is_mere_hold(report: PackagesFailed) -> bool:

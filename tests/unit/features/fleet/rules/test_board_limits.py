@@ -28,7 +28,11 @@ from trialboot.core.rollout.package_results import (
     UpgradeRequest,
 )
 from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
-from trialboot.features.fleet.rules.package_reports import MAX_DIGESTS, MAX_FAILURES
+from trialboot.features.fleet.rules.package_reports import (
+    MAX_DIGESTS,
+    MAX_FAILURES,
+    build_report_on_failure,
+)
 from trialboot.features.fleet.rules.package_soak import list_new_versions
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 
@@ -119,6 +123,28 @@ def test_hold_is_left_off_the_board_once_enough_nodes_have_it(count, suspect, mi
     node.board = fresh(*(replace(each, unwell=True, applications=True) for each in holds))
     assert (PackagesFailed in node.poll(minute, broken("d"))) is is_told
     assert node.asked.soak_trouble
+
+
+HOLD = replace(FAILURE, losses=("web",), is_of_applications=True, is_certain=False)
+MANY, TOO_MANY = (replace(HOLD, suspects=versions(count)) for count in (40, 600))
+UNKNOWN_REST = replace(HOLD, is_complete=False)
+
+
+@pytest.mark.parametrize(
+    ("own", "of_others", "is_told"),
+    [
+        (MANY, MANY, False),
+        (TOO_MANY, TOO_MANY, False),
+        (UNKNOWN_REST, UNKNOWN_REST, False),
+        (MANY, replace(HOLD, suspects=versions(39)), True),
+        (TOO_MANY, MANY, True),
+        (UNKNOWN_REST, HOLD, True),
+    ],
+)
+def test_that_applies_to_a_run_of_any_size_if_the_others_hold_as_much(own, of_others, is_told):
+    on = fleet(*(build_report_on_failure(f"n{number}", of_others) for number in range(ENOUGH)))
+    entry = poll(on, with_failures(PackageFacts(), own)).entry
+    assert any(isinstance(each, PackagesFailed) for each in list_reports(entry)) is is_told
 
 
 NAMES = "abcdefghijklmnopqrst"
