@@ -118,7 +118,8 @@ def _list_blamed(board: Board, this: OwnNodeFacts, candidate: BoardUpdate) -> se
     """Return the applications whose failure here cannot excuse an update: it may share their bug.
 
     Those are what this node blames on any update, and what others blame on a kernel that it has
-    run in place of this update. Its own blame is gone once its second trial has begun.
+    run in place of this update. Its own blame is gone once its second trial has begun. A failure
+    of packages that is over says nothing about a later one.
     """
     kernels = {one.release for one in (this.trial.known_good, this.trial.previous) if one}
     others = (
@@ -127,8 +128,8 @@ def _list_blamed(board: Board, this: OwnNodeFacts, candidate: BoardUpdate) -> se
         if find_kernel_release(each.candidate) in kernels
         and not is_entry_about_any_part(each, candidate.parts)
     )
-    reports = (*board.reports_by(this.node), *others)
-    return {digest for each in reports for digest in list_blamed_applications(each)}
+    own = (x for x in board.reports_by(this.node) if not isinstance(x, PackagesFailed) or x.unwell)
+    return {digest for each in (*own, *others) for digest in list_blamed_applications(each)}
 
 
 def is_loss_shared(board: Board, report: PackagesFailed) -> bool:
@@ -175,8 +176,9 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
     """
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
-            results = _list_results_without(board, this, report, now)
             update = _digest_update(report.candidate.parts)
+            results = _list_results_without(board, this, report, now)
+            results |= dict.fromkeys(_list_standing_failures(board, this, update), False)
         elif isinstance(report, PackagesFailed):
             results = dict.fromkeys(_list_losses_without(this, report), False)
             update = _digest_update((report.at,))
@@ -190,6 +192,17 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
                 yield digest + update, results[digest]
             if digest in this.work.worked and not results.get(digest):
                 yield digest, True
+
+
+def _list_standing_failures(board: Board, this: OwnNodeFacts, update: str) -> set[str]:
+    """Return what this node has reported as failing without an update, and not seen work since.
+
+    A drain may have moved its only pod to the node that asks, where it fails for weeks.
+    """
+    own = (x for x in board.reports_by(this.node) if isinstance(x, ApplicationComparisonReport))
+    reported = {key.removesuffix(update) for x in own for key in x.broken if key.endswith(update)}
+    results = list_application_results(this.work.usual)
+    return {digest for digest in reported if not results.get(digest)}
 
 
 def _list_losses_without(this: OwnNodeFacts, report: PackagesFailed) -> list[str]:
@@ -221,6 +234,7 @@ def _list_results_without(
         is_stale = is_last_update_long_settled(board, this, now)
         return {one: works for one, works in past.items() if not (is_stale and works)}
     results, kernel = list_application_results(work.usual), find_kernel_release(report.candidate)
+    results |= dict.fromkeys(list_recent_failures(work.usual, now), False)
     boot_sets = (running, trial.known_good, trial.previous)
     if kernel and running and all(one.release != kernel for one in boot_sets if one):
         return {

@@ -11,7 +11,15 @@ from tests.unit.features.fleet.rules.own_entries import SOUND
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.remembered_pods import KnownWorkloads
-from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled, Trying
+from trialboot.core.rollout.board_entries import (
+    PACKAGES,
+    Failed,
+    PackagesFailed,
+    Proven,
+    Soaking,
+    Stalled,
+    Trying,
+)
 from trialboot.core.rollout.package_results import MAX_FAILING
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import Recalled
@@ -262,6 +270,35 @@ def test_failure_without_the_update_releases_the_hold_and_is_still_reported(befo
     found, asked = canary(before, YES, NO), answer_of(canary_with(), before, YES, NO)
     assert (type(found), found.unwell, found.blamed, is_held(found)) == (Proven, False, (), False)
     assert (asked.soak_trouble, asked.failing_applications) == ("", ("d",))
+
+
+EMPTY = learn_usual_application_health(view(), NOW)
+
+
+@pytest.mark.parametrize(("minute", "excuses"), [(90, True), (30, False)])
+def test_application_that_has_just_left_a_control_while_it_failed_is_excused(minute, excuses):
+    usual = replace(EMPTY, left_failing=((DB, at(minute)),))
+    answers = build_comparison_report(
+        board(ASKING), waiting_node("b", work=KnownWorkloads(usual=usual)), NOW
+    )
+    assert bool(answers.broken) == excuses
+
+
+@pytest.mark.parametrize(
+    ("usual", "asking", "excuses"),
+    [(EMPTY, ASKING, True), (WORKED, ASKING, False), (EMPTY, PASSED, False)],
+    ids=["its pod has left", "it works there again", "nobody asks any more"],
+)
+def test_control_stands_by_a_failure_whose_pod_has_left(usual, asking, excuses):
+    this = waiting_node("b", work=KnownWorkloads(usual=usual, earlier=WORKED))
+    assert bool(build_comparison_report(board(asking, NO), this, NOW).broken) == excuses
+
+
+@pytest.mark.parametrize("lasts", [True, False])
+def test_blame_on_packages_keeps_a_node_from_being_a_control_only_while_it_lasts(lasts):
+    own = PackagesFailed(node="b", at=at(1), candidate=PACKAGES, blamed=(DB,), unwell=lasts)
+    this = waiting_node("b", work=KnownWorkloads(usual=BROKEN))
+    assert bool(build_comparison_report(board(ASKING, own), this, NOW).broken) != lasts
 
 
 def test_application_that_failed_on_this_node_before_is_only_reported():
