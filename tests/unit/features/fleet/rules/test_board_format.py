@@ -1,6 +1,7 @@
 """What is on the board is read in the careful way, and what a node writes is read again."""
 
 import json
+from dataclasses import replace
 
 import pytest
 from hypothesis import given
@@ -14,6 +15,7 @@ from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.rules.board_format import (
     MAX_BYTES,
     entry_key,
+    is_same_on_board,
     parse_board,
     serialize_entry,
 )
@@ -217,3 +219,17 @@ def test_entry_is_written_with_the_bytes_of_earlier_releases() -> None:
         '"since":"2026-01-02T00:00:00Z","failing":["f"]}]}'
     )
     assert serialize_entry(parse_board({"node.a": text}, "1").entries[0]) == text
+
+
+def test_entries_are_the_same_if_they_differ_only_in_what_the_board_cuts_off() -> None:
+    wordy = replace(FAILED, why="no route is left; " * 100)
+    stored = board(**{entry_key("worker-1"): serialize_entry(wordy)}).entry_for_node("worker-1")
+    assert stored != wordy
+    assert is_same_on_board(wordy, stored)
+    assert not is_same_on_board(FAILED, stored)
+
+
+def test_no_entry_is_only_the_same_as_no_entry() -> None:
+    assert is_same_on_board(None, None)
+    assert not is_same_on_board(FAILED, None)
+    assert not is_same_on_board(None, FAILED)
