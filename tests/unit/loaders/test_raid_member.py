@@ -162,7 +162,7 @@ def occupied(node):
         (lambda n: n.write("/run/udev/data/b8:1", "E:X=y\n"), "udev reports no UUID of /dev/sda1"),
         (lambda n: (n.root / "run/udev/data/b8:1").unlink(), "No such file"),
         (lambda n: (n.root / "dev/sda1").unlink(), "/dev/sda1: No such file"),
-        (occupied, "in the boot sectors of /dev/sda1: «Old bytes in a RAID member» in one-sho"),
+        (occupied, "in the boot sectors of /dev/sda1: «Old bytes in a RAID member» in platfor"),
     ],
 )
 def test_unusable_member_gives_reason_and_refuses_one_shot(tmp_path, harm, why):

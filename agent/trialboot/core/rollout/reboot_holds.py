@@ -70,8 +70,9 @@ REBOOT_HOLDS: Final = (
         "the other replica's return or rebuild, or an answer",
         "TrialbootRebootWaitsForStorage", _GATE),
     RebootHold("packages", _TURN, (Kind.PACKAGES,),
-        "Its new packages await a verdict, have failed elsewhere, or the budget is full.",
-        "the verdict, another version, or its turn",
+        "Its new packages await a verdict or have failed elsewhere, the rollout is paused, or the "
+        "budget is full.",
+        "the verdict, another version, `resume`, or its turn",
         "TrialbootPackageStopped, TrialbootPackageWaits",
         f"{_GATE}, `trialboot retry` where they failed"),
     RebootHold("drain_blocked", RebootRefusal.NONE, (Kind.DRAIN_BLOCKED,),
