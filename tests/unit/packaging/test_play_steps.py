@@ -65,7 +65,8 @@ def test_package_manager_finishes_although_its_login_is_hung_up(tmp_path):
         if script.startswith("test"):
             return Result(0, "", "")
         path = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
-        with subprocess.Popen(("sh", "-c", script), env=path, start_new_session=True) as login:
+        shell = ("env", "--default-signal=HUP", "sh", "-c", script)  # also under nohup
+        with subprocess.Popen(shell, env=path, start_new_session=True) as login:
             wait_for((tmp_path / "begun").exists)
             os.killpg(login.pid, signal.SIGHUP)
         raise UnreachableError
