@@ -11,6 +11,8 @@ import pytest
 LISTED = (
     # CI does not choose its kernel.
     "this kernel has no (netkit|dummy)",
+    # It is older than 7.2. The story of the incident boots one that refuses the probe.
+    "this kernel accepts the probe",
     # Debian's package would install a boot loader on the machine that runs the tests.
     "not installed: bootctl",
     # The release suite resumes.
