@@ -27,8 +27,8 @@ def test_chroot_command_has_no_network_and_leaves_no_processes(
 ) -> None:
     with roots.copy(roots.root("bookworm"), tmp_path / "one") as place:
         assert roots.chroot_run(place, ("ip", "-o", "link")).count("\n") == 1
-        said = roots.chroot_run(place, ("sh", "-c", "sleep 1000 >/dev/null 2>&1 & ps -e"))
-        assert "sleep" in said
+        script = "sleep 1000 >/dev/null 2>&1 & until ps -e | grep sleep; do :; done"
+        assert "sleep" in roots.chroot_run(place, ("sh", "-c", script))
         with pytest.raises(CommandFailed, match="sleep 1000 ended with"):
             roots.chroot_run(place, ("sleep", "1000"), timeout=1)
         with pytest.raises(CommandFailed, match="ended with 7"):
