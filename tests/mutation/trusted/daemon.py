@@ -25,6 +25,7 @@ TESTS = (
             "runner_snapshots",
             "current_config",
             "due_verdict",
+            "node_upgrades",
         )
     ),
     *(

@@ -258,10 +258,17 @@ class Laws:
             ):
                 is_free = before.phase in AT_REST and before.running and not before.probation
                 waits = is_free and before.pinned and wanted.fingerprint in doubts
-                self.demand(
-                    not (waits and self.acts(world)),
-                    "an inconclusive failure gets no second trial",
-                )
+                shared = {each.fingerprint for each in before.condemned if each.is_shared}
+                if wanted.fingerprint in shared and before.judged is None:
+                    self.demand(
+                        not (is_free and before.pinned) or wanted.fingerprint in doubts,
+                        "a second trial is spent while the known-good may still have the fault",
+                    )
+                else:
+                    self.demand(
+                        not (waits and self.acts(world)),
+                        "an inconclusive failure gets no second trial",
+                    )
 
     def _count_second_trials(self, world: World, event: Event, after: Trial) -> World:
         """Allow a failed boot set one more trial and rollback, and never a third."""

@@ -225,7 +225,18 @@ class Model(Laws):
         # A snapshot repairs a default that has drifted before it decides anything else.
         if world.drifted or not any(failed.in_doubt for failed in self.trial(world).condemned):
             return []
-        return self.tell(world, "the pause is over", replace(self.seen(world), at=AFTER_PAUSE))
+        event = replace(self.seen(world), at=AFTER_PAUSE)
+        steps = self.tell(world, "the pause is over", event)
+        if any(failed.is_shared for failed in self.trial(world).condemned):
+            judged = self._with_verdict(world, VERDICTS[Outcome.SOUND])
+            steps += self.tell(judged, "the pause is over, after a sound verdict", event)
+        return steps
+
+    def _with_verdict(self, world: World, verdict: Verdict | None) -> World:
+        """Put a verdict into the record for one step. The model's records keep none."""
+        decision = self.shelf.decisions[world.stored]
+        judged = replace(decision, trial=replace(decision.trial, judged=verdict))
+        return world._replace(stored=self.shelf.number(judged))
 
     def _outages(self, on_trial: World) -> Iterator[Step]:
         """Yield the landmarks of a trial during each outage, up to the known-good's verdict."""
@@ -399,14 +410,9 @@ class Model(Laws):
 
     def want_drill(self, world: World) -> list[Step]:
         """Have the operator want a drill, after a sound verdict if one can be."""
-        decision = self.shelf.decisions[world.stored]
         sound = world.running is not None and self.nature(world, world.running) is Nature.SOUND
-        judged = replace(decision.trial, judged=VERDICTS[Outcome.SOUND] if sound else None)
-        judged_world = world._replace(
-            stored=self.shelf.number(replace(decision, trial=judged)),
-            failed=False,
-            rebooted=world.rebooted - {_DRILL},
-        )
+        judged = self._with_verdict(world, VERDICTS[Outcome.SOUND] if sound else None)
+        judged_world = judged._replace(failed=False, rebooted=world.rebooted - {_DRILL})
         failure = DrillFault.NETWORK if world.family is Family.CUT_OFF else DrillFault.PANIC
         event = DrillWanted(at=AT, boot=NOW, failure=failure)
         if self.shelf.step(judged_world, event)[0].trial == judged:
