@@ -9,35 +9,36 @@ from tests.fleet.summary import summarize_results
 
 _SEEDS_BY_FAILURE = {
     # An update spreads.
-    "a try of a package passes on an empty node, so a third node gets it": [
-        *(2500158, 2600227, 2600355),
-    ],
-    "a node that waits for its rollback needs no place, and is the third with a package": [
-        2600104
-    ],
-    "a kernel and a package break the same pods, and only the package is blamed": [2500268],
-    "a pool's only application fails by itself, so its nodes soak without load": [2600019],
+    "a try of a package passes on an empty node, so a third node gets it": [2500158, 2600355],
+    "a package acts at the next boot, and a power cut boots all nodes": [6000819],
     "a kernel hangs after its soak, and the nodes that replace the lost ones try it": [2600115],
-    "a storage agent fails in another node group, which holds no other group": [2600020, 2600453],
-    "a package or a change has made a node worse, which does not hold its kernel": [
-        *(2600638, 2600743, 2600926),
-    ],
     # No alert names the application on its node.
-    "one new replica does not start, beside one that works": [2600514, 2600768, 2600781],
-    "the API server is down, so no node can read its pods": [2500768, 2500832, 2600304, 2600824],
+    "one new replica does not start, beside one that works": [2600514],
+    "the API server is down, so no node can read its pods": [2500832, 2600304],
     "a node blames a package's fault on its kernel, and the alert is that of its rollback": [
-        *(2500921, 2600226, 2600421),
+        *(2500921, 2600421),
     ],
+    "only alerts about the node or another application fire": [6000260, 6000415, 6000618, 6000799],
+    "no alert fires at all": [6000755],
     # A good update waits.
     "an unrelated fix waits for a broken node's replica or place, or for another server": [
-        *(2500262, 2500296, 2500379, 2500404, 2500433, 2500505, 2500784),
-        *(2600236, 2600669, 2600755, 2600772),
+        *(2500262, 2500296, 2500379, 2500404, 2500505, 2500768, 2500784),
+        *(2600236, 2600669, 2600755, 2600772, 6000382, 6000407, 6000422, 6000479),
     ],
-    "an application's own fault makes an unrelated fix a suspect for one night": [
-        *(2500736, 2600216),
+    "a harmless change is among the causes that stop a good package for a night": [6000066],
+    # A good update needs a person, after this cause.
+    "a bad kernel": [2500590, 2500819, 6000023],
+    "one harmless change": [6000063, 6000121, 6000576, 6000829],
+    "a harmless change and an accident": [6000077, 6000329],
+    "one accident": [
+        *(6000011, 6000046, 6000087, 6000155, 6000318, 6000542, 6000583),
+        *(6000640, 6000760, 6000768, 6000793, 6000814, 6000860, 6000862),
     ],
-    "an application's own faults fail both soaks of a good kernel": [2500516],
-    "a kernel hangs before its rollback begins, and needs four resets": [2500590, 2500819],
+    "one outage": [6000211, 6000218, 6000343, 6000423, 6000519, 6000617, 6000721, 6000857],
+    "one application's own trouble": [
+        *(6000084, 6000112, 6000173, 6000180, 6000238, 6000330, 6000363, 6000381),
+    ],
+    "a cause that is not known: a node that replaces a lost one gets no update": [6000341],
 }
 KNOWN_FAILURES = {seed: why for why, seeds in _SEEDS_BY_FAILURE.items() for seed in seeds}
 
@@ -58,6 +59,13 @@ def test_drawn_world_keeps_all_laws(seed):
 @pytest.mark.long
 def test_late_report_of_a_bad_package_is_not_put_down_to_a_change():
     assert play_world(2600591).laws == []
+
+
+@pytest.mark.deep
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [2600019, 2600020, 2600453, 2600638, 2600743, 2600926])
+def test_kernel_does_not_spread_past_nodes_that_already_fail(seed):
+    assert play_world(seed).laws == []
 
 
 def test_some_worlds_have_everything_at_once():
