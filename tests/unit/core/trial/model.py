@@ -415,7 +415,7 @@ class Model(Laws):
         judged_world = judged._replace(failed=False, rebooted=world.rebooted - {_DRILL})
         failure = DrillFault.NETWORK if world.family is Family.CUT_OFF else DrillFault.PANIC
         event = DrillWanted(at=AT, boot=NOW, failure=failure)
-        if self.shelf.step(judged_world, event)[0].trial == judged:
+        if self.shelf.step(judged_world, event)[0].trial == self.trial(judged):
             return [("no drill can be made", world)]
         return self.tell(judged_world, "the operator wants a drill", event)
 
