@@ -2,7 +2,7 @@
 
 `world SEED` shows what happens in one world, `ordinary-year SEED` in one ordinary year, and
 `trace NODES REBOOTER SEED KERNEL` in one of `years`. `summary FILE` and `compare OLD NEW` read
-what `--results` has stored.
+what `--results` has stored, and `differences OLD NEW` what `--record` has.
 """
 
 import argparse
@@ -19,6 +19,7 @@ from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
 from tests.fleet.rebooters import Rebooter
+from tests.fleet.recording import list_differences
 from tests.fleet.runs import REBOOTERS, Variant, load_results, play_seeds, select_seeds
 from tests.fleet.summary import compare_results, summarize_results
 from tests.fleet.traffic import describe_traffic
@@ -94,7 +95,9 @@ def _print_years(pool: Executor, count: int) -> bool:
 def _list_variants(asked: argparse.Namespace, *, is_year: bool) -> list[Variant]:
     usual = ("kured", "fridays") if is_year else ("",)
     return [
-        Variant(is_year=is_year, rebooter=one, leaves_out=not asked.skip_whole)
+        Variant(
+            is_year=is_year, rebooter=one, leaves_out=not asked.skip_whole, recordings=asked.record
+        )
         for one in ([asked.rebooter] if asked.rebooter else usual)
     ]
 
@@ -175,6 +178,9 @@ def _parse_arguments() -> argparse.Namespace:
     parser.add_argument(
         "--results", type=Path, metavar="FILE", help="add each result, and skip those that it has"
     )
+    parser.add_argument(
+        "--record", type=Path, metavar="FOLDER", help="store all that the nodes decide"
+    )
     parts = parser.add_subparsers(dest="part")
     for name in ("worlds", "ordinary-years", "years", "rollouts", "late"):
         parts.add_parser(name)
@@ -185,6 +191,7 @@ def _parse_arguments() -> argparse.Namespace:
         parts.add_parser(name).add_argument("seed", type=int)
     parts.add_parser("summary").add_argument("file", type=Path)
     parts.add_parser("compare").add_argument("files", type=Path, nargs=2)
+    parts.add_parser("differences").add_argument("folders", type=Path, nargs=2)
     parts.add_parser("traffic").add_argument("nodes", type=int)
     return parser.parse_args()
 
@@ -208,6 +215,10 @@ def main() -> int:
     if asked.part in {"world", "ordinary-year"}:
         variant = _list_variants(asked, is_year=asked.part != "world")[0]
         return int(_print_world(variant, asked.seed))
+    if asked.part == "differences":
+        found = [*list_differences(*asked.folders)]
+        print(*found, f"{len(found)} recordings differ", sep="\n")
+        return int(bool(found))
     if asked.part == "traffic":
         print(describe_traffic(asked.nodes))
     elif asked.part == "trace":

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from itertools import count
 
 from tests.fakes.folder import Clock
+from tests.fleet.recording import Recording
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 
 MINUTE, HOUR, DAY = 60.0, 3600.0, 86400.0
@@ -19,6 +20,12 @@ class Agenda(Clock):
         self._entries: list[tuple[float, int, Callable[[], object]]] = []
         self._numbers = count()
         self._stamp = -1.0, NEVER
+        self.recording: Recording | None = None
+
+    def record(self, name: str, what: str, value: object) -> None:
+        """Add an event to the recording, if one is being made."""
+        if self.recording:
+            self.recording.add(self.seconds, name, what, value)
 
     def timestamp(self) -> Timestamp:
         if self._stamp[0] != self.seconds:

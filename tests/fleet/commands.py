@@ -73,8 +73,10 @@ class CommandMember(Member):
         self._api.count_days_with_update(self._agenda.seconds)
         if self._polled[:1] != (self.trial,):  # the daemon would not have skipped this poll
             self.poll()
-        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
-            return command(host)
+        with redirect_stdout(io.StringIO()) as output, redirect_stderr(output):
+            status = command(host)
+        self._agenda.record(self.name, "command", (status, output.getvalue()))
+        return status
 
     def _answer(self, *words: Any, **_: Any) -> str:
         if words[3] == "LookAtBoard":

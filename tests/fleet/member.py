@@ -344,6 +344,8 @@ class Member(Node):
             reserve=reserve, was_yes=was_yes, is_asked=is_asked
         )
         self._membership = replace(self._membership, seen=True, looked_at=now)
+        self._agenda.record(self.name, "answer", asked)
+        self._agenda.record(self.name, "stored", (self._membership, self._last, self._reservation))
         if asked.recall and not why_recall_impossible(self.trial, asked.recall):
             self._recall(make_recall_event(asked.recall, now))
             self._stirred = self._agenda.seconds

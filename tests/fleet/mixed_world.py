@@ -36,6 +36,7 @@ from tests.fleet.faults import OF_APPLICATIONS, Fault, Scene
 from tests.fleet.figures import Result
 from tests.fleet.hosts import Host, Update
 from tests.fleet.pods import CRASHES, App, Pod
+from tests.fleet.recording import Recording
 from tests.fleet.shapes import deploy_drawn_applications
 from tests.fleet.tally import Tally
 from tests.fleet.troubles import TROUBLES
@@ -415,12 +416,17 @@ class MixedWorld(BadPackageSite, World):
 
 
 def play_mixed_layout(
-    layout: MixedLayout, *, leaves_out: bool = True, kind: type[MixedWorld] = MixedWorld
+    layout: MixedLayout,
+    *,
+    leaves_out: bool = True,
+    kind: type[MixedWorld] = MixedWorld,
+    recording: Recording | None = None,
 ) -> tuple[Result, str]:
     """Return the result of a world, and its trace."""
     begin = process_time()
     with TemporaryDirectory(dir=verdicts.MEMORY) as folder:
         world = kind(layout, Path(folder), leaves_out=leaves_out)
+        world.agenda.recording = recording
         result = world.play()
     return replace(result, cpu_seconds=process_time() - begin), world.trace()
 

@@ -117,6 +117,7 @@ class Node(ABC):
         """Reboot in order: ask, then point the boot loader; return what boots then."""
         self.hangs()
         answer, candidate = self._ask_at_shutdown(), armed_candidate_if_pinned(self.decision)
+        self._agenda.record(self.name, "answer at shutdown", answer)
         turn = decide_candidate_at_shutdown(
             ShutdownFacts(
                 armed=True,
@@ -282,6 +283,7 @@ class Node(ABC):
 
     def persist_decision(self, decision: Decision) -> None:
         self.decision = decision
+        self._agenda.record(self.name, "decision", decision)
 
     def persist_decision_for_this_boot(self, decision: Decision) -> None:
         raise AssertionError(f"no simulated disk is too full for {decision}")

@@ -4,6 +4,7 @@ import json
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass
+from functools import partial
 from itertools import islice
 from operator import attrgetter
 from pathlib import Path
@@ -15,6 +16,7 @@ from tests.fleet.figures import Result
 from tests.fleet.mixed_world import MixedWorld, play_mixed_layout
 from tests.fleet.ordinary_year import OrdinaryYear, draw_year
 from tests.fleet.rebooters import Rebooter
+from tests.fleet.recording import Recording, open_recording
 from tests.fleet.true_site import FRIDAYS, SCRIPT
 
 REBOOTERS: Final[Mapping[str, str]] = {
@@ -38,6 +40,8 @@ class Variant:
     rebooter: str = ""
     """A key of `REBOOTERS`, which replaces the drawn one."""
     leaves_out: bool = True
+    recordings: Path | None = None
+    """The folder that gets a recording of each seed."""
 
     @property
     def name(self) -> str:
@@ -51,7 +55,12 @@ class Variant:
 
     def play_with_trace(self, seed: int) -> tuple[Result, str]:
         kind = OrdinaryYear if self.is_year else MixedWorld
-        return play_mixed_layout(self.draw(seed), leaves_out=self.leaves_out, kind=kind)
+        play = partial(play_mixed_layout, self.draw(seed), leaves_out=self.leaves_out, kind=kind)
+        if self.recordings is None:
+            return play()
+        self.recordings.mkdir(parents=True, exist_ok=True)
+        with open_recording(self.recordings / f"{self.name} {seed}.gz", "wt") as stream:
+            return play(recording=Recording(stream))
 
     def play(self, seed: int) -> Result:
         """Return a seed's result. An exception is a broken law, so that a long run goes on."""

@@ -76,6 +76,7 @@ class Site:
 
     def note(self, name: str, text: str) -> None:
         self.log.append((self.agenda.seconds, name, text))
+        self.agenda.record(name, "trace", text)
 
     def trace(self, since: float = 0.0, until: float = inf) -> str:
         """Return what has happened between two times, with the day and the hour."""

@@ -12,6 +12,7 @@ from tests.fleet.drawing import draw_mixed_layout
 from tests.fleet.faults import Fault
 from tests.fleet.figures import KERNEL_HOURS, LAWS, ROLLBACKS, Result
 from tests.fleet.rebooters import PACKAGING
+from tests.fleet.recording import list_differences, open_recording
 from tests.fleet.runs import Variant, append_result, load_results, play_seeds, select_seeds
 
 WORLDS = Variant()
@@ -67,3 +68,20 @@ def test_files_are_summed_up_and_compared_on_their_common_seeds(tmp_path):
     assert {f"{ROLLBACKS.name}: 2 of 2 (100.0 %)", "     2 a new disk: 1 2"} <= {*summary}
     assert f"{ROLLBACKS.name}: 1 of 1 (100.0 %)  ->  0 of 1 (0.0 %)" in comparison
     assert f"     0 -> 1    {LAWS['held']} (held; only in the second: 2)" in comparison
+
+
+def test_recordings_differ_only_if_the_nodes_decide_otherwise(tmp_path):
+    (seed,) = select_seeds(WORLDS, 2, 1, ["nodes=1", "has_bad_update=False"])
+    first, second, other = (tmp_path / name for name in ("first", "second", "other"))
+    for folder in (first, second):
+        run_command("--record", folder, "world", seed)
+    assert run_command("differences", first, second) == ["0 recordings differ"]
+    (file,) = first.iterdir()
+    with open_recording(file) as stream:
+        lines = stream.readlines()
+    assert {"trace", "decision", "answer", "packages"} <= {x.split()[2].rstrip(":") for x in lines}
+    other.mkdir()
+    with open_recording(other / file.name, "wt") as stream:
+        stream.writelines(lines[:-1])
+    (difference,) = list_differences(first, other)
+    assert f"line {len(lines)}:" in difference

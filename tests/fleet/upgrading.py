@@ -115,6 +115,7 @@ class UpgradingMember(CommandMember):
         if is_news or was.phase is not self.trial.phase:
             write(self.root, "/proc/uptime", f"{self._agenda.seconds - self.started:.2f} 0.00\n")
             self._history.record(self.trial, None)
+        self._agenda.record(self.name, "packages", self._tracker._results)
         if self._tracker._results != before:
             self._polled = ()
 
@@ -169,6 +170,8 @@ class UpgradingMember(CommandMember):
         elif found.upgrade_turn != self._turn:
             TURN.save(self._disk, found.upgrade_turn)
         self._turn = found.upgrade_turn
+        self._agenda.record(self.name, "packages", self._tracker._results)
+        self._agenda.record(self.name, "upgrade", (self._turn, self._request))
 
     def _note_open_reports(self) -> None:
         super()._note_open_reports()
