@@ -81,7 +81,7 @@ class CommandMember(Member):
     def _answer(self, *words: Any, **_: Any) -> str:
         if words[3] == "LookAtBoard":
             is_asked = REBOOT_QUESTION.load(self._host) == self._agenda.timestamp()
-            self.poll(reserve=self._host.exists(REBOOT_INTENT), was_yes=True, is_asked=is_asked)
+            self.poll(reserve=self._host.exists(REBOOT_INTENT), is_asked=is_asked)
         if words[3] != "Status":
             return ""
         return json.dumps(build_state_json(self._list_facts(self.asked)))

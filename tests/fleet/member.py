@@ -1,4 +1,4 @@
-"""A node whose records and board are in memory: it runs the decisions of the fleet's workers.
+"""A node whose records and board are in memory: it runs the fleet worker's own poll.
 
 It skips the polls of a node that has nothing under way, until something happens to it or somebody
 asks it. `test_cluster.py` compares it with `Machine`, which runs the workers and skips nothing.
@@ -10,6 +10,7 @@ from functools import partial
 from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
+from tests.fleet.answer_sizes import board_bytes, table_bytes
 from tests.fleet.api import Api, list_digests
 from tests.fleet.node import Node
 from trialboot.core.basic_host_facts import Unknown
@@ -42,10 +43,11 @@ from trialboot.core.rollout.board_entries import (
 from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
-from trialboot.core.timestamp import NEVER, add_seconds, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.daemon.board_polling import FIRST_PAUSE
+from trialboot.features.fleet.poll import run_poll
 from trialboot.features.fleet.rules import poll_times
 from trialboot.features.fleet.rules import turn_reservation as reserving
 from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
@@ -56,12 +58,8 @@ from trialboot.features.fleet.rules.evidence_on_update import RECENT_DAYS
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     PollResult,
     collect_own_node_facts,
-    decide_poll,
     decide_shutdown,
     decide_shutdown_without_board,
-    has_soaked,
-    must_request_reboot,
-    must_reserve_turn,
 )
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import (
@@ -123,6 +121,7 @@ class Member(Node):
         self._has_news = False
         """Its next poll must be played, because of what is known about some application."""
         self._has_cordon = False
+        self._must_reserve = self._is_asked = False
         self._timer = 0
         self._skips_every = 0.0
         """Seconds between the polls that are being skipped."""
@@ -169,7 +168,9 @@ class Member(Node):
         if self._api.refused.get(kind, 0.0) > now:
             return False
         self._api.count_days_with_update(now)
-        asked = self.poll(reserve=reserve, is_asked=True)
+        asked = self.poll(is_asked=True)
+        if reserve and asked.must_reserve and (asked.return_turn or asked.permission).is_granted:
+            asked = self.poll(reserve=True)
         is_yes = self._is_reboot_useful_and_safe(asked)
         if self._list_facts(asked).no_permission or asked.quorum_waits:
             has_failed = asked.permission.answer is BoardAnswer.FAILED
@@ -197,15 +198,6 @@ class Member(Node):
         if self.trial.phase in {Phase.TRIAL, Phase.CONDEMNED}:
             return ()
         return self._api.read_volumes(self.name, is_repair=is_reboot_a_repair(self.trial))
-
-    def _with_volumes(self, board: Board, this: OwnNodeFacts, *, is_asked: bool) -> OwnNodeFacts:
-        if not self._api.has_storage:
-            return this
-        now, last = self._agenda.timestamp(), self._reading
-        is_new = must_read_volumes(board, this, last, is_asked=is_asked, clock=now, now=now)
-        if is_new:
-            self._reading = VolumeReading(at=now, volumes=self._read_volumes())
-        return with_reading(board, this, self._reading, is_new=is_new)
 
     def _candidate(self) -> BoardUpdate | None:
         return wanted_update_as_named_on_board(self.next_boot) if self.next_boot else None
@@ -325,12 +317,10 @@ class Member(Node):
 
     # --- the workers ----------------------------------------------------------------------------
 
-    def poll(
-        self, *, reserve: bool = False, was_yes: bool = False, is_asked: bool = False
-    ) -> LastBoardAnswer:
+    def poll(self, *, reserve: bool = False, is_asked: bool = False) -> LastBoardAnswer:
         """Poll the board as trialboot-fleet.service does; return the answer.
 
-        `reserve` takes the turn after a yes: this poll's, or with `was_yes` that of a command.
+        `is_asked` and `reserve` stand for the two requests that «may-reboot» leaves in /run.
         """
         now, candidate = self._agenda.timestamp(), candidate_if_armed(self.trial)
         fingerprint = candidate.boot_set.fingerprint if candidate else None
@@ -340,9 +330,8 @@ class Member(Node):
             self._timer += 1
             self._agenda.after(5 * MINUTE, partial(self._on_timer, self._timer))
             return asked
-        asked = self.asked = self._update_entry(
-            reserve=reserve, was_yes=was_yes, is_asked=is_asked
-        )
+        self._must_reserve, self._is_asked = reserve, is_asked or reserve
+        asked = self.asked = self._run_poll()
         self._membership = replace(self._membership, seen=True, looked_at=now)
         self._agenda.record(self.name, "answer", asked)
         self._agenda.record(self.name, "stored", (self._membership, self._last, self._reservation))
@@ -361,38 +350,24 @@ class Member(Node):
             self.name, known, now, wanted=wanted, is_control_plane=self._is_server
         )
 
-    def _update_entry(self, *, reserve: bool, was_yes: bool, is_asked: bool) -> LastBoardAnswer:
-        now, known, seen = self._agenda.timestamp(), self._known(), self._observe()
-        this, held = self._this_node(known), known.reservation
-        uptime = self._agenda.seconds - self.started
-        was_missed = reserving.has_reboot_skipped_candidate(self.trial, now, uptime)
-        calls = must_request_reboot(this, held, was_missed=was_missed) and not self._has_flag
-        this = replace(this, must_call=calls, observed=seen, work=self.work, ends=self._ends)
-        this = self._with_packages_observed(replace(this, is_undrainable=self.is_undrainable))
-        if self.baseline and has_soaked(self._api.board, this, now):
-            self.baseline = add_passed_applications(self.baseline, seen)
-        board = self._api.read(this, now)
-        this = self._with_volumes(board, this, is_asked=is_asked or reserve)
-        decide = partial(decide_poll, board, this, held, boot=self.boot, clock=now, now=now)
-        found = decide(renews=False)
-        is_yes = (found.asked.return_turn or found.asked.permission).is_granted
-        needs_turn = must_reserve_turn(
-            self._api.board, this, held, was_missed=was_missed, is_armed=True, now=now
+    def _run_poll(self) -> LastBoardAnswer:
+        known, self._seen = self._known(), self._observe()
+        this = replace(
+            self._this_node(known),
+            work=self.work,
+            ends=self._ends,
+            is_undrainable=self.is_undrainable,
         )
-        if reserve and needs_turn and (is_yes or was_yes):
-            found = decide(renews=True)
-        self._store_poll(found)
-        self._polled = (self.trial, seen, self._api.board.rules)
-        if self._api.write(self.name, found.entry):
+        polled = run_poll(self, self._api.board, this, known.reservation, self.boot)
+        self._store_poll(polled.result)
+        self._polled = (self.trial, self._seen, self._api.board.rules)
+        if self._api.write(self.name, polled.result.entry):
             self._stirred = self._agenda.seconds
         elif candidate_if_armed(self.trial) and (kind := self._kind()) != self.name:
             self._api.unmoved.add(kind)
         self._has_news = False
         self._note_open_reports()
-        return replace(found.asked, must_reserve=needs_turn, was_missed=was_missed)
-
-    def _with_packages_observed(self, this: OwnNodeFacts) -> OwnNodeFacts:
-        return this
+        return polled.result.asked
 
     def _store_poll(self, found: PollResult) -> None:
         self._reservation, self._last = found.reservation, found.looked
@@ -444,3 +419,49 @@ class Member(Node):
         if permission.is_granted:
             self._membership = replace(self._membership, claim=claim)
         return LastBoardAnswer(at=now, permission=permission, fingerprint=claim.fingerprint)
+
+    # --- the product's `PollAccess` -------------------------------------------------------------
+
+    def read_clock(self) -> Timestamp:
+        return self._agenda.timestamp()
+
+    read_server_time = read_clock
+
+    def read_uptime(self) -> float:
+        return self._agenda.seconds - self.started
+
+    def is_armed(self) -> bool:
+        return True
+
+    def is_reboot_requested_by_others(self) -> bool:
+        return self._has_flag
+
+    def observe_soak(self, _update: LastTakenTurn, *, has_soaked: bool, **_) -> SoakObservation:
+        if self.baseline and has_soaked:
+            self.baseline = add_passed_applications(self.baseline, self._seen)
+        return self._seen
+
+    def add_node_facts(self, _board: Board, this: OwnNodeFacts) -> Board:
+        return self._api.read(this, self._agenda.timestamp())
+
+    def add_volumes(self, board: Board, this: OwnNodeFacts) -> OwnNodeFacts:
+        if not self._api.has_storage:
+            return this
+        now, last = self._agenda.timestamp(), self._reading
+        is_new = must_read_volumes(board, this, last, is_asked=self._is_asked, clock=now, now=now)
+        if is_new:
+            self._reading = VolumeReading(at=now, volumes=self._read_volumes())
+        return with_reading(board, this, self._reading, is_new=is_new)
+
+    def consume_reservation_request(self) -> bool:
+        return self._must_reserve
+
+    def update_entry(self, board: Board, decide: Callable[[Board], Entry | None]) -> Board:
+        """Return the board with the entry. The world hears of it once the poll is stored."""
+        return board.with_entry(self.name, decide(board))
+
+    def measure_cluster(self, board: Board) -> tuple[int, int]:
+        nodes = len(self._api.ready)
+        return nodes, board_bytes(len(board.entries)) + table_bytes(nodes) * bool(
+            board.nodes.count
+        )

@@ -9,9 +9,8 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Final
 
-from tests.fakes.apiserver import GZIP_ABOVE
+from tests.fleet.answer_sizes import ENTRY_TEXT, VERSION_BYTES, board_bytes, table_bytes
 from tests.fleet.cluster import Rollout, Story
 from tests.fleet.hosts import Host
 from tests.fleet.member import Member
@@ -21,20 +20,6 @@ from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board_answer_age import has_permission_expired, sentinel_poll_interval
 from trialboot.features.fleet.board_client import LARGE
 from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
-
-VERSION_BYTES: Final = 1500
-ENTRY_TEXT: Final = 225
-"""tests/system/test_traffic.py compares these sizes, and those below, with a real server's."""
-
-
-def board_bytes(entries: int) -> int:
-    plain = 1500 + 360 * entries
-    return plain if plain <= GZIP_ABOVE else 1500 + 32 * entries
-
-
-def table_bytes(nodes: int) -> int:
-    plain = 3000 + 225 * nodes
-    return plain if plain <= GZIP_ABOVE else 1500 + 8 * nodes
 
 
 class _Meter:

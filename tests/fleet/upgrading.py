@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 from tests.fakes.folder import folder_host, write
 from tests.fleet.commands import CommandMember
-from tests.fleet.traffic import board_bytes, table_bytes
 from trialboot.cli import upgrade_question
 from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.rollout.package_results import (
     PackageFacts,
+    PackageWatch,
     UpgradeRequest,
     UpgradeTurn,
     continue_wait,
@@ -30,12 +30,10 @@ from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.events import Event, Judgement, Retried
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_results import PackageResultTracker
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.package_soak import must_read_pods_for_packages
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import PollResult
-from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_times import LocalFleetState
+from trialboot.features.fleet.rules.soak import SoakObservation
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 from trialboot.records.package_result_records import TURN
 from trialboot.records.verdict_records import LAST_SOUND
@@ -143,20 +141,17 @@ class UpgradingMember(CommandMember):
     def _list_own_losses(self) -> list[str]:
         return [digest for digest, _ in self._tracker._results.onsets]
 
-    def _with_packages_observed(self, this: OwnNodeFacts) -> OwnNodeFacts:
-        if not must_read_pods_for_packages(self._api.board, this, self._agenda.timestamp()):
-            return this
+    def observe_packages(self, watch: PackageWatch, *, soak: float) -> SoakObservation:
         view, ignored = self.read_pods()
-        seen = check_workloads_during_soak(
+        return check_workloads_during_soak(
             view,
             SoakBaseline(),
-            usual=this.packages.results.watch.before,
+            usual=watch.before,
             ignored=ignored,
-            soak=self._api.board.rules.soak,
+            soak=soak,
             now=self._agenda.timestamp(),
             booted=self.booted,
         )
-        return replace(this, upgraded=seen)
 
     def _kind(self) -> Hashable:
         kind = super()._kind()
@@ -189,7 +184,7 @@ class UpgradingMember(CommandMember):
         if is_yes:
             self._request = None
         else:
-            self.upgrade_pause = self._find_upgrade_pause()
+            self.upgrade_pause = max(upgrade_question.PAUSE, asked.spacing)
         return is_yes
 
     def list_stopped_versions(self) -> tuple[str, ...]:
@@ -202,14 +197,3 @@ class UpgradingMember(CommandMember):
             return set()
         plan = {name_version(name, str(version)): name for name, version in versions.items()}
         return {plan[each] for each in select_versions_to_leave_out(stops, plan)}
-
-    def _find_upgrade_pause(self) -> float:
-        board, nodes = self._api.board, len(self._api.ready)
-        spacing = decide_poll_spacing(
-            board,
-            self._this_node(self._known()),
-            self._agenda.timestamp(),
-            nodes=nodes,
-            received=board_bytes(len(board.entries)) + table_bytes(nodes),
-        )
-        return max(upgrade_question.PAUSE, spacing)

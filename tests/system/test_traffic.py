@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes import kubelet
 from tests.fakes.kube_cluster import BOARD_PATH, MERGE
-from tests.fleet.traffic import ENTRY_TEXT, VERSION_BYTES, board_bytes, table_bytes
+from tests.fleet.answer_sizes import ENTRY_TEXT, VERSION_BYTES, board_bytes, table_bytes
 from tests.system.kubeserver import kube_server
 from tests.unit.features.fleet.rules.nodes import waiting_node
 from trialboot.cluster.api import ApiClient

@@ -9,50 +9,36 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.cluster.api import ApiClient
-from trialboot.cluster.read_node_and_pods import has_control_plane_role, read_node_and_pods
+from trialboot.cluster.read_node_and_pods import has_control_plane_role
 from trialboot.cluster.update_node_object import resolve_node_name
-from trialboot.config import Config, is_armed, read_config
+from trialboot.config import Config, read_config
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.collect_board_news import collect_board_news
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
-from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.package_results import UpgradeTurn
 from trialboot.core.rollout.upgrade_stops import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import (
     supports_admission_policies,
-    update_entry_with_retries,
 )
 from trialboot.features.fleet.large_cluster_polls import (
-    prune_board,
     read_board_unless_unchanged,
-    remember_cluster_size,
 )
-from trialboot.features.fleet.read_other_nodes import read_node_facts
-from trialboot.features.fleet.read_storage import with_volumes
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
+from trialboot.features.fleet.poll import run_poll
+from trialboot.features.fleet.poll_access import HostPollAccess, consume_reservation_request
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_poll import without_stale_running_boot_set
 from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.package_reports import list_package_failures
-from trialboot.features.fleet.rules.package_soak import must_read_pods_for_packages
 from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     collect_own_node_facts,
-    decide_poll,
-    has_soaked,
-    is_soak_new,
-    must_read_pods_for_soak,
-    must_request_reboot,
-    must_reserve_turn,
 )
-from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.poll_state import PollState
 from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.turn_reservation import (
@@ -62,7 +48,7 @@ from trialboot.features.fleet.rules.turn_reservation import (
     update_reservation,
     why_stop_requesting_reboots,
 )
-from trialboot.features.fleet.soak import create_event_for_failing_soak, judge_packages, judge_soak
+from trialboot.features.fleet.soak import create_event_for_failing_soak
 from trialboot.features.fleet.stored_board_answers import (
     LOOKED,
     RESERVATION,
@@ -90,15 +76,12 @@ from trialboot.records.waiting_package_records import POLLED
 from trialboot.records.workload_records import load_known_workloads
 from trialboot.workers import service
 from trialboot.workers.package_waits import store_package_waits
-from trialboot.writers import reboot_required_file
 
 _NO_BOARD: Final = Permission(answer=BoardAnswer.OFF, why="this cluster has no board")
 _NOT_ASKED: Final = Permission(
     answer=BoardAnswer.GO, why="«trialboot may-reboot» asks the FleetLock server for a slot first"
 )
 _HAS_SLOT: Final = Permission(answer=BoardAnswer.GO, why="this node has reserved a FleetLock slot")
-_INTENT_LASTS: Final = 60.0
-"""Seconds for which `may-reboot` may still be waiting for its reservation."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -171,17 +154,28 @@ def _act_on_board(
 ) -> _PollOutcome | None:
     """Do all that follows from the board as it was just read; None if it was deleted meanwhile."""
     board_bytes = api.received
-    member = _with_node_health_if_soaking(
-        host, api, board, _read_local_node_state(host, config, api, trial)
+    this, held = _read_local_node_state(host, config, api, trial), read_reservation(host, trial)
+    access = HostPollAccess(host, api, this.node, board_bytes)
+    polled = run_poll(access, board, this, held, empty.looked.boot)
+    if polled is None:
+        return None
+    result, settled = polled.result, polled.after
+    _store_reservation(host, held, result.reservation)
+    _store_upgrade_turn(host, this.packages.turn, result.upgrade_turn)
+    # This query is not urgent, and a waiting node sends enough requests already.
+    policies = fleet_records.load_fleet_membership(host).has_policies
+    if policies is not True and candidate_if_armed(trial) is None:
+        policies = _query_admission_policy_support(api)
+    create_event_for_failing_soak(api, this, result.asked)
+    return _PollOutcome(
+        asked=replace(result.asked, at=empty.asked.at),
+        looked=result.looked,
+        has_policies=policies,
+        firmware=list_firmware_failures(polled.before, this.node, api.server_time()),
+        stops=find_upgrade_stops(settled),
+        board=settled,
+        node=this.node,
     )
-    own_bytes = api.received - board_bytes  # these do not grow with the cluster
-    board = prune_board(host, api, replace(board, nodes=read_node_facts(api, board, member)))
-    received = api.received - own_bytes  # nor do Longhorn's, which most polls leave out
-    member = with_volumes(host, api, board, member)
-    found = _update_entry_and_reservation(host, api, board, member, empty, received=received)
-    if found:
-        create_event_for_failing_soak(api, member, found.asked)
-    return found and replace(found, node=member.node)
 
 
 def _without_answer(host: Host, asked: LastBoardAnswer, error: ClusterError) -> LastBoardAnswer:
@@ -227,109 +221,6 @@ def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
     candidate, asked = candidate_if_armed(trial), read_last_fleet_answer(host)
     is_new = candidate is not None and not has_fleet_answer_for_candidate(candidate, asked)
     return is_new or bool(trial.wants_reboot) or host.exists(REBOOT_INTENT)
-
-
-def _with_node_health_if_soaking(
-    host: Host, api: ApiClient, board: Board, member: OwnNodeFacts
-) -> OwnNodeFacts:
-    """Add what the API server shows of this node's work, if it soaks or watches a change."""
-    now, claim = api.server_time(), find_watched_update(board, member)
-    has_update = claim is not None and must_read_pods_for_soak(board, member, now)
-    has_packages = must_read_pods_for_packages(board, member, now)
-    watch = member.packages.results.watch if has_packages else None
-    if not (has_update or watch):
-        return member
-    view = read_node_and_pods(api, member.node, host.boot_id())
-    if watch:
-        member = replace(
-            member, upgraded=judge_packages(host, view, watch, soak=board.rules.soak, now=now)
-        )
-    if not (claim and has_update):
-        return member
-    observed = judge_soak(
-        host,
-        view,
-        claim.fingerprint,
-        soak=board.rules.soak,
-        now=now,
-        has_soaked=has_soaked(board, member, now),
-        is_new=is_soak_new(board, member.node, claim),
-    )
-    return replace(member, observed=observed)
-
-
-def _update_entry_and_reservation(
-    host: Host,
-    api: ApiClient,
-    board: Board,
-    member: OwnNodeFacts,
-    empty: _PollOutcome,
-    *,
-    received: int,
-) -> _PollOutcome | None:
-    """Update this node's entry and its reservation, and return the answer that goes with them.
-
-    None if the board was deleted meanwhile.
-    """
-    now, trial, results = api.server_time(), member.trial, []
-    candidate, held = candidate_if_armed(trial), read_reservation(host, trial)
-    was_missed = has_reboot_skipped_candidate(trial, now, host.uptime())
-    if must_request_reboot(member, held, was_missed=was_missed):
-        member = replace(
-            member, must_call=not reboot_required_file.is_reboot_requested_by_others(host)
-        )
-    must_reserve = must_reserve_turn(
-        board, member, held, was_missed=was_missed, is_armed=is_armed(host) is True, now=now
-    )
-    renews, boot = must_reserve and _consume_reservation_request(host), empty.looked.boot
-
-    def decide(board: Board) -> Entry | None:
-        clock = host.timestamp()
-        results.append(
-            decide_poll(board, member, held, renews=renews, boot=boot, clock=clock, now=now)
-        )
-        return results[-1].entry
-
-    settled = update_entry_with_retries(api, board, member.node, decide)
-    if settled is None:
-        return None
-    result = results[-1]
-    _store_reservation(host, held, result.reservation)
-    _store_upgrade_turn(host, member.packages.turn, result.upgrade_turn)
-    asked = replace(
-        result.asked,
-        at=empty.asked.at,
-        must_reserve=must_reserve,
-        was_missed=was_missed,
-        news=collect_board_news(
-            member.node, settled.reports, list_package_failures(settled), board.nodes.gone
-        ),
-        has_given_up=bool(member.in_vain),
-        lacks_budget=settled.rules.budget is None,
-        spacing=decide_poll_spacing(
-            settled, member, now, nodes=remember_cluster_size(host, board), received=received
-        ),
-    )
-    # This query is not urgent, and a waiting node sends enough requests already.
-    policies = fleet_records.load_fleet_membership(host).has_policies
-    should_ask = policies is not True and candidate is None
-    return _PollOutcome(
-        asked=asked,
-        looked=result.looked,
-        has_policies=_query_admission_policy_support(api) if should_ask else policies,
-        firmware=list_firmware_failures(board, member.node, now),
-        stops=find_upgrade_stops(settled),
-        board=settled,
-    )
-
-
-def _consume_reservation_request(host: Host) -> bool:
-    """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
-    asked_at = REBOOT_INTENT.load(host)
-    if not isinstance(asked_at, str):
-        return False
-    REBOOT_INTENT.remove(host)
-    return seconds_between(Timestamp(asked_at), host.timestamp()) < _INTENT_LASTS
 
 
 def _store_reservation(
@@ -400,7 +291,7 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
     permission = _HAS_SLOT if reserved else _NOT_ASKED
     if why := why_stop_requesting_reboots(before):
         permission = Permission(answer=BoardAnswer.WAIT, why=why)
-    elif _consume_reservation_request(host):
+    elif consume_reservation_request(host):
         LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
         permission = fleetlock_client.request_slot_for_this_host(
             host, config.fleet.lock, config.fleet.group

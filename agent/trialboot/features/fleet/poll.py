@@ -1,0 +1,146 @@
+"""Runs one poll of the board: read what the rules need, decide, write the entry, and store.
+
+The fleet worker and the nodes of the simulated worlds both run `run_poll`. They differ only in
+their `PollAccess`.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.collect_board_news import collect_board_news
+from trialboot.core.rollout.board import Board, LastTakenTurn
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.rollout.package_results import PackageWatch
+from trialboot.core.timestamp import Timestamp
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
+from trialboot.features.fleet.rules.package_reports import list_package_failures
+from trialboot.features.fleet.rules.package_soak import must_read_pods_for_packages
+from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+    PollResult,
+    decide_poll,
+    has_soaked,
+    is_soak_new,
+    must_read_pods_for_soak,
+    must_request_reboot,
+    must_reserve_turn,
+)
+from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
+from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.turn_reservation import (
+    TurnReservation,
+    has_reboot_skipped_candidate,
+)
+
+
+class PollAccess(Protocol):
+    """All that a poll reads from its node and from the API server, and writes there."""
+
+    def read_clock(self) -> Timestamp:
+        """Return the node's own time."""
+
+    def read_server_time(self) -> Timestamp:
+        """Return the API server's time."""
+
+    def read_uptime(self) -> float:
+        """Return the seconds since the boot."""
+
+    def is_armed(self) -> bool:
+        """Return whether the node is known to be in armed mode."""
+
+    def is_reboot_requested_by_others(self) -> bool:
+        """Return whether another program has asked for a reboot."""
+
+    def observe_packages(self, watch: PackageWatch, *, soak: float) -> SoakObservation:
+        """Return how the node's pods fare since its last package run."""
+
+    def observe_soak(
+        self, update: LastTakenTurn, *, soak: float, has_soaked: bool, is_new: bool
+    ) -> SoakObservation:
+        """Return how the node's pods fare under an update. See `judge_soak` for the flags."""
+
+    def add_node_facts(self, board: Board, this: OwnNodeFacts) -> Board:
+        """Return the board with what the Node objects show, and without obsolete entries."""
+
+    def add_volumes(self, board: Board, this: OwnNodeFacts) -> OwnNodeFacts:
+        """Return the node's facts with the replicated volumes that its reboot would concern."""
+
+    def consume_reservation_request(self) -> bool:
+        """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
+
+    def update_entry(self, board: Board, decide: Callable[[Board], Entry | None]) -> Board | None:
+        """Write the entry that `decide` returns; return the new board, or None if it is gone."""
+
+    def measure_cluster(self, board: Board) -> tuple[int, int]:
+        """Return the number of Nodes, and those bytes of this poll that grow with it."""
+
+
+@dataclass(frozen=True, slots=True)
+class FinishedPoll:
+    """What a node has to store after a poll, and the board before and after its write."""
+
+    result: PollResult
+    before: Board
+    after: Board
+
+
+def run_poll(
+    access: PollAccess,
+    board: Board,
+    this: OwnNodeFacts,
+    held: TurnReservation | None,
+    boot: BootId,
+) -> FinishedPoll | None:
+    """Bring a node's entry up to date. Return None if the board was deleted meanwhile."""
+    this = _with_pods_observed(access, board, this)
+    board = access.add_node_facts(board, this)
+    this = access.add_volumes(board, this)
+    now = access.read_server_time()
+    was_missed = has_reboot_skipped_candidate(this.trial, now, access.read_uptime())
+    if must_request_reboot(this, held, was_missed=was_missed):
+        this = replace(this, must_call=not access.is_reboot_requested_by_others())
+    must_reserve = must_reserve_turn(
+        board, this, held, was_missed=was_missed, is_armed=access.is_armed(), now=now
+    )
+    renews, results = must_reserve and access.consume_reservation_request(), []
+
+    def decide(current: Board) -> Entry | None:  # it runs again if another node writes first
+        clock = access.read_clock()
+        results.append(
+            decide_poll(current, this, held, renews=renews, boot=boot, clock=clock, now=now)
+        )
+        return results[-1].entry
+
+    settled = access.update_entry(board, decide)
+    if settled is None:
+        return None
+    nodes, received = access.measure_cluster(board)
+    failures = list_package_failures(settled)
+    asked = replace(
+        results[-1].asked,
+        must_reserve=must_reserve,
+        was_missed=was_missed,
+        news=collect_board_news(this.node, settled.reports, failures, board.nodes.gone),
+        has_given_up=bool(this.in_vain),
+        lacks_budget=settled.rules.budget is None,
+        spacing=decide_poll_spacing(settled, this, now, nodes=nodes, received=received),
+    )
+    return FinishedPoll(replace(results[-1], asked=asked), board, settled)
+
+
+def _with_pods_observed(access: PollAccess, board: Board, this: OwnNodeFacts) -> OwnNodeFacts:
+    """Add what the API server shows of this node's work, if it watches packages or an update."""
+    now, soak = access.read_server_time(), board.rules.soak
+    update, watch = find_watched_update(board, this), this.packages.results.watch
+    if watch and must_read_pods_for_packages(board, this, now):
+        this = replace(this, upgraded=access.observe_packages(watch, soak=soak))
+    if not (update and must_read_pods_for_soak(board, this, now)):
+        return this
+    observed = access.observe_soak(
+        update,
+        soak=soak,
+        has_soaked=has_soaked(board, this, now),
+        is_new=is_soak_new(board, this.node, update),
+    )
+    return replace(this, observed=observed)
