@@ -30,7 +30,7 @@ def figures() -> list[dict[str, Any]]:
     cpu, bare = (least(_ROUNDS, lambda code=code: python_ms(code)) for code in (_IMPORTS, "pass"))
     return [
         _memory_row("daemon.anonymous_mib", daemon["Anonymous"], None, peer.get("Anonymous")),
-        _memory_row("daemon.pss_mib", daemon["Pss"], 20, peer.get("Pss")),
+        _memory_row("daemon.pss_mib", daemon["Pss"], 23, peer.get("Pss")),
         _memory_row("metrics.pss_mib", metrics["Pss"], None, peer.get("Pss")),
         row("daemon.start_cpu_ms", cpu, peer="python3 -c pass", peer_figure=bare),
     ]

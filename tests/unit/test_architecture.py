@@ -23,7 +23,7 @@ DAEMON = "trialboot.daemon.process"
 MODULES = sorted((AGENT / "trialboot").rglob("*.py"))
 # Third-party libraries: pyproject.toml says in which one module each of them is at home.
 LIBRARIES = {"dbus", "systemd", "psutil", "pyroute2", "prometheus_client", "yaml", "tomli"}
-LIBRARIES |= {"tomllib", "_sha2", "_sha256"}  # only some versions of Python have these
+LIBRARIES |= {"tomllib"}  # Python 3.10 lacks it
 FORBIDDEN_NAMES = {"util", "utils", "common", "helper", "helpers", "manager", "misc"}
 RERUN_OTHERS = {
     "tests/unit/core/checks/test_mutations.py",
@@ -187,7 +187,7 @@ def test_daemon_imports_nothing_after_its_start() -> None:
     """Its package may have been upgraded by then."""
     loaded = modules_of(DAEMON).split()
     files = (Path(find_spec(name).origin) for name in loaded if name.startswith("trialboot"))
-    alternatives = {"tomli", "tomllib", "_sha2", "_sha256", "hashlib"}
+    alternatives = {"tomli", "tomllib"}
     assert {name for file in files for name in imported(file)} <= {*loaded, *alternatives}
 
 
@@ -199,7 +199,6 @@ def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
         "prometheus_client",
         "yaml",
         "ssl",
-        "hashlib",
         "upgrade_plan",
         "psutil",
     )

@@ -2,9 +2,8 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from hashlib import sha256
 from typing import ClassVar, Final, NewType
-
-from trialboot.core.small_sha256 import sha256
 
 Fingerprint = NewType("Fingerprint", str)
 """SHA-256 in hex over the identities of a boot set. Screens show its first 12 digits."""

@@ -1,10 +1,10 @@
 """Defines the files of a folder, and the hash by which two such trees are compared."""
 
 from dataclasses import dataclass
+from hashlib import sha256
 from typing import ClassVar
 
 from trialboot.core.boot_set import ANY_NAME
-from trialboot.core.small_sha256 import sha256
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,10 +1,10 @@
 """Defines what a node remembers of its pods. The daemon reads it, so it imports no check."""
 
 from dataclasses import dataclass
+from hashlib import sha256
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.small_sha256 import sha256
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 
 CONTAINERS_START: Final = "containers: start"

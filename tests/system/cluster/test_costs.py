@@ -12,7 +12,7 @@ VERIFY = "trialboot-verify.service"
 NODE = "trialboot-node.service"
 POLL = "get /api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 MOST_REQUESTS = 5
-MOST_MIB = 20.0
+MOST_MIB = 23.0
 AFTERMATH_SECONDS = 5
 """Workers that a verdict starts have sent their requests by then."""
 

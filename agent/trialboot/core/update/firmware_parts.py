@@ -1,8 +1,8 @@
 """Selects and compares the firmware and microcode among the parts of a change."""
 
 from collections.abc import Iterable
+from hashlib import sha256
 
-from trialboot.core.small_sha256 import sha256
 from trialboot.core.status_enums import SHOWN_DIGITS
 from trialboot.core.update.part import PartKind, parse_part, select_parts
 from trialboot.core.update.update import PlainNames

@@ -3,11 +3,11 @@
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
+from hashlib import sha256
 from typing import Final
 
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.secret_masking import mask_without_exceptions
-from trialboot.core.small_sha256 import sha256
 
 GONE: Final = "gone"
 """The version of a file that the update removes."""

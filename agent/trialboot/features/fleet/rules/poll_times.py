@@ -8,6 +8,7 @@ the update may be recalled, or break an application that arrives later. In a lar
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from hashlib import sha256
 from typing import Final
 
 from trialboot.core.basic_host_facts import BootId, Unknown
@@ -32,7 +33,6 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.package_results import PackageFacts
-from trialboot.core.small_sha256 import sha256
 from trialboot.core.status_enums import (
     BoardAnswer,
     KnownGoodComparison,

@@ -6,12 +6,12 @@ confirms nothing, so its silence holds the fleet. After its confirmation a node 
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
+from hashlib import sha256
 from typing import Final, TypeVar
 
 from trialboot.core.rollout.board import Board, BoardSettings, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry, Passed, Proven, Soaking, Stalled
 from trialboot.core.rollout.package_results import MAX_FAILING
-from trialboot.core.small_sha256 import sha256
 from trialboot.core.status_enums import Outcome, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.how_boots_ended import BootEnd
