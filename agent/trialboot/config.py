@@ -9,7 +9,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from trialboot.core.address_settings import iter_address_setting_errors
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ConfigError
 from trialboot.core.formats.toml_file import (
@@ -20,6 +19,7 @@ from trialboot.core.formats.toml_file import (
 )
 from trialboot.core.formats.toml_settings import build_settings_dataclass, read_settings
 from trialboot.core.python_compat import TextEnum
+from trialboot.core.settings.address_settings import iter_address_setting_errors
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.host.files import reraise_oserror_as
@@ -134,7 +134,7 @@ class ProveConfig:
     enabled: bool = False
     """The targets are tried from inside pods."""
     targets: tuple[str, ...] = ("gateway", "service")
-    """In the syntax of `core.probe_targets.parse_target`."""
+    """In the syntax of `core.settings.probe_targets.parse_target`."""
     seconds: float = 5.0
     """How long to wait for an answer."""
 

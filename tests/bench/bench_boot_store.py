@@ -12,10 +12,10 @@ from tests.bench.cost import cpu_ms, least, row
 from tests.fakes.folder import folder_host
 from tests.unit.loaders.host_folder import make_node
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.actions import Keep, PinKnownGood
 from trialboot.core.trial.state_types import BootSetWithEntry
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import BOOT_SETS
 from trialboot.loaders.grub import Grub

@@ -8,7 +8,7 @@ from tests.bench.cost import least, python_ms, row
 from tests.fakes.folder import folder_host
 from trialboot.core.trial.state import Trial
 from trialboot.report import state_file
-from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
 
 _ROUNDS: Final = 15
 _COMMAND: Final = """

@@ -19,7 +19,7 @@ import pytest
 from tests.unit.core.checks.samples import boot_set
 from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.record_codec import to_json_value
 from trialboot.core.status_enums import Outcome, ProtectionLevel
 from trialboot.core.trial.events import Judgement

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.bus.cluster_member import Member, member
-from trialboot.features.fleet.rules.node_summary import SUMMARY
+from trialboot.features.fleet.rules.overview.node_summary import SUMMARY
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 AWAIT_VERDICT = "status --watch --short --exit-code"

@@ -10,7 +10,7 @@ from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, Permi
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.core.trial.state import Decision
-from trialboot.features.fleet.rules.poll_state import PollState
+from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.stored_board_answers import LOOKED
 from trialboot.records import fleet_records
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from tests.fakes.netlink_messages import DONE, LINK, QDISC, device, message, refusal
-from trialboot.host import bpf
+from trialboot.host.kernel import bpf
 
 _PROGRAM = struct.Struct("=I4x8s48x16s136xI20x")
 """Of struct bpf_prog_info: type, tag, name and verified_insns."""

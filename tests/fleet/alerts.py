@@ -12,9 +12,9 @@ from tests.fleet.hosts import Host
 from tests.fleet.promql import Labels, Query, Vector, compile_query
 from tests.fleet.rebooters import PACKAGING
 from tests.fleet.site import Site
-from trialboot.core.duration import parse_duration
+from trialboot.core.formats.duration import parse_duration
 from trialboot.report.metrics import METRICS
-from trialboot.report.state_json import build_state_json
+from trialboot.report.to_json.state_json import build_state_json
 
 SCRAPE: Final = 5 * MINUTE
 OF_KERNELS: Final = frozenset(

@@ -4,23 +4,23 @@ from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from trialboot.core.replicated_volumes import ReplicatedVolume
+from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.board import Board, NodeObjectFacts
 from trialboot.core.rollout.board_entries import Entry, Failed
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.board_format import (
+from trialboot.features.fleet.rules.board.board_format import (
     entry_key,
     is_same_on_board,
     parse_board,
     serialize_entry,
 )
-from trialboot.features.fleet.rules.board_poll import (
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
+from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.board_poll import (
     derive_node_facts,
     must_list_nodes,
 )
-from trialboot.features.fleet.rules.board_settings import SHIPPED
-from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
 
 if TYPE_CHECKING:
     from tests.fleet.member import Member

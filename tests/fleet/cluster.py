@@ -22,8 +22,8 @@ from trialboot.core.daemon_paths import STATE
 from trialboot.core.rollout.board import BoardUpdate
 from trialboot.core.rollout.board_entries import Proven
 from trialboot.core.trial.how_boots_ended import BootEndKind
-from trialboot.features.fleet.rules.board_format import parse_board
-from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.board.board_format import parse_board
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

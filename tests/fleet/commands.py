@@ -15,7 +15,7 @@ from trialboot.cli.kured import kured_command
 from trialboot.cli.may_reboot import may_reboot_command
 from trialboot.host.host import Host
 from trialboot.records.request_records import REBOOT_INTENT, REBOOT_QUESTION
-from trialboot.report.state_json import build_state_json
+from trialboot.report.to_json.state_json import build_state_json
 from trialboot.writers import reboot_required_file
 
 

@@ -8,7 +8,7 @@ from tests.fleet.faults import STARTS_NO_POD, Fault
 from tests.fleet.node import Node
 from tests.fleet.pods import Pod
 from trialboot.core.trial.state_types import AT_REST
-from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 
 
 @dataclass(eq=False)

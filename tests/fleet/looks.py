@@ -21,7 +21,7 @@ from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
-from trialboot.report.state_json import StateFileInputs
+from trialboot.report.to_json.state_json import StateFileInputs
 from trialboot.workers import fleet as poll_worker
 
 _JOB = "/job"

@@ -15,12 +15,12 @@ from tests.fleet.api import Api, list_digests
 from tests.fleet.node import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
-from trialboot.core.remembered_pods import (
+from trialboot.core.kubernetes.remembered_pods import (
     KnownWorkloads,
     list_application_results,
     list_recent_failures,
 )
-from trialboot.core.replicated_volumes import ReplicatedVolume
+from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.armed_update import (
     candidate_if_armed,
     wanted_update_as_named_on_board,
@@ -48,39 +48,39 @@ from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.poll import run_poll
-from trialboot.features.fleet.rules import poll_times
-from trialboot.features.fleet.rules import turn_reservation as reserving
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
-from trialboot.features.fleet.rules.board_poll import build_entry_for_plain_reboot
-from trialboot.features.fleet.rules.board_without_budget import MAX_DAYS
-from trialboot.features.fleet.rules.broken_nodes import is_report_on_boot_without_trial
-from trialboot.features.fleet.rules.evidence_on_update import RECENT_DAYS
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+from trialboot.features.fleet.rules.board.board_without_budget import MAX_DAYS
+from trialboot.features.fleet.rules.board.evidence_on_update import RECENT_DAYS
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
+from trialboot.features.fleet.rules.polls import poll_times
+from trialboot.features.fleet.rules.polls.board_poll import build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     PollResult,
     collect_own_node_facts,
     decide_shutdown,
     decide_shutdown_without_board,
 )
-from trialboot.features.fleet.rules.poll_state import PollState
-from trialboot.features.fleet.rules.poll_times import (
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.rules.polls.poll_times import (
     RARELY,
     SHORTEST,
     SOON,
     LocalFleetState,
     do_others_wait_for_own_report,
 )
-from trialboot.features.fleet.rules.recall import (
-    make_recall_event,
-    why_recall_impossible,
-)
-from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, add_passed_applications
-from trialboot.features.fleet.rules.storage import is_reboot_a_repair
-from trialboot.features.fleet.rules.storage_reads import (
+from trialboot.features.fleet.rules.polls.storage_reads import (
     VolumeReading,
     must_read_volumes,
     with_reading,
 )
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak_checks import SoakBaseline, add_passed_applications
+from trialboot.features.fleet.rules.trials.recall import (
+    make_recall_event,
+    why_recall_impossible,
+)
+from trialboot.features.fleet.rules.turns import turn_reservation as reserving
+from trialboot.features.fleet.rules.turns.broken_nodes import is_report_on_boot_without_trial
+from trialboot.features.fleet.rules.turns.storage import is_reboot_a_repair
 
 _AWAY: Final = Permission(answer=BoardAnswer.AWAY, why="the API server does not answer")
 

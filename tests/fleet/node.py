@@ -39,7 +39,7 @@ from trialboot.core.trial.state_machine.probation_one_shot import (
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
 from trialboot.daemon import perform_actions
-from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
 
 POLICY: Final = Config(mode=Mode.ARMED).policy
 _ENDS_KEPT: Final = 16

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Final, TypeAlias
 
-from trialboot.core.duration import parse_duration
+from trialboot.core.formats.duration import parse_duration
 
 Labels: TypeAlias = frozenset[tuple[str, str]]
 Vector: TypeAlias = Mapping[Labels, float]

@@ -14,8 +14,8 @@ from tests.fleet.faults import OF_DAEMONSET, Fault
 from tests.fleet.hosts import Host
 from tests.fleet.member import Member
 from tests.fleet.site import Site
-from trialboot.core.drain_blockers import DRAIN_PAUSE, must_pause_after_blocked_drain
-from trialboot.core.duration import parse_duration
+from trialboot.core.formats.duration import parse_duration
+from trialboot.core.kubernetes.drain_blockers import DRAIN_PAUSE, must_pause_after_blocked_drain
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import Timestamp

@@ -23,9 +23,12 @@ from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.desired_node_state import would_half_of_nodes_stay_in_service
 from trialboot.core.trial.how_boots_ended import BootEndKind
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import is_soak_new
-from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import is_soak_new
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak_checks import (
+    SoakBaseline,
+    check_workloads_during_soak,
+)
 
 REPEAT: Final = 10 * MINUTE
 """Seconds between two verifications. Only those after a change are played."""

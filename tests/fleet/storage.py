@@ -18,7 +18,7 @@ from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host
 from tests.fleet.site import Site
 from trialboot.cluster.longhorn import read_replicated_volumes
-from trialboot.core.replicated_volumes import ReplicatedVolume
+from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 
 GOOD, FAILED, REBUILDING = "good", "failed", "rebuilding"
 _NOTICED_AFTER: Final = 30.0

@@ -16,7 +16,7 @@ from tests.fleet.reboot_count import RebootCount
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import FREED_DRAIN
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.rollout.package_results import name_version
+from trialboot.core.rollout.packages.package_results import name_version
 from trialboot.core.status_enums import Phase
 
 if TYPE_CHECKING:

@@ -10,8 +10,8 @@ from tests.fakes.apiserver import ApiServer
 from tests.fleet.agenda import MINUTE
 from tests.fleet.cluster import Cluster, Rebooter, Rollout, Story, make_keys, play
 from tests.mutation.mutants import mutants_of
-from trialboot.features.fleet.rules import turn_decision
-from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
+from trialboot.features.fleet.rules.trials import turn_decision
 
 NODES = 4
 GOOD = Story(rebooter=Rebooter.PLAY, days=2, nodes=NODES, spread=0.1)

@@ -8,15 +8,15 @@ from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.node import POLICY
 from tests.fleet.rebooters import PACKAGING, kured_values
 from tests.fleet.year import behind_alert_after
-from trialboot.core.duration import parse_duration
+from trialboot.core.formats.duration import parse_duration
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.status_enums import IN_VAIN
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 from trialboot.core.trial.state_machine.second_trial import UNWELL_PAUSE
-from trialboot.features.fleet.rules.evidence_on_update import NEXT_LASTS
-from trialboot.features.fleet.rules.failures_that_stop_update import PAUSE, RETRY_LASTS
-from trialboot.features.fleet.rules.server_majority import YIELD_LASTS
-from trialboot.features.fleet.rules.wait_reasons import BoardWaitReason
+from trialboot.features.fleet.rules.board.evidence_on_update import NEXT_LASTS
+from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
+from trialboot.features.fleet.rules.trials.failures_that_stop_update import PAUSE, RETRY_LASTS
+from trialboot.features.fleet.rules.trials.server_majority import YIELD_LASTS
 
 WAITS = (PACKAGING.parent / "docs/operations/why-it-waits.md").read_text()
 PAGE = WAITS.split("\n## What an update waits for\n")[1].partition("\n## ")[0]

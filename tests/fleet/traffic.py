@@ -19,7 +19,7 @@ from tests.fleet.rebooters import Rebooter
 from trialboot.core.rollout.armed_update import candidate_if_armed
 from trialboot.core.rollout.board_answer_age import has_permission_expired, sentinel_poll_interval
 from trialboot.features.fleet.board_client import LARGE
-from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
+from trialboot.features.fleet.rules.polls.poll_spacing import decide_poll_spacing
 
 
 class _Meter:

@@ -30,7 +30,6 @@ from trialboot.core.checks.network.ping_plan import (
     plan_queries_from_pods,
 )
 from trialboot.core.checks.network.pings import Ping
-from trialboot.core.probe_targets import ProbeAddress
 from trialboot.core.sample.cluster_view import (
     ClusterView,
     NodePod,
@@ -48,6 +47,7 @@ from trialboot.core.sample.network_facts import (
     NodeSample,
     Tunnel,
 )
+from trialboot.core.settings.probe_targets import ProbeAddress
 from trialboot.core.timestamp import to_timestamp
 from trialboot.readers.reachability import SILENCE
 

@@ -10,7 +10,7 @@ from trialboot.cli import upgrade_question
 from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.rollout.package_results import (
+from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageWatch,
     UpgradeRequest,
@@ -19,7 +19,7 @@ from trialboot.core.rollout.package_results import (
     find_open_turn,
     name_version,
 )
-from trialboot.core.rollout.upgrade_stops import (
+from trialboot.core.rollout.packages.upgrade_stops import (
     UpgradeStops,
     find_remembered_stop,
     select_versions_to_leave_out,
@@ -30,11 +30,14 @@ from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.events import Event, Judgement, Retried
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_results import PackageResultTracker
-from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import PollResult
-from trialboot.features.fleet.rules.poll_times import LocalFleetState
-from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+from trialboot.features.fleet.rules.packages.package_turns import find_upgrade_stops
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import PollResult
+from trialboot.features.fleet.rules.polls.poll_times import LocalFleetState
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak_checks import (
+    SoakBaseline,
+    check_workloads_during_soak,
+)
 from trialboot.records.package_result_records import TURN
 from trialboot.records.verdict_records import LAST_SOUND
 from trialboot.records.workload_records import WORK

@@ -36,7 +36,7 @@ from trialboot.core.trial.execution.reboot_cordon import desired_state_before_tr
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import AT_REST, Failure
 from trialboot.core.verdict import Verdict
-from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host import records
 from trialboot.host.host import Host

@@ -21,7 +21,7 @@ from tests.fleet.pods import Pod
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import Site
 from tests.fleet.storage import Storage, Volume, draw_volumes
-from trialboot.core.remembered_pods import list_application_results
+from trialboot.core.kubernetes.remembered_pods import list_application_results
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.trial.how_boots_ended import BootEndKind
 

@@ -7,7 +7,7 @@ from hashlib import sha256
 from typing import Final, TypeAlias
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.modules_and_devices import Module, ModuleFile, ModuleTree

@@ -22,7 +22,7 @@ from trialboot.core.trial.events import Retried
 from trialboot.core.trial.how_boots_ended import BootEndKind
 from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
 from trialboot.core.trial.state_types import BootSetWithEntry
-from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 
 PACKAGE_RUNS: Final = 6
 _MAX_ROUNDS: Final = 12

@@ -16,9 +16,9 @@ from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.changed_parts import describe_update, list_current_dependency_versions
 from trialboot.core.update.firmware_changes import firmware_changes
 from trialboot.core.update.firmware_in_initrd import BootSetWithInitrdFirmware
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.update_identity import identify_changed_parts
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board.update_identity import identify_changed_parts
+from trialboot.features.fleet.rules.trials.failed_firmware import list_firmware_failures
 
 
 class FilesMember(Member):

@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from trialboot.host.file_system_journals import checkpoint_file_system_journal
+from trialboot.host.file_systems.file_system_journals import checkpoint_file_system_journal
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
 

@@ -18,7 +18,7 @@ from tests.host.conftest import sh
 from tests.host.net_processes import machine, within
 from trialboot.core.sample.cluster_view import ClusterView, Service, ServiceEndpoint
 from trialboot.host.host import Host
-from trialboot.host.netns import enter_namespace, read_process_network_namespace
+from trialboot.host.network.netns import enter_namespace, read_process_network_namespace
 
 Routing = Literal["flannel", "routes", "cilium"]
 """A tunnel whose ends the routes name, plain routes, or a tunnel whose ends only a file names."""

@@ -12,7 +12,6 @@ from typing import ClassVar
 
 from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.grub import parse_menu
 from trialboot.core.menus.menu import (
     BOOT_NEXT,
@@ -23,7 +22,8 @@ from trialboot.core.menus.menu import (
     resolve_next_boot_entry,
     resolve_wanted_entry,
 )
-from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.writers.boot_store import boot_sets, kept_parts

@@ -7,7 +7,10 @@ from contextlib import contextmanager
 
 from tests.host.conftest import sh
 from trialboot.host.host import Host
-from trialboot.host.netns import own_network_namespace_inode, read_process_network_namespace
+from trialboot.host.network.netns import (
+    own_network_namespace_inode,
+    read_process_network_namespace,
+)
 
 
 @contextmanager

@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from tests.host.conftest import Inside, sh
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.update.modules_and_devices import Interface
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.host.host import Host
 from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
 from trialboot.readers.hardware.interfaces import read_interfaces

@@ -9,8 +9,8 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.host import netlink
 from trialboot.host.host import Host
+from trialboot.host.network import netlink
 from trialboot.readers.network_policy import read_policy_enforcers
 
 pytestmark = pytest.mark.host

@@ -35,10 +35,14 @@ from tests.unit.packaging.fleet import (
     returning,
 )
 from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
-from trialboot.core.skipped_upgrade import SkippedUpgrade
+from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
+from trialboot.core.rollout.packages.waiting_packages import (
+    WaitCause,
+    WaitingPackage,
+    WaitingPackages,
+)
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
-from trialboot.core.waiting_packages import WaitCause, WaitingPackage, WaitingPackages
 
 ROOT: Final = Path(__file__).parents[2]
 RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))

@@ -21,12 +21,12 @@ from trialboot.core.checks.network.active_proof import (
 from trialboot.core.errors import HostError
 from trialboot.core.verdict import CheckAnswer
 from trialboot.host.host import Host
-from trialboot.host.netns import (
+from trialboot.host.network.netns import (
     Namespace,
     own_network_namespace_inode,
     read_process_network_namespace,
 )
-from trialboot.host.netns import enter_namespace as inside_namespace
+from trialboot.host.network.netns import enter_namespace as inside_namespace
 from trialboot.readers.pod_networks import read_pod_network_endpoints
 from trialboot.verification.proof import run_active_proof
 

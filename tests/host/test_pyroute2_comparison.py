@@ -12,8 +12,9 @@ from tests.host import bpf_loader
 from tests.host.bpf_loader import ProgType, TcParent
 from tests.host.conftest import Inside, sh
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.host import bpf, netlink
 from trialboot.host.host import Host
+from trialboot.host.kernel import bpf
+from trialboot.host.network import netlink
 from trialboot.readers import ebpf
 from trialboot.readers.links_and_routes import read_network
 

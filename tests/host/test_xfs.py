@@ -16,7 +16,7 @@ from tests.unit.boot_hosts import FEDORA_OLD, MACHINE, controlled_fedora
 from tests.unit.loaders.machines import Machine, of_fedora
 from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.host import file_system_journals
+from trialboot.host.file_systems import file_system_journals
 
 pytestmark = [
     pytest.mark.host,

@@ -37,7 +37,7 @@ SUBJECTS: Final = (
         "packaging/grub packaging/kernel-install",
         f"{_LAYOUTS} signed-grub signature lost-one-shot kernel initrd",
     ),
-    _subject("workers/stage_kexec.py host/kexec_load.py", "packaging/kexec", "kexec"),
+    _subject("workers/stage_kexec.py host/boot/kexec_load.py", "packaging/kexec", "kexec"),
     _subject(
         "snapshot/firmware_to_try.py readers/initrd_firmware.py",
         "packaging/boot packaging/initramfs",
@@ -68,7 +68,7 @@ SUBJECTS: Final = (
         "",
         "rules cluster cluster-plain-boots churn silent-network lost-disks",
     ),
-    _subject("features/load_test host/bpf.py", "", "ebpf"),
+    _subject("features/load_test host/kernel/bpf.py", "", "ebpf"),
     _subject("features/fleet core/rollout cluster", "", "cluster-rollouts volume rules"),
     _subject("host", "packaging/test-oldest", "oldest-python"),
     _subject(

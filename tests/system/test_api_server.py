@@ -22,7 +22,7 @@ from trialboot.features.fleet.board_client import (
     supports_admission_policies,
     write_entry,
 )
-from trialboot.features.fleet.rules.board_format import MAX_BYTES, serialize_entry
+from trialboot.features.fleet.rules.board.board_format import MAX_BYTES, serialize_entry
 from trialboot.host.host import utc_now
 from trialboot.records import node_object_records
 from trialboot.workers import node

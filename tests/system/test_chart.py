@@ -15,7 +15,7 @@ from tests.system import helm as helms
 from tests.system.helm import CHART
 from tests.system.kubeserver import MANIFEST, KubeServer, kube_server
 from trialboot import __version__
-from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 
 ROOT: Final = CHART.parents[2]
 BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"

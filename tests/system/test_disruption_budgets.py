@@ -5,8 +5,12 @@ import pytest
 from tests.system.kubeserver import KubeServer
 from tests.system.twins import Real
 from tests.unit.core.budget_samples import ALLOWED, REFUSED
-from trialboot.core.disruption_budgets import parse_budgets
-from trialboot.core.pods_in_drain import LastingCordon, find_blockers, parse_pods_in_drain
+from trialboot.core.kubernetes.disruption_budgets import parse_budgets
+from trialboot.core.kubernetes.pods_in_drain import (
+    LastingCordon,
+    find_blockers,
+    parse_pods_in_drain,
+)
 
 PODS = "/api/v1/namespaces/default/pods"
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"

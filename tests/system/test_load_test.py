@@ -30,8 +30,8 @@ from trialboot.features.load_test.rules.result import (
     judge_load_test,
 )
 from trialboot.host import records
-from trialboot.report import state_json as report
 from trialboot.report.state_file import write_state_and_login_message
+from trialboot.report.to_json import state_json as report
 
 OTHER_KERNEL = "4.19.0-other"
 CILIUM = "/run/cilium/state"

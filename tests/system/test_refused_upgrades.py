@@ -21,7 +21,7 @@ from tests.system.switch import SERVER, Switch
 from tests.unit.features.fleet.kubectl.laptop import Laptop
 from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.rollout.board_entries import PACKAGES, PackagesFailed
-from trialboot.features.fleet.rules.board_format import serialize_entry
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
 
 SERVICE: Final = "apt-daily-upgrade.service"
 UNRELATED: Final = "toy-load-0"

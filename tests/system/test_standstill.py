@@ -16,12 +16,12 @@ from tests.system.nspawn import Machine
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.workers.standing import stand
 from trialboot.core.basic_host_facts import BootId
-from trialboot.core.kernel_command_line import normalize_command_line
+from trialboot.core.formats.kernel_command_line import normalize_command_line
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.queries.boot_marker_evidence import find_maintenance_that_used_a_boot
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.host.host import Host
 from trialboot.readers import kernel
 from trialboot.records import trial_records

@@ -17,8 +17,8 @@ from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.board_client import FULL, read_board, read_board_version
 from trialboot.features.fleet.large_cluster_polls import prune_board
 from trialboot.features.fleet.read_other_nodes import read_node_facts
-from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
-from trialboot.features.fleet.rules.deleted_node_entries import MAX_AT_ONCE
+from trialboot.features.fleet.rules.board.board_format import entry_key, serialize_entry
+from trialboot.features.fleet.rules.entries.deleted_node_entries import MAX_AT_ONCE
 from trialboot.host.host import utc_now
 
 pytestmark = pytest.mark.long

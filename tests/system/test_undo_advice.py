@@ -33,7 +33,7 @@ from trialboot.core.packages.repair_progress import RepairProgress
 from trialboot.core.packages.repair_step import Downgrade, Reinstall, choose_repair_step
 from trialboot.core.packages.suspect_packages import ChangedPackages
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.update_origin import BootSetOrigin, find_boot_set_origin
+from trialboot.core.update.update_origin import BootSetOrigin, find_boot_set_origin
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.doctor.rules.kernel_updates import check_host_receives_kernel_updates

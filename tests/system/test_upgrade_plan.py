@@ -19,8 +19,8 @@ from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import diff_packages, group_by_source
-from trialboot.host import apt_simulation, dnf_simulation
 from trialboot.host.host import Host
+from trialboot.host.packages import apt_simulation, dnf_simulation
 from trialboot.host.run_programs import ProgramResult
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.plan_inputs import read_plan_inputs

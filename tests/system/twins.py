@@ -13,8 +13,8 @@ from tests.fakes.kube_answers import Asked, Body, Refused, Success
 from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, SYSTEM, Cluster, Pods
 from tests.fakes.kube_evictions import DisruptionBudget
 from tests.system.kubeserver import KubeServer
-from trialboot.core.disruption_budgets import parse_budgets
-from trialboot.features.fleet.rules.parse_node_objects import parse_node_table
+from trialboot.core.kubernetes.disruption_budgets import parse_budgets
+from trialboot.features.fleet.rules.overview.parse_node_objects import parse_node_table
 
 _NODES: Final = "/api/v1/nodes"
 _PODS: Final = "/api/v1/namespaces/default/pods"

@@ -15,8 +15,8 @@ from trialboot.cli.terminal import print_json, print_lines, print_message_to_std
 from trialboot.cluster.update_node_object import build_event_body, decide_condition_patch
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.secret_masking import mask_json
 from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.text.secret_masking import mask_json
 from trialboot.core.trial.desired_node_state import NodeEvent
 from trialboot.core.verdict import Verdict
 from trialboot.daemon import journal_logging
@@ -32,11 +32,11 @@ from trialboot.features.notify.rules.notification import (
     notification_to_json,
 )
 from trialboot.report.metrics import render_metrics_page
-from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.screen_frame import format_may_reboot_answer
+from trialboot.report.screens.next_screen import build_next_boot_screen
+from trialboot.report.screens.screen_frame import format_may_reboot_answer
+from trialboot.report.screens.status_screen import build_status_screen
+from trialboot.report.screens.why_screen import build_why_screen
 from trialboot.report.state_file import FORMAT
-from trialboot.report.status_screen import build_status_screen
-from trialboot.report.why_screen import build_why_screen
 
 OUR_WORDS: Final = frozenset(str(word) for kind in TextEnum.__subclasses__() for word in kind)
 KEYS_OF_OURS: Final = frozenset(

@@ -17,8 +17,8 @@ from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.menus.uki import ImageSection, UnifiedImage, parse_unified_image
 from trialboot.host import records
 from trialboot.host.host import Host
-from trialboot.host.kmod import _is_valid_module_index
-from trialboot.host.netlink import parse_dump
+from trialboot.host.kernel.kmod import _is_valid_module_index
+from trialboot.host.network.netlink import parse_dump
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.verification.baseline_amendments import parse_baseline_amendments
 from trialboot.workers import service

@@ -27,7 +27,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.daemon import journal_logging
 from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.report import metrics
-from trialboot.report import state_json as report
+from trialboot.report.to_json import state_json as report
 
 if sys.version_info >= (3, 11):
     import tomllib

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from tests.fakes.folder import folder_host
 from tests.unit.outputs import EXITS, states
-from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.text.safe_text import escape_to_single_line
 from trialboot.report import state_file
 
 AGENT: Final = Path(__file__).parents[2] / "agent/trialboot"

@@ -12,9 +12,16 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.planted import PLANTED, SECRET
 from tests.unit.outputs import EXITS, states
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
-from trialboot.features.fleet.rules.node_summary import NodeSummary, format_summary_annotation
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board.board_format import (
+    entry_key,
+    parse_board,
+    serialize_entry,
+)
+from trialboot.features.fleet.rules.overview.node_summary import (
+    NodeSummary,
+    format_summary_annotation,
+)
 from trialboot.report import state_file
 
 ALL = f" {' '.join(PLANTED)} "

@@ -16,7 +16,7 @@ from tests.vm.node import timeline
 from tests.vm.rehearsing import kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
 from trialboot.cli.rehearse import render_rehearsal_screen
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 
 
 def main() -> None:

@@ -126,7 +126,7 @@ def _assert_packages_have_their_trees(
 
 ON_VFAT = """\
 from pathlib import Path
-from trialboot.host.hashes import file_sha256
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.core.boot_set import BootSet
 from trialboot.host.host import Host, utc_now
 from trialboot.writers.boot_store import boot_sets

@@ -25,17 +25,17 @@ from trialboot.core.checks.accepted_losses import (
 )
 from trialboot.core.checks.optional_baseline_items import list_essential_baseline_items
 from trialboot.core.errors import HostError
-from trialboot.core.safe_text import escape_to_single_line
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
+from trialboot.core.text.safe_text import escape_to_single_line
 from trialboot.host import systemd
 from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
 from trialboot.records import accepted_loss_records, verdict_records
-from trialboot.report.common_screen_rows import AT_REST
-from trialboot.report.monitoring_summary import list_known_losses_of_state
-from trialboot.report.older_state_files import add_missing_state_keys
-from trialboot.report.state_json_types import StateJson
-from trialboot.report.why_boot_failed import verdict_reasons_and_evidence
+from trialboot.report.rows.common_screen_rows import AT_REST
+from trialboot.report.state.monitoring_summary import list_known_losses_of_state
+from trialboot.report.state.older_state_files import add_missing_state_keys
+from trialboot.report.state.state_json_types import StateJson
+from trialboot.report.state.why_boot_failed import verdict_reasons_and_evidence
 from trialboot.verification.accepted_loss_store import read_baseline_lines
 from trialboot.verification.baseline_amendments import PATH, read_amendments_file
 from trialboot.verification.baseline_store import load_newest_baseline

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import Any, Final, TypeAlias
 
-from trialboot.core.duration import parse_duration
+from trialboot.core.formats.duration import parse_duration
 
 Option: TypeAlias = Callable[[Any], object]
 """Adds itself to a parser, or to a group of one."""

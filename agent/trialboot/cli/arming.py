@@ -34,7 +34,7 @@ from trialboot.core.daemon_paths import MANAGER
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
 from trialboot.core.formats.toml_file import decode_toml_bytes, encode_with_original_bom_and_eol
 from trialboot.core.formats.toml_settings import flatten_settings
-from trialboot.core.protection_level import is_below_minimum_protection
+from trialboot.core.protection.protection_level import is_below_minimum_protection
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
@@ -50,7 +50,7 @@ from trialboot.host.output import write_and_flush
 from trialboot.host.systemd import start_or_restart_trialboot_units
 from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
 from trialboot.report.disarm_warning import read_warning_before_disarm
-from trialboot.report.screen_layout import (
+from trialboot.report.layout.screen_layout import (
     Block,
     Headline,
     SuggestedCommand,

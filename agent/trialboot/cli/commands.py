@@ -26,8 +26,8 @@ from trialboot.cli.arguments import (
 from trialboot.cli.parser import Subcommand, parse_command_line
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.safe_text import sanitize_user_reason
 from trialboot.core.status_enums import ProtectionLevel
+from trialboot.core.text.safe_text import sanitize_user_reason
 from trialboot.host.host import Host
 from trialboot.writers.doctor_setting_files import DoctorSetting
 

@@ -42,13 +42,13 @@ from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.records import accepted_loss_records, trial_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.fleet_records import load_fleet_membership
-from trialboot.report import state_json as report
-from trialboot.report.common_screen_rows import format_mm_ss
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.metrics_server import serve_metrics_forever
-from trialboot.report.next_screen import build_next_boot_screen
+from trialboot.report.rows.common_screen_rows import format_mm_ss
+from trialboot.report.screens.next_screen import build_next_boot_screen
+from trialboot.report.state.state_json_types import StateJson
 from trialboot.report.state_file import to_json_without_type_tags
-from trialboot.report.state_json_types import StateJson
+from trialboot.report.to_json import state_json as report
 from trialboot.verification import baseline_store, proof
 from trialboot.verification.baseline_amendments import read_amendments_file
 from trialboot.verification.judge_samples import SampleWithoutVerdict

@@ -5,7 +5,7 @@ from trialboot.cli.daemon_client import require_root
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.protection_level import is_below_minimum_protection
+from trialboot.core.protection.protection_level import is_below_minimum_protection
 from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.screen import diagnosis_to_json, render_doctor_screen

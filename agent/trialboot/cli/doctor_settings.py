@@ -13,7 +13,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError, LoaderError, TrialbootError
 from trialboot.core.formats.networkd_files import find_enabled_cleanup
 from trialboot.core.menus.menu import OUR_ENTRIES, resolve_wanted_entry
-from trialboot.core.protection_assessment import (
+from trialboot.core.protection.protection_assessment import (
     hardware_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,

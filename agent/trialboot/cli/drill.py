@@ -17,7 +17,7 @@ from trialboot.host.host import Host
 from trialboot.loaders import panic_and_watchdog_settings
 from trialboot.loaders.menu_files import read_menu
 from trialboot.report import state_file
-from trialboot.report.state_json_types import StateJson, require_present
+from trialboot.report.state.state_json_types import StateJson, require_present
 from trialboot.writers import reboot
 
 PATIENCE: Final = 900.0

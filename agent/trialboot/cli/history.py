@@ -21,12 +21,12 @@ from trialboot.features.history.rules.past_trial import last_unsound_verdict
 from trialboot.features.history.timeline import TONES
 from trialboot.host.host import Host
 from trialboot.records import duration_and_counter_records, next_and_past_boot_records
-from trialboot.report.common_screen_rows import WOULD, Row, format_mm_ss
-from trialboot.report.observe_mode import PENDING, observed_boot_failure_reasons
-from trialboot.report.probation_and_crashes_json import boot_end_to_json
-from trialboot.report.screen_layout import Block, ColoredText, Headline, Table, TextColor
-from trialboot.report.state_json import observed_boot_to_json
-from trialboot.report.state_json_types import ObservedBootJson
+from trialboot.report.layout.screen_layout import Block, ColoredText, Headline, Table, TextColor
+from trialboot.report.rows.common_screen_rows import WOULD, Row, format_mm_ss
+from trialboot.report.state.observe_mode import PENDING, observed_boot_failure_reasons
+from trialboot.report.state.state_json_types import ObservedBootJson
+from trialboot.report.to_json.probation_and_crashes_json import boot_end_to_json
+from trialboot.report.to_json.state_json import observed_boot_to_json
 
 DIGITS: Final = 4
 """The minimum number of boot id digits shown; `trialboot report --boot` accepts them."""

@@ -19,14 +19,14 @@ from trialboot.cli.refresh_daemon_state import (
     read_state_after_board_poll,
     read_state_with_rate_limited_board_poll,
 )
-from trialboot.core.drain_blockers import LOOK_LATER
 from trialboot.core.errors import HostError
+from trialboot.core.kubernetes.drain_blockers import LOOK_LATER
 from trialboot.core.status_enums import BoardAnswer, Phase, RebootRefusal
 from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host
 from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
-from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
-from trialboot.report.state_json_types import StateJson
+from trialboot.report.state.next_boot import is_reboot_safe_but_not_a_trial
+from trialboot.report.state.state_json_types import StateJson
 
 RESERVE_WAIT: Final = 120.0
 """Seconds for which a drained node waits for a yes, before kured has to uncordon it again."""

@@ -18,7 +18,7 @@ from trialboot.config import read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.status_enums import Phase
 from trialboot.host.host import Host
-from trialboot.report.state_json_types import StateJson
+from trialboot.report.state.state_json_types import StateJson
 
 PAUSE: Final = 3.0
 """Seconds between two queries of the daemon. The node is out of service meanwhile."""

@@ -3,8 +3,11 @@
 from trialboot.cli.upgrade_question import Plan, is_plan_outdated, make_plan
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import APT_CONFIG
-from trialboot.core.rollout.upgrade_stops import UpgradeStops, select_versions_to_leave_out
-from trialboot.core.waiting_packages import (
+from trialboot.core.rollout.packages.upgrade_stops import (
+    UpgradeStops,
+    select_versions_to_leave_out,
+)
+from trialboot.core.rollout.packages.waiting_packages import (
     WaitingPackages,
     list_newer_versions,
     list_waiting_packages,

@@ -29,9 +29,9 @@ from trialboot.host.host import Host
 from trialboot.records.kured_alert_note import note_whether_alerts_pause_kured
 from trialboot.records.may_reboot_records import QUESTIONS
 from trialboot.records.request_records import REBOOT_INTENT
-from trialboot.report import screen_frame
-from trialboot.report.older_state_files import add_missing_state_keys
-from trialboot.report.state_json_types import StateJson
+from trialboot.report.screens import screen_frame
+from trialboot.report.state.older_state_files import add_missing_state_keys
+from trialboot.report.state.state_json_types import StateJson
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. Only a control plane node polls so often."""

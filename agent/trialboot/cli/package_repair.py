@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.package_failure_suspects import find_start_of_failures, list_lasting_failures
 from trialboot.core.packages.package_changes import SourceChange
 from trialboot.core.packages.package_commands import is_rpm
 from trialboot.core.packages.repair_progress import (
@@ -20,7 +19,15 @@ from trialboot.core.packages.repair_progress import (
 from trialboot.core.packages.repair_step import Downgrade, choose_repair_step
 from trialboot.core.packages.snapshot_archive import SOURCES_FILE
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.rollout.package_results import PackageFailure, get_source, split_version
+from trialboot.core.rollout.packages.package_failure_suspects import (
+    find_start_of_failures,
+    list_lasting_failures,
+)
+from trialboot.core.rollout.packages.package_results import (
+    PackageFailure,
+    get_source,
+    split_version,
+)
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
 from trialboot.host.host import Host
@@ -28,16 +35,16 @@ from trialboot.readers.apt_versions import InstalledApt, read_held_packages
 from trialboot.records.package_records import JOURNAL
 from trialboot.records.package_result_records import load_package_failures
 from trialboot.records.trial_records import read_trial
-from trialboot.report.advice import WHY
-from trialboot.report.changed_package_rows import has_cure_without_downgrade
-from trialboot.report.monitoring_summary import is_verdict_worse
-from trialboot.report.repair_advice import RepairAdvice
-from trialboot.report.repair_step_text import (
+from trialboot.report.advice.repair_advice import RepairAdvice
+from trialboot.report.advice.repair_step_text import (
     describe_end_of_repair,
     describe_hold_in_advance,
     describe_repair_step,
 )
-from trialboot.report.state_json_types import StateJson, require_present
+from trialboot.report.advice.status_with_advice import WHY
+from trialboot.report.rows.changed_package_rows import has_cure_without_downgrade
+from trialboot.report.state.monitoring_summary import is_verdict_worse
+from trialboot.report.state.state_json_types import StateJson, require_present
 
 
 def find_repair_advice(host: Host, state: StateJson, *, verbose: bool) -> RepairAdvice | None:

@@ -9,9 +9,9 @@ from typing import Any, Final, NoReturn
 
 from trialboot import __version__
 from trialboot.cli.arguments import Option
-from trialboot.core.safe_text import escape_unprintable
+from trialboot.core.text.safe_text import escape_unprintable
 from trialboot.host.output import write_and_flush
-from trialboot.report.screen_layout import (
+from trialboot.report.layout.screen_layout import (
     Block,
     ColoredText,
     Table,

@@ -20,8 +20,8 @@ from trialboot.host.host import Host
 from trialboot.records.request_records import REBOOT_QUESTION
 from trialboot.report import state_file
 from trialboot.report.daemon_down import is_daemon_down
-from trialboot.report.next_boot import is_snapshot_due, is_trial_being_prepared
-from trialboot.report.state_json_types import StateJson
+from trialboot.report.state.next_boot import is_snapshot_due, is_trial_being_prepared
+from trialboot.report.state.state_json_types import StateJson
 
 PATIENCE: Final = 5.0
 """Seconds to wait for such a poll: the API server may be unreachable."""

@@ -18,8 +18,8 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.host import systemd
 from trialboot.host.host import Host
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
-from trialboot.report.common_screen_rows import format_mm_ss, labeled_rows
-from trialboot.report.screen_layout import Block, ColoredText, Headline, Table, TextColor
+from trialboot.report.layout.screen_layout import Block, ColoredText, Headline, Table, TextColor
+from trialboot.report.rows.common_screen_rows import format_mm_ss, labeled_rows
 
 _UNIT: Final = "trialboot-rehearse.service"
 _LIMIT: Final = 2760.0

@@ -17,8 +17,8 @@ from trialboot.features.bundle.replay import replay_bundle, summarize_verdict
 from trialboot.features.bundle.screen import content_rows, verdict_rows
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
-from trialboot.report.failure_advice import advise_cni_upgrade
-from trialboot.report.screen_layout import Block, ColoredText, Table, TextColor
+from trialboot.report.advice.failure_advice import advise_cni_upgrade
+from trialboot.report.layout.screen_layout import Block, ColoredText, Table, TextColor
 from trialboot.verification.baseline_amendments import parse_baseline_amendments
 
 

@@ -16,22 +16,22 @@ from trialboot.core.errors import HostError
 from trialboot.host.host import Host
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.report import daemon_down, state_file
-from trialboot.report.advice import NEEDS_YOU, WAITING, WATCH, StatusWithAdvice
-from trialboot.report.common_screen_rows import AT_REST, boot_set_if_last_trial_failed
-from trialboot.report.headline_and_advice import choose_most_urgent_status
-from trialboot.report.monitoring_summary import (
+from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.status_with_advice import NEEDS_YOU, WAITING, WATCH, StatusWithAdvice
+from trialboot.report.layout.screen_layout import Block, SuggestedCommand
+from trialboot.report.rows.common_screen_rows import AT_REST, boot_set_if_last_trial_failed
+from trialboot.report.screens.next_screen import build_next_boot_screen
+from trialboot.report.screens.status_screen import build_status_screen
+from trialboot.report.screens.why_screen import build_why_screen
+from trialboot.report.state.monitoring_summary import (
     NOT_KNOWN,
     format_one_line_status,
     monitoring_exit_code,
 )
-from trialboot.report.next_boot import is_snapshot_due
-from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.screen_layout import Block, SuggestedCommand
-from trialboot.report.skipped_upgrade_json import skipped_upgrade_to_json
-from trialboot.report.state_json_types import NextBootJson, StateJson
-from trialboot.report.status_screen import build_status_screen
-from trialboot.report.verification_progress import read_verification_progress
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.state.next_boot import is_snapshot_due
+from trialboot.report.state.state_json_types import NextBootJson, StateJson
+from trialboot.report.state.verification_progress import read_verification_progress
+from trialboot.report.to_json.skipped_upgrade_json import skipped_upgrade_to_json
 
 _UNKNOWN_CHANGE: Final = 2
 _HINT: Final = SuggestedCommand(WATCH, "More:")

@@ -12,9 +12,9 @@ from contextlib import contextmanager
 from typing import Any, Final, TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.safe_text import escape_to_single_line, to_printable_json
+from trialboot.core.text.safe_text import escape_to_single_line, to_printable_json
 from trialboot.host.output import write_and_flush
-from trialboot.report.screen_layout import (
+from trialboot.report.layout.screen_layout import (
     Block,
     TerminalStyle,
     detect_terminal_style,
@@ -89,7 +89,7 @@ def _can_redraw(stream: TextIO) -> bool:
 
 
 def print_screen(blocks: Sequence[Block]) -> None:
-    """Print a screen of `report.screen_layout`."""
+    """Print a screen of `report.layout.screen_layout`."""
     write_and_flush(
         sys.stdout,
         "".join(f"{line}\n" for line in render_blocks(blocks, style_for_stream(sys.stdout))),

@@ -10,7 +10,7 @@ from trialboot.config import read_config
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.rollout.package_results import (
+from trialboot.core.rollout.packages.package_results import (
     ASKER_WAITS,
     UpgradeRequest,
     continue_wait,
@@ -18,7 +18,7 @@ from trialboot.core.rollout.package_results import (
     get_source,
     name_version,
 )
-from trialboot.core.rollout.upgrade_stops import find_remembered_stop
+from trialboot.core.rollout.packages.upgrade_stops import find_remembered_stop
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host

@@ -26,14 +26,14 @@ from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.status_enums import Outcome
 from trialboot.core.update.change_summary import format_count
 from trialboot.core.verdict import Check, CheckAnswer, Verdict, had_nothing_to_check
-from trialboot.report.common_screen_rows import (
+from trialboot.report.layout.screen_layout import Block, Headline, Table, TextColor, dimmed_text
+from trialboot.report.rows.common_screen_rows import (
     ANSWERS,
     Row,
     check_label,
     labeled_rows,
     truncate_value_list,
 )
-from trialboot.report.screen_layout import Block, Headline, Table, TextColor, dimmed_text
 
 NO_PERMISSION: Final = os.strerror(errno.EACCES)
 _OUTCOMES: Final = {

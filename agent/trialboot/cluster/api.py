@@ -31,7 +31,7 @@ from trialboot.cluster.kubelet_credential import (
     read_credential,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
-from trialboot.core.secret_masking import mask_log_line
+from trialboot.core.text.secret_masking import mask_log_line
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.host import Host
 

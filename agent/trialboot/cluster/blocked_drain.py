@@ -7,15 +7,19 @@ from trialboot.cluster.cordon import is_cordoned
 from trialboot.cluster.kured_cordon import find_start_of_cordon, find_start_of_kured_cordon
 from trialboot.cluster.pod_list import read_pod_pages
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.disruption_budgets import DisruptionBudget, parse_budgets
-from trialboot.core.drain_blockers import (
+from trialboot.core.errors import RefusedError
+from trialboot.core.kubernetes.disruption_budgets import DisruptionBudget, parse_budgets
+from trialboot.core.kubernetes.drain_blockers import (
     DRAIN_PATIENCE,
     Drain,
     DrainBlocker,
     must_pause_after_blocked_drain,
 )
-from trialboot.core.errors import RefusedError
-from trialboot.core.pods_in_drain import LastingCordon, find_blockers, parse_pods_in_drain
+from trialboot.core.kubernetes.pods_in_drain import (
+    LastingCordon,
+    find_blockers,
+    parse_pods_in_drain,
+)
 from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host
 

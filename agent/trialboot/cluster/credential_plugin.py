@@ -22,7 +22,7 @@ from trialboot.cluster.kubelet_credential import KubeletCredential, require_writ
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.formats.environment_file import parse_environment_file
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.secret_masking import mask_log_line
+from trialboot.core.text.secret_masking import mask_log_line
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
 

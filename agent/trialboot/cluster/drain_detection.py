@@ -15,8 +15,8 @@ from typing import Any, Final, TypeAlias
 from trialboot.cluster.api import ApiClient
 from trialboot.cluster.pod_list import pods_path, read_pod_pages
 from trialboot.core.errors import ClusterError, RefusedError
-from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
-from trialboot.core.pods_in_drain import does_drain_wait_for_pod
+from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
+from trialboot.core.kubernetes.pods_in_drain import does_drain_wait_for_pod
 from trialboot.core.timestamp import Timestamp
 from trialboot.records.node_object_records import LastPodCheck
 

@@ -10,7 +10,7 @@ from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
 from trialboot.core.errors import ClusterError
-from trialboot.host.yaml_tables import parse_yaml_table
+from trialboot.host.kubernetes.yaml_tables import parse_yaml_table
 
 _LABEL: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?", re.ASCII | re.IGNORECASE)
 _MAX_NAME_LENGTH: Final = 253

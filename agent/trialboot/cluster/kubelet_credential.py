@@ -18,9 +18,13 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.formats.certificate import Certificate, parse_certificate
 from trialboot.core.status_enums import Outcome
+from trialboot.host.file_systems.root_only_files import find_unsafe_path_component
 from trialboot.host.host import Host
-from trialboot.host.kubelet_folders import USUAL_FOLDERS, KubeletFolders, read_kubelet_folders
-from trialboot.host.root_only_files import find_unsafe_path_component
+from trialboot.host.kubernetes.kubelet_folders import (
+    USUAL_FOLDERS,
+    KubeletFolders,
+    read_kubelet_folders,
+)
 
 _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
 """A k0s controller that is also a worker has both files.

@@ -7,7 +7,7 @@ and so changes no manager.
 
 from trialboot.cluster.api import MERGE, ApiClient, Body
 from trialboot.cluster.cordon import KURED
-from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
+from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 
 

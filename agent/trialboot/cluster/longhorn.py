@@ -15,8 +15,8 @@ from urllib.parse import urlencode
 from trialboot.cluster.api import ApiClient, Body, raise_for_status
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
-from trialboot.core.replicated_volumes import (
+from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
+from trialboot.core.kubernetes.replicated_volumes import (
     Replica,
     ReplicaState,
     ReplicatedVolume,

@@ -11,10 +11,9 @@ from trialboot.cluster.api import (
     Body,
 )
 from trialboot.core.checks.pod_state import RUNTIME_REFUSES
-from trialboot.core.json_tables import dict_or_empty, dicts_or_empty
-from trialboot.core.node_agents import is_node_agent
+from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
+from trialboot.core.kubernetes.node_agents import is_node_agent
 from trialboot.core.packages.node_versions import name_node_versions
-from trialboot.core.safe_text import escape_to_single_line, shorten_text
 from trialboot.core.sample.cluster_view import (
     ClusterView,
     ContainerCrash,
@@ -24,7 +23,8 @@ from trialboot.core.sample.cluster_view import (
     Service,
     ServiceEndpoint,
 )
-from trialboot.core.secret_masking import mask_log_line
+from trialboot.core.text.safe_text import escape_to_single_line, shorten_text
+from trialboot.core.text.secret_masking import mask_log_line
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
 
 _STATIC: Final = "kubernetes.io/config.mirror"

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 
 from trialboot.cluster.api import ApiClient, Body, TooLargeError
 from trialboot.core.errors import ClusterError
-from trialboot.core.json_tables import dict_or_empty
+from trialboot.core.formats.json_tables import dict_or_empty
 
 PAGE_SIZE: Final = 250
 MAX_PODS: Final = 5000

@@ -21,8 +21,8 @@ from trialboot.cluster.api import (
 )
 from trialboot.cluster.drain_detection import DrainProgress
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.json_tables import dict_or_empty
-from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.formats.json_tables import dict_or_empty
+from trialboot.core.text.safe_text import escape_to_single_line
 from trialboot.core.trial.desired_node_state import CONDITION, DesiredNodeState, NodeEvent
 
 LabelPatch = Callable[[Body], Body | None]

@@ -12,7 +12,7 @@ from trialboot.core.packages.failed_elsewhere import (
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.board_answer_age import FRESH
-from trialboot.core.rollout.package_results import PackageResults
+from trialboot.core.rollout.packages.package_results import PackageResults
 from trialboot.core.status_enums import Exposure
 from trialboot.core.timestamp import NEVER, seconds_between
 from trialboot.daemon.board_polling import FleetPollScheduler
@@ -23,8 +23,8 @@ from trialboot.readers.package_hook_notes import read_time_of_lists
 from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
 from trialboot.records.package_records import PACKAGES, PLAN, load_node_versions
 from trialboot.records.package_result_records import RESULTS
-from trialboot.report.board_news_json import board_news_to_json
-from trialboot.report.state_json_types import BoardNewsJson
+from trialboot.report.state.state_json_types import BoardNewsJson
+from trialboot.report.to_json.board_answer_json import board_news_to_json
 
 PLANNER: Final = "trialboot-plan.service"
 FOLLOWS_FOR: Final = 4 * 3600.0

@@ -21,7 +21,7 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
-from trialboot.features.fleet.rules.poll_times import (
+from trialboot.features.fleet.rules.polls.poll_times import (
     RARELY,
     SHORTEST,
     SOON,
@@ -30,8 +30,8 @@ from trialboot.features.fleet.rules.poll_times import (
     seconds_until_next_poll,
     seconds_until_slot_release,
 )
-from trialboot.features.fleet.rules.recall import make_recall_event, why_recall_impossible
-from trialboot.features.fleet.rules.turn_reservation import (
+from trialboot.features.fleet.rules.trials.recall import make_recall_event, why_recall_impossible
+from trialboot.features.fleet.rules.turns.turn_reservation import (
     has_reboot_skipped_candidate,
     is_second_trial_armed,
 )

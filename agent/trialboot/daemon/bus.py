@@ -13,7 +13,7 @@ import dbus.service
 from dbus.mainloop.glib import DBusGMainLoop
 
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.text.safe_text import escape_to_single_line
 from trialboot.daemon import journal_logging
 from trialboot.host.host import call_dbus_method
 from trialboot.host.systemd import MANAGER

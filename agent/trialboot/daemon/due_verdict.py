@@ -10,7 +10,7 @@ from trialboot.daemon.scheduler import DaemonContext
 from trialboot.daemon.trial_runner import TrialRunner
 from trialboot.readers.package_hook_notes import is_package_database_locked
 from trialboot.records.verdict_records import DUE_VERDICT
-from trialboot.report.verification_progress import read_failures_so_far
+from trialboot.report.state.verification_progress import read_failures_so_far
 
 LOOK_AGAIN: Final = 15.0
 """Seconds between two looks at the verification that is to bring the due verdict."""

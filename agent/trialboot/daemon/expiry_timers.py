@@ -4,9 +4,9 @@ from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
 
-from trialboot.core.clock_trust import ClockState, is_clock_trusted, update_clock_state
 from trialboot.core.errors import StoreError
 from trialboot.core.timestamp import to_timestamp
+from trialboot.core.trial.clock_trust import ClockState, is_clock_trusted, update_clock_state
 from trialboot.host.host import Host
 from trialboot.readers.clock_sync import is_ntp_synchronised
 from trialboot.records import next_and_past_boot_records

@@ -6,11 +6,6 @@ from datetime import timedelta
 
 from trialboot import __version__
 from trialboot.core.basic_host_facts import BootId, Unknown
-from trialboot.core.package_failure_suspects import (
-    list_lasting_failures,
-    list_suspects,
-    would_suspects_be_recorded,
-)
 from trialboot.core.packages.run_times_and_restarts import (
     is_during_package_run,
     list_services_that_may_explain,
@@ -18,7 +13,12 @@ from trialboot.core.packages.run_times_and_restarts import (
 )
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.rollout.package_results import PackageFailure
+from trialboot.core.rollout.packages.package_failure_suspects import (
+    list_lasting_failures,
+    list_suspects,
+    would_suspects_be_recorded,
+)
+from trialboot.core.rollout.packages.package_results import PackageFailure
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.events import Judgement

@@ -12,7 +12,7 @@ from systemd.daemon import notify
 from systemd.journal import JournalHandler
 
 from trialboot.core.packages.transaction import Transaction, describe_transaction
-from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.text.safe_text import escape_to_single_line
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Verdict
 

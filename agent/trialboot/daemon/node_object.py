@@ -9,8 +9,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.drain_blockers import LOOK_LATER, LOOK_SOON
 from trialboot.core.errors import StoreError
+from trialboot.core.kubernetes.drain_blockers import LOOK_LATER, LOOK_SOON
 from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.desired_node_state import (

@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.safe_text import sanitize_user_reason
+from trialboot.core.text.safe_text import sanitize_user_reason
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial import events
 from trialboot.core.trial.events import Event

@@ -10,14 +10,14 @@ from trialboot.core.errors import StoreError
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.rollout.package_failures import (
+from trialboot.core.rollout.packages.package_failures import (
     has_turn_brought_loss,
     weaken_if_packages_explain,
     with_finding,
     with_package_runs,
     with_package_verdict,
 )
-from trialboot.core.rollout.package_results import (
+from trialboot.core.rollout.packages.package_results import (
     PackageResults,
     UpgradeTurn,
     with_accepted_losses,

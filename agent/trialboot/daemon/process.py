@@ -39,7 +39,7 @@ from trialboot.features.history.history_file import (
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host.host import Host
-from trialboot.host.idle_lock import hold_idle_lock
+from trialboot.host.kubernetes.idle_lock import hold_idle_lock
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.records import (
     accepted_loss_records,
@@ -53,8 +53,8 @@ from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failu
 from trialboot.records.package_result_records import load_package_failures
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.records.waiting_package_records import load_waiting_packages
-from trialboot.report.accepted_losses_json import losses_to_json
-from trialboot.report.state_json import StateFileInputs
+from trialboot.report.to_json.accepted_losses_json import losses_to_json
+from trialboot.report.to_json.state_json import StateFileInputs
 
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0

@@ -17,7 +17,7 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.daemon.event_loop import DueTime, Loop
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.scheduler import DaemonContext, Worker
-from trialboot.host.inotify import (
+from trialboot.host.file_systems.inotify import (
     IN_CLOSE_WRITE,
     IN_CREATE,
     IN_DELETE,

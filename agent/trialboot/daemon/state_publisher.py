@@ -7,8 +7,8 @@ from typing import Final
 from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import RefusedError, StoreError
-from trialboot.core.safe_text import escape_to_single_line, to_printable_json
 from trialboot.core.status_enums import phase_display_name
+from trialboot.core.text.safe_text import escape_to_single_line, to_printable_json
 from trialboot.daemon import journal_logging
 from trialboot.daemon.event_loop import DueTime
 from trialboot.host.host import Host
@@ -16,8 +16,8 @@ from trialboot.host.systemd import why_unit_failed
 from trialboot.records import duration_and_counter_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report import state_file
-from trialboot.report import state_json as report
-from trialboot.report.state_json_types import StateJson
+from trialboot.report.state.state_json_types import StateJson
+from trialboot.report.to_json import state_json as report
 
 RENDER_AFTER: Final = 10.0
 """Seconds from a change of the state to a new metrics page, so that a burst yields one page."""

@@ -19,7 +19,12 @@ from trialboot.core.architecture import Architecture, lookup_architecture
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import HostError
 from trialboot.core.timestamp import Timestamp, to_timestamp
-from trialboot.host.run_programs import ProgramResult, run_command, run_program_with_limits
+from trialboot.host.run_programs import (
+    SEARCH_PATH,
+    ProgramResult,
+    run_command,
+    run_program_with_limits,
+)
 from trialboot.host.strict_path import StrictPath
 
 
@@ -149,3 +154,9 @@ class Host:
 
 def _fail_for_missing_test_double(name: str, *arguments: object, **_options: object) -> Any:
     raise MissingHostAccessError(f"a folder has no {name}, but was asked for it: {arguments}")
+
+
+def find_executable(host: Host, name: str) -> str:
+    """Return the path of a program; empty if it is not installed."""
+    paths = (f"{folder}/{name}" for folder in SEARCH_PATH.split(":"))
+    return next((path for path in paths if host.exists(path)), "")

@@ -1,6 +1,6 @@
 """Writes to standard output and standard error: a terminal, a pipe, or the journal of a worker.
 
-Nothing else writes there, so that each line of text passes through `core.safe_text`. The one
+Nothing else writes there, so that each line of text passes through `core.text.safe_text`. The one
 exception is the constant answer of `cli.idle_sentinel`.
 """
 
@@ -9,7 +9,7 @@ import sys
 from typing import TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.text.safe_text import escape_to_single_line
 
 
 def print_line(text: str) -> None:

@@ -15,7 +15,7 @@ from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
 from trialboot.core.record_codec import parse_record, to_json_value, to_shallow_json
-from trialboot.core.secret_masking import mask_json
+from trialboot.core.text.secret_masking import mask_json
 from trialboot.host.files import remove_durably, reraise_oserror_as, sync_folder, write_durably
 from trialboot.host.host import Host
 

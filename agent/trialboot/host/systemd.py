@@ -1,8 +1,9 @@
 """Reads the properties of systemd units and runs units, over the system bus."""
 
+import os
 from collections.abc import Callable
 from datetime import datetime, timezone
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from trialboot.core.errors import HostError
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
@@ -107,3 +108,25 @@ def why_unit_failed(host: Host, unit: str) -> str:
         return _FAILURES.get(str(read_unit_property(host, unit, "Service", "Result")), "")
     except HostError:
         return ""
+
+
+class ServiceRun(NamedTuple):
+    """One run of a service, from its condition to its last command."""
+
+    id: str
+    """Empty outside a service."""
+    has_ended: bool
+    """This process is one of the commands that clean up after the service."""
+    has_run_main_command: bool
+    apt_config: str
+    """The file of settings that apt reads in this run, besides its usual ones; or empty."""
+
+
+def read_service_run() -> ServiceRun:
+    """Return the run to which this process belongs."""
+    return ServiceRun(
+        id=os.environ.get("INVOCATION_ID", ""),
+        has_ended="SERVICE_RESULT" in os.environ,
+        has_run_main_command="EXIT_CODE" in os.environ,
+        apt_config=os.environ.get("APT_CONFIG", ""),
+    )

@@ -11,8 +11,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.bls import COUNT_LIMIT, FILE_LIMIT, EntryFile
 from trialboot.core.menus.grub import BLOCK_SIZE
 from trialboot.core.menus.grub_environment import parse_variables_or_empty
+from trialboot.host.file_systems.mounts import Mount, read_mounts
 from trialboot.host.host import Host
-from trialboot.host.mounts import Mount, read_mounts
 
 GRUB_FOLDER: Final = "/boot/grub"
 GRUB_CFG: Final = f"{GRUB_FOLDER}/grub.cfg"

@@ -16,8 +16,8 @@ from trialboot.core.menus.esp_images import (
     find_grub_image_in_folder,
     partition_from_udev,
 )
-from trialboot.host.host import Host
-from trialboot.host.mounts import (
+from trialboot.host.boot.raid import ArrayMember, list_underlying_raid_members
+from trialboot.host.file_systems.mounts import (
     Mount,
     device_path_to_sysfs_name,
     find_mount_for_path,
@@ -25,7 +25,7 @@ from trialboot.host.mounts import (
     read_disk_block_size,
     read_udev_properties,
 )
-from trialboot.host.raid import ArrayMember, list_underlying_raid_members
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import read_mounts_or_empty
 from trialboot.loaders.grub_disks import find_device_with_same_uuid
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT

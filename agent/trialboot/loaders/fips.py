@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.kernel_command_line import get_argument_value, is_fips_enabled
+from trialboot.core.formats.kernel_command_line import get_argument_value, is_fips_enabled
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.loaders.menu_files import menu_path_to_host_path

@@ -32,14 +32,14 @@ from trialboot.core.menus.grub_image import (
     read_efi_embedded_config,
 )
 from trialboot.core.menus.uki import parse_sections
-from trialboot.host.disk_sectors import read_sectors_uncached
-from trialboot.host.host import Host
-from trialboot.host.mounts import (
+from trialboot.host.boot.disk_sectors import read_sectors_uncached
+from trialboot.host.file_systems.mounts import (
     Mount,
     find_mount_for_path,
     list_underlying_disks,
     sysfs_name_to_device_path,
 )
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
 from trialboot.loaders.esps import BootedGrubImage, read_booted_grub_image
 from trialboot.loaders.grub_disks import (

@@ -21,7 +21,7 @@ from trialboot.core.menus.menu import (
     resolve_wanted_entry,
     unattended_boot_obstacles,
 )
-from trialboot.host.file_system_journals import why_grub_may_read_stale_data
+from trialboot.host.file_systems.file_system_journals import why_grub_may_read_stale_data
 from trialboot.host.files import remove_durably, remove_folder_if_empty
 from trialboot.loaders import host_menu_backup, known_good_entry_edits
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER

@@ -23,8 +23,8 @@ from trialboot.core.menus.grub_saved_default import (
 )
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import CANDIDATE, GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK
-from trialboot.host.file_system_journals import (
+from trialboot.core.protection.protection_assessment import ENVIRONMENT_BLOCK
+from trialboot.host.file_systems.file_system_journals import (
     checkpoint_file_system_journal,
     why_grub_may_read_stale_data,
 )

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.host.file_system_journals import checkpoint_file_system_journal
+from trialboot.host.file_systems.file_system_journals import checkpoint_file_system_journal
 from trialboot.host.files import sync_folder
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import BOOT_SETS, GRUB_CFG

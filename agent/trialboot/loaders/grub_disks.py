@@ -11,8 +11,7 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.grub_config_chain import LABEL, PARTITION, UUID, MenuLocation
 from trialboot.core.menus.menu import Menu, MenuEntry
-from trialboot.host.host import Host
-from trialboot.host.mounts import (
+from trialboot.host.file_systems.mounts import (
     Mount,
     device_path_to_sysfs_name,
     find_mount_for_path,
@@ -21,6 +20,7 @@ from trialboot.host.mounts import (
     read_udev_properties,
     sysfs_name_to_device_path,
 )
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import read_mounts_or_empty
 
 _PARTITIONS: Final = "/sys/class/block"

@@ -13,7 +13,10 @@ import hashlib
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.kernel_command_line import find_removed_arguments, normalize_command_line
+from trialboot.core.formats.kernel_command_line import (
+    find_removed_arguments,
+    normalize_command_line,
+)
 from trialboot.core.menus.menu import MenuEntry
 from trialboot.host.files import remove_durably, remove_leftover_temp_file, write_durably
 from trialboot.host.host import Host

@@ -9,8 +9,8 @@ from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import CANDIDATE, Menu, MenuEntry, without_one_shot
-from trialboot.core.protection_assessment import assess_protection
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_assessment import assess_protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.host.host import Host
 from trialboot.loaders.entry_checks import (
     check_for_truncated_kernel,

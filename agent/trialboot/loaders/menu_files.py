@@ -24,8 +24,8 @@ from trialboot.core.menus.menu import (
     resolve_next_boot_entry,
 )
 from trialboot.core.menus.other_boot_menus import OtherGrubMenu
+from trialboot.host.file_systems.mounts import Mount
 from trialboot.host.host import Host
-from trialboot.host.mounts import Mount
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     FIRMWARE,

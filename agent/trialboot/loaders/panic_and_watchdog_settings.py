@@ -7,10 +7,10 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.menus.menu import Menu, MenuEntry, resolve_wanted_entry
-from trialboot.core.protection_assessment import ProtectionFacts
+from trialboot.core.protection.protection_assessment import ProtectionFacts
 from trialboot.core.trial.execution.drill_boot import AutomaticResetFacts
+from trialboot.host.file_systems.mounts import find_mount_for_path, find_remote_storage_for_mount
 from trialboot.host.host import Host
-from trialboot.host.mounts import find_mount_for_path, find_remote_storage_for_mount
 from trialboot.loaders.menu_files import find_largest_initrd
 
 WATCHDOG_IN_INITRD: Final = "/etc/trialboot/watchdog-in-initrd"

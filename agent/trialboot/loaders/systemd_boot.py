@@ -13,7 +13,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.core.kernel_command_line import is_fips_enabled
+from trialboot.core.formats.kernel_command_line import is_fips_enabled
 from trialboot.core.menus.bls import has_no_tries_left
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import CANDIDATE, KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
@@ -25,9 +25,9 @@ from trialboot.core.menus.systemd_boot import (
     format_original_settings,
     glob_for_entry_id,
 )
-from trialboot.host.efi_variables import VARIABLES
+from trialboot.host.boot.efi_variables import VARIABLES
+from trialboot.host.file_systems.mounts import find_mount_for_path, read_mounts
 from trialboot.host.files import make_folder, remove_durably, remove_folder_if_empty, write_durably
-from trialboot.host.mounts import find_mount_for_path, read_mounts
 from trialboot.loaders.boot_files import ENTRIES, has_dracut
 from trialboot.loaders.entry_checks import (
     require_bootable_entry,

@@ -34,10 +34,10 @@ from trialboot.core.menus.uki import (
     parse_sections,
     parse_unified_image,
 )
-from trialboot.host import efi_variables
-from trialboot.host.efi_variables import VARIABLES
+from trialboot.host.boot import efi_variables
+from trialboot.host.boot.efi_variables import VARIABLES
+from trialboot.host.file_systems.mounts import read_udev_properties
 from trialboot.host.host import Host
-from trialboot.host.mounts import read_udev_properties
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     ENTRIES,

@@ -15,7 +15,7 @@ from trialboot.core.menus.efi import (
     parse_boot_variable_name,
     parse_load_option,
 )
-from trialboot.host import efi_variables
+from trialboot.host.boot import efi_variables
 from trialboot.host.host import Host
 
 

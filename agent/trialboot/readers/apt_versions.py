@@ -24,8 +24,8 @@ from trialboot.core.packages.apt_answers import (
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.snapshot_archive import SOURCES_FILE, list_times_when_listed
 from trialboot.core.timestamp import Timestamp
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_with_size_limit
 
 _CACHE: Final = "/var/cache/apt/archives"
 _MAX_BYTES: Final = 1 << 24

@@ -10,15 +10,15 @@ from trialboot.core.formats import pe, sbat
 from trialboot.core.menus import grub_image
 from trialboot.core.menus.grub_image import SECTOR
 from trialboot.core.update.boot_loader_programs import BootProgram, BootPrograms, GrubModules
-from trialboot.host import efi_variables
-from trialboot.host.disk_sectors import read_sectors_uncached
-from trialboot.host.hashes import Cache, cached_sha256
-from trialboot.host.host import Host
-from trialboot.host.mounts import (
+from trialboot.host.boot import efi_variables
+from trialboot.host.boot.disk_sectors import read_sectors_uncached
+from trialboot.host.file_systems.hashes import Cache, cached_sha256
+from trialboot.host.file_systems.mounts import (
     find_mount_for_path,
     list_underlying_disks,
     sysfs_name_to_device_path,
 )
+from trialboot.host.host import Host
 from trialboot.loaders.esps import find_esp_for_load_option, read_booted_grub_image, read_esps
 from trialboot.loaders.foreign_grub_menu import read_grub_core_image
 from trialboot.loaders.uefi_boot_entries import read_boot_order_entries, read_current_boot_entry

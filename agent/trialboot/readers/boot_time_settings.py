@@ -14,11 +14,11 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.update.modules_and_devices import BootTimeSetting
-from trialboot.host.file_trees import list_tree_files
+from trialboot.host.file_systems.file_trees import list_tree_files
+from trialboot.host.file_systems.hashes import file_sha256
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
 from trialboot.host.files import reraise_oserror_as
-from trialboot.host.hashes import file_sha256
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_with_size_limit
 
 _FOLDERS: Final = ("/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib")
 _PERSISTENT_FOLDERS: Final = tuple(top for top in _FOLDERS if top != "/run")

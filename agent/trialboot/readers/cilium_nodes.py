@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.addresses_to_ping import PeerNode
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit, sanitize_line
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_with_size_limit, sanitize_line
 
 PATH: Final = "/run/cilium/state/nodes.json"
 _MAX_BYTES: Final = 8 << 20

@@ -8,8 +8,8 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.formats.microcode import Processor, parse_processor
+from trialboot.host.file_systems.mounts import find_mount_for_path, list_underlying_disks
 from trialboot.host.host import Host
-from trialboot.host.mounts import find_mount_for_path, list_underlying_disks
 
 _CGROUPS: Final = "/sys/fs/cgroup"
 _MODEL: Final = re.compile(

@@ -14,8 +14,8 @@ from trialboot.core.formats.kdump_and_pstore_settings import (
 )
 from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, extract_panic_lines
 from trialboot.core.trial.how_boots_ended import CrashLog
+from trialboot.host.file_systems.size_limited_reads import read_proc_or_sysfs_value, read_tail
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_proc_or_sysfs_value, read_tail
 
 _PSTORE: Final = ("/var/lib/systemd/pstore", "/sys/fs/pstore")
 _KDUMP: Final = "/var/crash"

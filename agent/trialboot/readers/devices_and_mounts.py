@@ -20,15 +20,15 @@ from trialboot.core.sample.devices_and_mounts import (
     MountedFileSystem,
     RaidArray,
 )
-from trialboot.host.bind_mounts import MODULES
-from trialboot.host.host import Host
-from trialboot.host.mounts import (
+from trialboot.host.boot.raid import list_underlying_raid_members
+from trialboot.host.file_systems.bind_mounts import MODULES
+from trialboot.host.file_systems.mounts import (
     is_remote_disk,
     iter_underlying_devices,
     read_mounts,
     read_udev_properties,
 )
-from trialboot.host.raid import list_underlying_raid_members
+from trialboot.host.host import Host
 
 _T = TypeVar("_T")
 _CONTAINER_MARKS: Final = ("/run/systemd/container", "/run/.containerenv", "/.dockerenv")

@@ -15,8 +15,9 @@ from typing import Final, NamedTuple
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.sample.network_facts import AttachedBpfProgram
-from trialboot.host import bpf, netlink, rtnetlink
 from trialboot.host.host import Host
+from trialboot.host.kernel import bpf
+from trialboot.host.network import netlink, rtnetlink
 
 GET_QDISC: Final = 38
 GET_FILTER: Final = 46

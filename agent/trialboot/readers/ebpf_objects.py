@@ -17,8 +17,8 @@ from typing import Final
 from trialboot.core.basic_host_facts import BpfVerifierCost, Unknown
 from trialboot.core.sample.cni_profiles import classify_pod_link
 from trialboot.core.sample.network_facts import BpfObjects
-from trialboot.host import bpf
 from trialboot.host.host import Host
+from trialboot.host.kernel import bpf
 
 MAX_PINS: Final = 10_000
 _MAX_PROGRAMS: Final = 10

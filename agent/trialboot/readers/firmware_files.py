@@ -5,11 +5,11 @@ from typing import BinaryIO, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.file_tree import HashedFileTree
-from trialboot.host.bind_mounts import FIRMWARE
-from trialboot.host.decompress import iter_unpacked
-from trialboot.host.hashes import Cache, Links, hash_tree
+from trialboot.core.update.file_tree import HashedFileTree
+from trialboot.host.file_systems.bind_mounts import FIRMWARE
+from trialboot.host.file_systems.hashes import Cache, Links, hash_tree
 from trialboot.host.host import Host
+from trialboot.host.kernel.decompress import iter_unpacked
 
 _MAX_UNPACKED: Final = 256 << 20
 """The bytes in one file. The largest ones, for NVIDIA's GPUs, have less than half of that."""

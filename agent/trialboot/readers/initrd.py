@@ -19,8 +19,8 @@ from trialboot.core.formats.cpio_archive import (
     decode_member_name,
     parse_member_header,
 )
-from trialboot.host.bind_mounts import MODULES
-from trialboot.host.hashes import Cache, file_cache_key
+from trialboot.host.file_systems.bind_mounts import MODULES
+from trialboot.host.file_systems.hashes import Cache, file_cache_key
 from trialboot.host.host import Host
 
 _BYTES_LIMIT: Final = 64 * 1024 * 1024

@@ -12,12 +12,12 @@ from typing import BinaryIO, Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.formats import cpio_archive
 from trialboot.core.record_codec import parse_record, to_shallow_json
-from trialboot.host.decompress import iter_unpacked
-from trialboot.host.hashes import Cache
+from trialboot.core.update.file_tree import HashedFileTree
+from trialboot.host.file_systems.hashes import Cache
 from trialboot.host.host import Host
+from trialboot.host.kernel.decompress import iter_unpacked
 
 Initrd: TypeAlias = tuple[str, int, int | None]
 """A path, with the offset and size of the initrd in it. Without a size it fills the file."""

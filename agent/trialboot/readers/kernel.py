@@ -8,7 +8,7 @@ from typing import Final
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.formats.elf import parse_build_id
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.host.host import Host
 
 _MAX_TEXT: Final = 16 << 10

@@ -10,10 +10,10 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.formats import kernel_image
 from trialboot.core.update.kernel_config import parse_relevant_kernel_options
-from trialboot.host.hashes import Cache
+from trialboot.host.file_systems.hashes import Cache
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
 from trialboot.host.host import Host
-from trialboot.host.kmod import unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.size_limited_reads import read_with_size_limit
+from trialboot.host.kernel.kmod import unpack_gzip, unpack_xz, unpack_zstd
 
 _MAX_KERNEL: Final = 256 << 20
 """The maximum size of an unpacked kernel, in bytes; Ubuntu's for arm64 has 70 MiB."""

@@ -7,8 +7,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.usual_kernel_errors import limit_kernel_error_lines
 from trialboot.core.errors import HostError
 from trialboot.core.sample.cni_profiles import SPLAT
+from trialboot.host.file_systems.size_limited_reads import sanitize_line
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import sanitize_line
 
 _JOURNAL: Final = ("journalctl", "--dmesg", "--boot", "--output=cat", "--no-pager", "--quiet")
 _FAILURE: Final = re.compile(

@@ -27,12 +27,15 @@ from trialboot.core.update.modules_and_devices import (
     ModuleTree,
 )
 from trialboot.core.update.used_modules import IN_TREE
-from trialboot.host import kmod
+from trialboot.host.file_systems.hashes import Cache, file_cache_key, is_kernel_module_path
+from trialboot.host.file_systems.size_limited_reads import (
+    read_proc_or_sysfs_value,
+    read_with_size_limit,
+)
 from trialboot.host.files import open_fd, reraise_oserror_as
-from trialboot.host.hashes import Cache, file_cache_key, is_kernel_module_path
 from trialboot.host.host import Host
-from trialboot.host.kmod import MAX_MODULE_BYTES, unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.size_limited_reads import read_proc_or_sysfs_value, read_with_size_limit
+from trialboot.host.kernel import kmod
+from trialboot.host.kernel.kmod import MAX_MODULE_BYTES, unpack_gzip, unpack_xz, unpack_zstd
 
 _T = TypeVar("_T")
 _FACTS: Final[Any] = tuple[str, str, str, bool, tuple[str, ...], tuple[str, ...], tuple[str, ...]]

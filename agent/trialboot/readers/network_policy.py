@@ -13,8 +13,8 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.host import netlink
 from trialboot.host.host import Host
+from trialboot.host.network import netlink
 
 _NETFILTER: Final = partial(netlink.send_and_receive, protocol=12)  # NETLINK_NETFILTER
 _GET_CHAIN: Final = 10 << 8 | 4  # NFNL_SUBSYS_NFTABLES, NFT_MSG_GETCHAIN

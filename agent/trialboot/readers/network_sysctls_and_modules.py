@@ -9,8 +9,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.sample.network_facts import Sysctl
 from trialboot.core.update.network_modules import is_network_module
+from trialboot.host.file_systems.size_limited_reads import read_proc_or_sysfs_value
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_proc_or_sysfs_value
 
 _FOLDER: Final = "/proc/sys"
 _LOADED: Final = "/proc/modules"

@@ -9,8 +9,8 @@ from typing import Final
 
 from trialboot.core.checks.operator_checks import OperatorCheckLevel, sanitize_output
 from trialboot.core.errors import HostError
+from trialboot.host.file_systems.root_only_files import why_program_cannot_run
 from trialboot.host.host import Host
-from trialboot.host.root_only_files import why_program_cannot_run
 
 CHECKS: Final = "/etc/trialboot/checks.d"
 NOTIFIERS: Final = "/etc/trialboot/notify.d"

@@ -16,7 +16,7 @@ from typing import Final
 
 from trialboot.core.packages.hook_note import HookNote, PackageManagerProcess
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
-from trialboot.host.file_locks import is_file_locked
+from trialboot.host.files import is_file_locked
 from trialboot.host.host import Host
 
 FOLDER: Final = "/var/lib/trialboot/spool"

@@ -19,8 +19,8 @@ from trialboot.core.packages.transaction import (
     PackageDatabaseState,
 )
 from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_with_size_limit
 
 FOLDER: Final = "/var/lib/dpkg"
 STATUS: Final = f"{FOLDER}/status"

@@ -14,17 +14,17 @@ from typing import Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.core.sample.cni_profiles import NODE_DEVICES, classify_pod_link
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
-from trialboot.host.netlink import send_and_receive
-from trialboot.host.netns import (
+from trialboot.host.network.netlink import send_and_receive
+from trialboot.host.network.netns import (
     Namespace,
     own_network_namespace_inode,
     read_process_network_namespace,
 )
+from trialboot.host.network.rtnetlink import LinkEntry, read_links, read_network_namespace_id
 from trialboot.host.processes import list_pids
-from trialboot.host.rtnetlink import LinkEntry, read_links, read_network_namespace_id
 
 HostEnds: TypeAlias = Mapping[int, tuple[str, int]]
 """The host's ends of pod links: (name, index of the other end) by the other end's namespace.

@@ -17,9 +17,9 @@ from typing import Final
 
 from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.formats.dns import build_ptr_query, check_dns_response
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
-from trialboot.host.sockets import open_socket
+from trialboot.host.network.sockets import open_socket
 
 SILENCE: Final = "no answer"
 _CONNECTING: Final = (0, errno.EINPROGRESS)

@@ -11,7 +11,7 @@ from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.formats.rpm_header import parse_file_paths, parse_header
 from trialboot.core.packages.packages_with_settings import has_setting_file
 from trialboot.host.host import Host
-from trialboot.host.sqlite import read_rows
+from trialboot.host.packages.sqlite import read_rows
 
 _Packages: TypeAlias = tuple[Package, ...] | Unknown
 

@@ -24,10 +24,10 @@ from trialboot.core.sample.network_facts import (
     UnitState,
     empty_if_unknown,
 )
+from trialboot.host.file_systems.size_limited_reads import read_tail, sanitize_line
 from trialboot.host.host import Host
-from trialboot.host.kubelet_folders import read_kubelet_folders
+from trialboot.host.kubernetes.kubelet_folders import read_kubelet_folders
 from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
-from trialboot.host.size_limited_reads import read_tail, sanitize_line
 from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_property
 
 _LOG_BYTES: Final = 64 << 10

@@ -7,7 +7,7 @@ from trialboot.core.menus.efi import (
     parse_load_option,
     parse_load_option_description,
 )
-from trialboot.host import efi_variables
+from trialboot.host.boot import efi_variables
 from trialboot.host.host import Host
 
 

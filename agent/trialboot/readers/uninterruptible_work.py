@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.host.file_locks import is_file_locked
+from trialboot.host.files import is_file_locked
 from trialboot.host.host import Host
 from trialboot.host.processes import find_pids_by_name, truncate_process_name
 

@@ -23,9 +23,8 @@ from trialboot.core.packages.dnf_plan import (
     parse_dnf5_table,
 )
 from trialboot.core.packages.package_changes import add_rebuild
-from trialboot.host import apt_simulation, dnf_simulation
-from trialboot.host.find_program import find_executable
-from trialboot.host.host import Host
+from trialboot.host.host import Host, find_executable
+from trialboot.host.packages import apt_simulation, dnf_simulation
 
 _DPKG: Final = "/var/lib/dpkg/status"
 _UNATTENDED: Final = "/usr/bin/unattended-upgrade"

@@ -5,7 +5,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.daemon_paths import RUN, STATE
-from trialboot.core.drain_blockers import Drain
+from trialboot.core.kubernetes.drain_blockers import Drain
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.host.host import Host

@@ -6,7 +6,7 @@ Each record has one writer, which its description names.
 from typing import Final
 
 from trialboot.core.daemon_paths import RUN, STATE, UPGRADE_STOPS
-from trialboot.core.rollout.package_results import (
+from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageFailure,
     PackageResults,
@@ -14,7 +14,7 @@ from trialboot.core.rollout.package_results import (
     UpgradeTurn,
     find_open_turn,
 )
-from trialboot.core.rollout.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.state import Trial
 from trialboot.host.host import Host

@@ -5,7 +5,7 @@ from typing import ClassVar
 
 from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.daemon_paths import RUN
-from trialboot.core.probe_targets import ProbeAddress
+from trialboot.core.settings.probe_targets import ProbeAddress
 from trialboot.host.records import Record
 
 

@@ -5,8 +5,8 @@ from typing import Final
 
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.secret_masking import mask_secrets
-from trialboot.core.skipped_upgrade import SkippedUpgrade, is_skip_recent
+from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade, is_skip_recent
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 

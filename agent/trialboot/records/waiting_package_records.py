@@ -5,9 +5,9 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import RUN, STATE
-from trialboot.core.skipped_upgrade import SKIP_IS_SHOWN
+from trialboot.core.rollout.packages.skipped_upgrade import SKIP_IS_SHOWN
+from trialboot.core.rollout.packages.waiting_packages import WaitingPackages, mark_freed_packages
 from trialboot.core.timestamp import seconds_between
-from trialboot.core.waiting_packages import WaitingPackages, mark_freed_packages
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 from trialboot.records.package_result_records import STOPS

@@ -3,7 +3,7 @@
 from typing import Final
 
 from trialboot.core.daemon_paths import STATE
-from trialboot.core.remembered_pods import KnownWorkloads
+from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 

@@ -5,12 +5,12 @@ from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.update.change_summary import format_truncated_name_list
 from trialboot.host.host import Host
 from trialboot.records import trial_records
-from trialboot.report.failure_advice import describe_undo_unless_kernel
-from trialboot.report.next_boot import failure_of_host_default_entry
+from trialboot.report.advice.failure_advice import describe_undo_unless_kernel
+from trialboot.report.state.next_boot import failure_of_host_default_entry
+from trialboot.report.state.state_json_types import StateJson
+from trialboot.report.state.why_boot_failed import failure_reasons
 from trialboot.report.state_file import read_state
-from trialboot.report.state_json import StateFileInputs, build_state_json
-from trialboot.report.state_json_types import StateJson
-from trialboot.report.why_boot_failed import failure_reasons
+from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
 
 
 def read_warning_before_disarm(host: Host) -> list[str]:

@@ -5,14 +5,19 @@ from typing import Final
 
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.status_enums import Exposure, Phase, phase_display_name
-from trialboot.report.board_news import describe_age_if_old, find_failed_versions, list_warnings
-from trialboot.report.common_screen_rows import AT_REST, format_month_day_time
-from trialboot.report.monitoring_summary import (
+from trialboot.report.layout.text_wrapping import WIDTH, wrap_text
+from trialboot.report.rows.board_news import (
+    describe_age_if_old,
+    find_failed_versions,
+    list_warnings,
+)
+from trialboot.report.rows.common_screen_rows import AT_REST, format_month_day_time
+from trialboot.report.state.monitoring_summary import (
     is_rolled_back,
     is_verdict_worse,
     list_known_losses_of_state,
 )
-from trialboot.report.next_boot import (
+from trialboot.report.state.next_boot import (
     describe_next_boot,
     describe_wait_for_baseline,
     failure_that_boots_next,
@@ -21,10 +26,12 @@ from trialboot.report.next_boot import (
     is_waiting_for_fleet,
     list_rehearsal_warnings,
 )
-from trialboot.report.observe_mode import describe_observed_boot, find_running_update_never_sound
-from trialboot.report.state_json_types import StateJson, require_present
-from trialboot.report.text_wrapping import WIDTH, wrap_text
-from trialboot.report.why_boot_failed import (
+from trialboot.report.state.observe_mode import (
+    describe_observed_boot,
+    find_running_update_never_sound,
+)
+from trialboot.report.state.state_json_types import StateJson, require_present
+from trialboot.report.state.why_boot_failed import (
     failure_reasons,
     is_change_to_blame,
     verdict_reasons_and_evidence,

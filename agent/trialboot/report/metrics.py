@@ -17,14 +17,14 @@ from trialboot.core.check_table import CheckName
 from trialboot.core.packages.transaction import PackageRunState
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.board_answer_age import OFFER_LASTS
-from trialboot.core.safe_text import escape_to_single_line
 from trialboot.core.status_enums import ChangeRisk, Outcome, Phase, ProtectionLevel
-from trialboot.core.timeline_tags import TimelineTag
+from trialboot.core.text.safe_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.verdict import CheckAnswer
-from trialboot.report.monitoring_summary import is_rolled_back
-from trialboot.report.state_json_types import FleetJson, StateJson
-from trialboot.report.why_boot_failed import is_change_to_blame
+from trialboot.report.state.monitoring_summary import is_rolled_back
+from trialboot.report.state.state_json_types import FleetJson, StateJson
+from trialboot.report.state.why_boot_failed import is_change_to_blame
 
 _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 """A number for each combination of a metric's labels."""

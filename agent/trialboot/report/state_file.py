@@ -8,8 +8,12 @@ from typing import Any, Final
 from trialboot.core.daemon_paths import RUN, STATE_FILE
 from trialboot.core.errors import HostError
 from trialboot.core.record_codec import to_json_value
-from trialboot.core.safe_text import escape_to_single_line, to_printable_json, with_ascii_quotes
-from trialboot.core.secret_masking import mask_json
+from trialboot.core.text.safe_text import (
+    escape_to_single_line,
+    to_printable_json,
+    with_ascii_quotes,
+)
+from trialboot.core.text.secret_masking import mask_json
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
@@ -21,9 +25,9 @@ from trialboot.report.daemon_down import (
     is_shutting_down,
 )
 from trialboot.report.login_notice import build_login_notice_lines, build_warning_lines
-from trialboot.report.monitoring_summary import format_duration
-from trialboot.report.older_state_files import add_missing_state_keys
-from trialboot.report.state_json_types import StateJson, require_present
+from trialboot.report.state.monitoring_summary import format_duration
+from trialboot.report.state.older_state_files import add_missing_state_keys
+from trialboot.report.state.state_json_types import StateJson, require_present
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"

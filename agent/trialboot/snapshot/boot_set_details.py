@@ -5,18 +5,24 @@ from dataclasses import dataclass, field, replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
+from trialboot.core.formats.kernel_command_line import get_argument_value, normalize_command_line
 from trialboot.core.formats.microcode import find_revisions
-from trialboot.core.kernel_command_line import get_argument_value, normalize_command_line
 from trialboot.core.menus.menu import CANDIDATE, CANDIDATE_WORD, Menu, MenuEntry
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
 from trialboot.core.update.modules_and_devices import ModuleTree
 from trialboot.core.update.part import GONE
-from trialboot.host.bind_mounts import MODULES
-from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, hash_tree
+from trialboot.core.update.running_kernel import Kernel
+from trialboot.host.file_systems.bind_mounts import MODULES
+from trialboot.host.file_systems.hashes import (
+    MODULE_ENDINGS,
+    Cache,
+    Links,
+    cached_sha256,
+    hash_tree,
+)
 from trialboot.host.host import Host
-from trialboot.host.module_symlinks import resolve_symlinks_leaving_module_tree
+from trialboot.host.kernel.module_symlinks import resolve_symlinks_leaving_module_tree
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.readers import (
     cpu_disk_and_cgroups,

@@ -12,7 +12,7 @@ from trialboot.config import Mode, read_mode
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.kernel_command_line import (
+from trialboot.core.formats.kernel_command_line import (
     get_argument_value,
     normalize_command_line,
     without_argument,

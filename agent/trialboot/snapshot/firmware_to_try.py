@@ -13,12 +13,12 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.errors import HostError
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.menus.menu import CANDIDATE, FIRMWARE_WORD, GRUB, Menu, MenuEntry
 from trialboot.core.trial.boot_set_to_try import FirmwareFacts, WantedBoot, derive_wanted_boot
 from trialboot.core.trial.state import Trial, usable_previous_known_good
 from trialboot.core.update import firmware_parts, with_known_good_firmware
 from trialboot.core.update.change_summary import format_truncated_name_list
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.update.firmware_changes import (
     index_firmware_files,
     list_firmware_names_by_driver,
@@ -28,11 +28,11 @@ from trialboot.core.update.firmware_lookup import PACKED
 from trialboot.core.update.firmware_substitution import FirmwareSubstitution
 from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.next_boot_change import Change
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.host.bind_mounts import FIRMWARE, did_trialboot_run_in_initrd
-from trialboot.host.hashes import cached_sha256
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.host.boot.initrd_padding import read_padding_after_initrd
+from trialboot.host.file_systems.bind_mounts import FIRMWARE, did_trialboot_run_in_initrd
+from trialboot.host.file_systems.hashes import cached_sha256
 from trialboot.host.host import Host
-from trialboot.host.initrd_padding import read_padding_after_initrd
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.readers import initrd, initrd_firmware
 from trialboot.readers.firmware_files import hash_unpacked_firmware

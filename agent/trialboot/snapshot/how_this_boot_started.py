@@ -3,9 +3,8 @@
 from dataclasses import dataclass
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value
 from trialboot.core.menus.menu import INSTEAD_WORD, Menu
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import FALLBACK, PICKED
 from trialboot.core.trial.queries.boot_marker_evidence import (
@@ -15,6 +14,7 @@ from trialboot.core.trial.queries.boot_marker_evidence import (
     why_one_shot_skipped,
 )
 from trialboot.core.trial.state import Trial, one_shot_for_probation
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.host.host import Host
 from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost
 from trialboot.snapshot.boot_marker_files import (

@@ -6,13 +6,13 @@ from dataclasses import replace
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, why_default_not_pinned
 from trialboot.core.trial.events import BootPartitionFull
 from trialboot.core.trial.state import Trial, desired_loader_state
+from trialboot.core.update.file_tree import hash_file_tree
 from trialboot.core.update.host_snapshot import BootSetDetails
+from trialboot.host.file_systems.hashes import cached_sha256, hash_tree, is_kernel_module_path
 from trialboot.host.files import free_bytes
-from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_path
 from trialboot.host.host import Host
 from trialboot.loaders import known_good_entry_edits
 from trialboot.snapshot.boot_set_details import NextBootContext, read_kept_boot_set_details

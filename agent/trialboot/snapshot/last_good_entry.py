@@ -5,7 +5,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError
 from trialboot.core.menus.menu import MenuEntry
 from trialboot.core.trial.state import Trial
-from trialboot.host.hashes import cached_sha256
+from trialboot.host.file_systems.hashes import cached_sha256
 from trialboot.records import duration_and_counter_records
 from trialboot.snapshot.boot_set_details import NextBootContext, entry_file_paths
 

@@ -21,8 +21,7 @@ from trialboot.core.menus.menu import (
     resolve_one_shot_entry_id,
     resolve_wanted_entry,
 )
-from trialboot.core.protection_level import Protection, minimum_protection_errors
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.protection.protection_level import Protection, minimum_protection_errors
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
@@ -37,9 +36,10 @@ from trialboot.core.update.host_snapshot import (
     Snapshot,
 )
 from trialboot.core.update.next_boot_change import Change, limit_changes_per_kind
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.core.update.update import FailureDependency, Update
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.host.hashes import Cache, Links
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.host.file_systems.hashes import Cache, Links
 from trialboot.host.host import Host
 from trialboot.loaders import host_menu_backup
 from trialboot.loaders import menu_files as bootmenu

@@ -14,9 +14,9 @@ from trialboot.core.menus.menu import Menu, without_one_shot
 from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
 from trialboot.core.trial.queries import boot_marker_evidence
 from trialboot.core.trial.state import Trial
-from trialboot.host.hashes import cached_sha256
+from trialboot.host.file_systems.hashes import cached_sha256
+from trialboot.host.file_systems.mounts import Mount, find_mount_for_path
 from trialboot.host.host import Host
-from trialboot.host.mounts import Mount, find_mount_for_path
 from trialboot.loaders import known_good_entry_edits
 from trialboot.loaders.boot_files import list_file_names
 from trialboot.loaders.detection import read_writable_loader_and_menu

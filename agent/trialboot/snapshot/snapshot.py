@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.update.host_snapshot import Snapshot
-from trialboot.host.hashes import Cache, Links
+from trialboot.host.file_systems.hashes import Cache, Links
 from trialboot.host.host import Host
 from trialboot.readers import (
     boot_loader_programs,

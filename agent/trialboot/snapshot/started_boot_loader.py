@@ -10,7 +10,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.menus.menu import MenuEntry
 from trialboot.core.update.boot_loader_programs import BootPrograms, SignedKernels
 from trialboot.core.update.host_snapshot import BootedSet, StartedLoaderPrograms
-from trialboot.host.hashes import cached_sha256
+from trialboot.host.file_systems.hashes import cached_sha256
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.readers.boot_loader_programs import has_pe_signature
 from trialboot.records.snapshot_records import STARTED_PROGRAMS

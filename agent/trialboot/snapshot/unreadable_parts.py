@@ -1,14 +1,14 @@
 """Lists what a snapshot could not see of the next boot."""
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value
 from trialboot.core.menus.booted_entry import (
     find_booted_candidate_fingerprint,
     was_booted_from_known_good_entry,
 )
 from trialboot.core.menus.menu import FIRMWARE_WORD, Menu
 from trialboot.core.update.host_snapshot import BootSetDetails
-from trialboot.host.bind_mounts import (
+from trialboot.host.file_systems.bind_mounts import (
     did_trialboot_run_in_initrd,
     list_kept_trees_not_bind_mounted,
 )

@@ -9,14 +9,14 @@ from trialboot.core.checks.usual_kernel_errors import limit_kernel_error_lines, 
 from trialboot.core.errors import HostError
 from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.suspects import compare_boot_sets, is_new_kernel, mentions_change
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.next_boot_change import Change
-from trialboot.host.bind_mounts import MODULES
+from trialboot.core.update.suspects import compare_boot_sets, is_new_kernel, mentions_change
+from trialboot.host.file_systems.bind_mounts import MODULES
 from trialboot.host.host import Host
 from trialboot.readers.kernel_log import read_kernel_errors
 from trialboot.records import (

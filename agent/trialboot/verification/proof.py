@@ -27,12 +27,17 @@ from trialboot.core.checks.network.ping_plan import (
 )
 from trialboot.core.checks.network.pings import Ping
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod, ProbeTarget, parse_target
 from trialboot.core.sample.cni_profiles import NODE_DEVICES
 from trialboot.core.sample.network_facts import empty_if_unknown
+from trialboot.core.settings.probe_targets import (
+    ProbeAddress,
+    ProbeMethod,
+    ProbeTarget,
+    parse_target,
+)
 from trialboot.host import systemd
 from trialboot.host.host import Host
-from trialboot.host.netns import read_process_network_namespace
+from trialboot.host.network.netns import read_process_network_namespace
 from trialboot.host.output import print_line
 from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.links_and_routes import read_network

@@ -43,16 +43,16 @@ from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
 from trialboot.features.fleet.read_other_nodes import read_node_facts
-from trialboot.features.fleet.rules.board_poll import build_entry_for_plain_reboot
-from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.polls.board_poll import build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     apply_go_alone,
     collect_own_node_facts,
     decide_shutdown,
     decide_shutdown_without_board,
 )
-from trialboot.features.fleet.rules.poll_times import LocalFleetState
-from trialboot.features.fleet.rules.turn_reservation import (
+from trialboot.features.fleet.rules.polls.poll_times import LocalFleetState
+from trialboot.features.fleet.rules.turns.turn_reservation import (
     RESERVED,
     release_reservation,
     reservation_time_if_still_valid,

@@ -16,8 +16,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
-from trialboot.core.rollout.package_results import UpgradeTurn
-from trialboot.core.rollout.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.package_results import UpgradeTurn
+from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
@@ -32,16 +32,16 @@ from trialboot.features.fleet.large_cluster_polls import (
 )
 from trialboot.features.fleet.poll import run_poll
 from trialboot.features.fleet.poll_access import HostPollAccess, consume_reservation_request
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.board_poll import without_stale_running_boot_set
-from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.packages.package_turns import find_upgrade_stops
+from trialboot.features.fleet.rules.polls.board_poll import without_stale_running_boot_set
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     collect_own_node_facts,
 )
-from trialboot.features.fleet.rules.poll_state import PollState
-from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
-from trialboot.features.fleet.rules.turn_reservation import (
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.rules.polls.poll_times import why_keep_fleetlock_slot
+from trialboot.features.fleet.rules.trials.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
     has_reboot_skipped_candidate,
     reservation_time_if_still_valid,

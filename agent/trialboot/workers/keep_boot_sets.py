@@ -19,10 +19,10 @@ from trialboot.core.trial.execution.known_good_pinning import (
 )
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.firmware_substitution import FirmwareSubstitution
-from trialboot.host.bind_mounts import FIRMWARE, MODULES
-from trialboot.host.file_trees import copy_byte_range
+from trialboot.host.file_systems.bind_mounts import FIRMWARE, MODULES
+from trialboot.host.file_systems.file_trees import copy_byte_range
+from trialboot.host.file_systems.hashes import Cache
 from trialboot.host.files import reraise_oserror_as
-from trialboot.host.hashes import Cache
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.loaders.interface import Loader

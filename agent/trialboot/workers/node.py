@@ -29,7 +29,6 @@ from trialboot.cluster.update_node_object import (
 )
 from trialboot.config import Config, read_config
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
-from trialboot.core.drain_blockers import Drain
 from trialboot.core.errors import (
     ClusterAwayError,
     ClusterError,
@@ -38,7 +37,8 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.failure_cause import summarize_cause
-from trialboot.core.safe_text import shorten_text
+from trialboot.core.kubernetes.drain_blockers import Drain
+from trialboot.core.text.safe_text import shorten_text
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.core.trial.execution.broken_node_cordon import (
@@ -50,8 +50,8 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.queries.downtime import Downtime, update_downtime
 from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
 from trialboot.features.fleet.read_other_nodes import would_enough_nodes_stay_in_service
-from trialboot.features.fleet.rules.node_summary import NodeSummary, build_node_summary
-from trialboot.features.fleet.rules.turn_reservation import why_stop_requesting_reboots
+from trialboot.features.fleet.rules.overview.node_summary import NodeSummary, build_node_summary
+from trialboot.features.fleet.rules.turns.turn_reservation import why_stop_requesting_reboots
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer, read_reservation
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
@@ -68,7 +68,7 @@ from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.records.verdict_records import DUE_VERDICT
 from trialboot.records.waiting_package_records import load_waiting_packages
-from trialboot.report.blocked_drain_text import describe_blocked_drain
+from trialboot.report.advice.blocked_drain_text import describe_blocked_drain
 from trialboot.workers import service
 
 _OVERRULED: Final = (

@@ -1,10 +1,14 @@
 """Stores after a poll which stopped versions the reboot waits for, and which steps end a wait."""
 
 from trialboot.core.rollout.board import Board, LastBoardAnswer
-from trialboot.core.rollout.package_results import PackageResults
-from trialboot.core.rollout.upgrade_stops import UpgradeStops
-from trialboot.core.waiting_packages import WaitingPackages, choose_step, list_waiting_packages
-from trialboot.features.fleet.rules.package_reports import list_package_failures
+from trialboot.core.rollout.packages.package_results import PackageResults
+from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.waiting_packages import (
+    WaitingPackages,
+    choose_step,
+    list_waiting_packages,
+)
+from trialboot.features.fleet.rules.packages.package_reports import list_package_failures
 from trialboot.host.host import Host
 from trialboot.records.package_result_records import RESULTS, STOPS
 from trialboot.records.waiting_package_records import LEFT_OUT, POLLED, load_part, save_part

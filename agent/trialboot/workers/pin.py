@@ -44,7 +44,7 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.execution import known_good_pinning, rollback_check
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
-from trialboot.host.hashes import Cache
+from trialboot.host.file_systems.hashes import Cache
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.loaders import copied_kernel_arguments, known_good_entry_edits

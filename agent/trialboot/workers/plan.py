@@ -3,7 +3,7 @@
 import sys
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.rollout.package_results import name_version
+from trialboot.core.rollout.packages.package_results import name_version
 from trialboot.host.host import Host
 from trialboot.host.output import print_line
 from trialboot.readers.upgrade_plan import read_upgrade_plan

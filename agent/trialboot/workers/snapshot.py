@@ -8,7 +8,7 @@ from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.package_changes import PackageChange, diff_packages
 from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
-from trialboot.host.hashes import Links
+from trialboot.host.file_systems.hashes import Links
 from trialboot.host.host import Host
 from trialboot.records import next_and_past_boot_records, package_records, trial_records
 from trialboot.records.snapshot_records import SNAPSHOT

@@ -19,7 +19,7 @@ from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.menus.menu import KEXEC_WORD, MenuEntry
 from trialboot.core.trial.execution.kexec_staging import KexecFacts, select_kexec_entry
 from trialboot.core.trial.state import Decision
-from trialboot.host import efi_variables, kexec_load
+from trialboot.host.boot import efi_variables, kexec_load
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.kexec import KexecCarrier

@@ -12,9 +12,9 @@ from typing import Final
 
 from trialboot.config import is_armed
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.trial.execution.stuck_trial import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.host.host import Host
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.readers import kernel, systemd_startup_state, uefi_boot_next

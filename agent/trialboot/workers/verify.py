@@ -23,7 +23,7 @@ from trialboot.host.output import print_error, print_line
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.records import verdict_records
 from trialboot.records.earlier_verification_records import EBPF, NETWORK, SETTLED
-from trialboot.report.verification_progress import (
+from trialboot.report.state.verification_progress import (
     VerifyProgress,
     delete_verification_progress,
     write_verification_progress,

@@ -5,8 +5,8 @@ from itertools import islice
 from typing import Final
 
 from trialboot.core.errors import StoreError
+from trialboot.host.file_systems.hashes import Cache, Links
 from trialboot.host.files import lock_for_update, reraise_oserror_as, write_durably
-from trialboot.host.hashes import Cache, Links
 from trialboot.host.host import Host
 
 MAX_HASHES: Final = 40_000

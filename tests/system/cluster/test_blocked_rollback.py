@@ -13,7 +13,7 @@ from tests.system.cluster.controlplane import requests_of_trialboot
 from tests.system.cluster.reboots import Kured
 from tests.system.cluster.running import QUICK, Cluster
 from trialboot.core.checks.application_health import START_SECONDS
-from trialboot.core.drain_blockers import DRAIN_PATIENCE, LOOK_SOON
+from trialboot.core.kubernetes.drain_blockers import DRAIN_PATIENCE, LOOK_SOON
 
 pytestmark = pytest.mark.long
 

@@ -12,8 +12,11 @@ from trialboot.cli.package_repair import find_repair_advice
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
-from trialboot.core.rollout.package_failures import with_package_runs, with_package_verdict
-from trialboot.core.rollout.package_results import PackageResults
+from trialboot.core.rollout.packages.package_failures import (
+    with_package_runs,
+    with_package_verdict,
+)
+from trialboot.core.rollout.packages.package_results import PackageResults
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK
@@ -24,8 +27,8 @@ from trialboot.host.host import Host
 from trialboot.records.package_records import JOURNAL
 from trialboot.records.package_result_records import RESULTS
 from trialboot.records.trial_records import save_decision
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.screens.why_screen import build_why_screen
 
 BEGIN: Final = Timestamp("2026-01-01T12:00:00Z")
 _LOST: Final = ("containers start",)

@@ -29,12 +29,12 @@ from trialboot.core.trial.state_machine.transitions import step
 from trialboot.host.files import open_fd
 from trialboot.host.host import Host
 from trialboot.records import accepted_loss_records
-from trialboot.report.accepted_losses_json import losses_to_json
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.login_notice import build_login_notice_lines
-from trialboot.report.monitoring_summary import LOOK, monitoring_exit_code
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
-from trialboot.report.status_screen import build_status_screen
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.screens.status_screen import build_status_screen
+from trialboot.report.screens.why_screen import build_why_screen
+from trialboot.report.state.monitoring_summary import LOOK, monitoring_exit_code
+from trialboot.report.to_json.accepted_losses_json import losses_to_json
 from trialboot.verification.baseline_amendments import PATH
 
 STORAGE = route("10.7.0.0/24", device="eth1", protocol=KERNEL)

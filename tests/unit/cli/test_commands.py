@@ -42,10 +42,10 @@ from trialboot.core.update.next_boot_change import Change
 from trialboot.host import records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.cluster_view_records import REACHED
-from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
-from trialboot.report.status_screen import build_status_screen
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.screens.next_screen import build_next_boot_screen
+from trialboot.report.screens.status_screen import build_status_screen
+from trialboot.report.screens.why_screen import build_why_screen
 from trialboot.verification.proof import load_reached_targets
 
 # --- reading ------------------------------------------------------------------------------------

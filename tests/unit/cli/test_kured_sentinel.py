@@ -9,8 +9,8 @@ from tests.unit.cli.shell import Shell
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import HELD
 from tests.unit.report.states import AT, NEW, blocked_drain, state, trial
-from trialboot.core.drain_blockers import DRAIN_PAUSE, LOOK_LATER
 from trialboot.core.errors import HostError
+from trialboot.core.kubernetes.drain_blockers import DRAIN_PAUSE, LOOK_LATER
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.rollout.board import LastBoardAnswer, Permission

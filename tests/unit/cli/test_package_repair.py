@@ -13,7 +13,7 @@ from tests.unit.core.packages.changed_packages import row
 from tests.unit.report.states import PROVEN, WISH, change
 from trialboot.cli.package_repair import find_repair_advice
 from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, SOURCES_FILE
-from trialboot.core.rollout.package_results import PackageFailure
+from trialboot.core.rollout.packages.package_results import PackageFailure
 from trialboot.core.status_enums import ChangeArea, Outcome
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.verdict import Check, CheckAnswer, Verdict

@@ -14,7 +14,7 @@ import pytest
 
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli.terminal import print_lines, print_message_to_stderr
-from trialboot.report.text_wrapping import wrap_text
+from trialboot.report.layout.text_wrapping import wrap_text
 
 LONG: Final = (
     "  - this node keeps what it had promised; if it does not, see «trialboot why --json»"

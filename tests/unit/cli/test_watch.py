@@ -28,7 +28,7 @@ from trialboot.cli.terminal import open_progress_line
 from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state_types import Probation
-from trialboot.report.verification_progress import (
+from trialboot.report.state.verification_progress import (
     FILE,
     VerifyProgress,
     write_verification_progress,

@@ -14,11 +14,11 @@ from tests.fakes.kube_evictions import DisruptionBudget
 from tests.unit.cluster.desired_states import PROVEN
 from trialboot.cluster.api import ApiClient
 from trialboot.cluster.blocked_drain import find_drain_and_its_blockers
-from trialboot.core.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.pods_in_drain import MAX_BLOCKERS
+from trialboot.core.kubernetes.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
+from trialboot.core.kubernetes.pods_in_drain import MAX_BLOCKERS
 from trialboot.core.timestamp import add_seconds
-from trialboot.features.fleet.rules.parse_node_objects import parse_node
+from trialboot.features.fleet.rules.overview.parse_node_objects import parse_node
 from trialboot.host.host import Host, utc_now
 from trialboot.records import node_object_records
 from trialboot.workers import node

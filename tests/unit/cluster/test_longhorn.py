@@ -20,7 +20,11 @@ from trialboot.cluster.longhorn import (
 )
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.replicated_volumes import NeededVolume, ReplicatedVolume, find_needed_volumes
+from trialboot.core.kubernetes.replicated_volumes import (
+    NeededVolume,
+    ReplicatedVolume,
+    find_needed_volumes,
+)
 from trialboot.host.host import Host
 
 OWN = "node-a"

@@ -17,8 +17,8 @@ from trialboot.core.checks.pod_state import (
     is_stopped_by_runtime,
     why_pod_blocked_externally,
 )
-from trialboot.core.safe_text import escape_to_single_line
 from trialboot.core.sample.cluster_view import NodePod
+from trialboot.core.text.safe_text import escape_to_single_line
 
 NODE = "cl1x9k2m7q4z8w3v5t6r"
 POD = "w3v5t6r1p7n2j4x9k2m7q-0"

@@ -1,7 +1,7 @@
 """Changes of a boot set that has failed."""
 
-from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
+from trialboot.core.update.suspects import BootSetDifferences
 
 BAD_FILE = 'e100 0000:00:03.0 eth0: Firmware "e100/d102e_ucode.bin" has wrong size 500'
 NEW_KERNEL = make_change(ChangeKind.KERNEL_SWITCHED, "release", "6.1", "6.12")

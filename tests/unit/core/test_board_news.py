@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.board_news import BoardNews, FailedVersions
-from trialboot.core.collect_board_news import collect_board_news
 from trialboot.core.rollout.board_entries import (
     ANY,
     PACKAGES,
@@ -19,6 +18,7 @@ from trialboot.core.rollout.board_entries import (
     Trying,
     Upgrading,
 )
+from trialboot.core.rollout.collect_board_news import collect_board_news
 
 AT = "2026-01-01T00:00:00Z"
 

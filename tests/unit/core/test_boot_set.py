@@ -7,8 +7,7 @@ import pytest
 from tests.unit.core.checks.samples import boot_set
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
-from trialboot.core.kernel_command_line import (
+from trialboot.core.formats.kernel_command_line import (
     find_removed_arguments,
     get_argument_value,
     normalize_command_line,
@@ -16,6 +15,7 @@ from trialboot.core.kernel_command_line import (
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.status_enums import short_fingerprint
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
 
 
 @pytest.mark.parametrize("part", [field.name for field in fields(BootSet)])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.suspects import (
+from trialboot.core.update.suspects import (
     BootSetDifferences,
     describe_update_parts_as_changes,
     list_names_of_differences,

@@ -15,7 +15,7 @@ from trialboot.daemon.scheduler import DaemonContext, Scheduler
 from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.host import records
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
-from trialboot.report.state_json import StateFileInputs
+from trialboot.report.to_json.state_json import StateFileInputs
 
 
 class Desk:

@@ -30,7 +30,7 @@ from trialboot.daemon.verdict_handler import VerdictHandler
 from trialboot.records import trial_records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.state_file import read_state
-from trialboot.report.state_json import StateFileInputs
+from trialboot.report.to_json.state_json import StateFileInputs
 
 BACKUP = ("shutdown", "backup", "it runs", "block", 0, 42)
 """A lock against shutdowns, as logind lists it."""

@@ -13,7 +13,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.daemon.current_config import CurrentConfig
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.state_publisher import StatePublisher
-from trialboot.report.state_json import StateFileInputs
+from trialboot.report.to_json.state_json import StateFileInputs
 
 
 def test_change_of_mode_is_logged_once(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

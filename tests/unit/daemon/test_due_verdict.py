@@ -12,7 +12,10 @@ from trialboot.core.packages.package_run_journal import SILENT
 from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
 from trialboot.daemon.due_verdict import LOOK_AGAIN
 from trialboot.records import verdict_records
-from trialboot.report.verification_progress import VerifyProgress, write_verification_progress
+from trialboot.report.state.verification_progress import (
+    VerifyProgress,
+    write_verification_progress,
+)
 
 DUE = {"failing": []}
 

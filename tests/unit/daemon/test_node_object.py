@@ -8,8 +8,8 @@ import pytest
 from tests.unit.daemon.desk import Desk
 from tests.unit.features.fleet.rules.nodes import BLESSED, NOT_SURE, WAITING
 from trialboot.core.basic_host_facts import BootId
-from trialboot.core.drain_blockers import Drain, DrainBlocker
 from trialboot.core.errors import ClusterAwayError, RefusedError
+from trialboot.core.kubernetes.drain_blockers import Drain, DrainBlocker
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.execution.reboot_cordon import AFTER_BOOT
 from trialboot.core.trial.state import Trial

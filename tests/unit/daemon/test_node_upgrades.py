@@ -9,7 +9,7 @@ from tests.unit.daemon.rig import Rig
 from trialboot.core.basic_host_facts import Package
 from trialboot.core.packages.node_versions import VersionSighting, name_node_versions
 from trialboot.core.packages.transaction import NO_MANAGER
-from trialboot.core.rollout.package_results import PackageFailure, PackageResults
+from trialboot.core.rollout.packages.package_results import PackageFailure, PackageResults
 from trialboot.core.verdict import Verdict
 from trialboot.records.package_records import JOURNAL, NODE_VERSIONS, PACKAGES, SIGHTING
 from trialboot.records.package_result_records import RESULTS

@@ -15,7 +15,7 @@ from trialboot.host import records
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state_file import read_state
-from trialboot.report.state_json import StateFileInputs
+from trialboot.report.to_json.state_json import StateFileInputs
 
 
 def test_metrics_are_rendered_again_only_for_a_state_that_may_change_them(tmp_path: Path) -> None:

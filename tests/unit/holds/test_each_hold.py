@@ -20,7 +20,7 @@ from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.queries.wait_reasons import WaitKind as Kind
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import Drill, DrillFault
-from trialboot.features.fleet.rules.node_summary import build_node_summary
+from trialboot.features.fleet.rules.overview.node_summary import build_node_summary
 from trialboot.report.metrics import render_metrics_page
 
 NOW = Shell(Path("/nowhere")).host.timestamp()

@@ -18,8 +18,8 @@ from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permissio
 from trialboot.core.rollout.reboot_holds import REBOOT_HOLDS
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
-from trialboot.report.advice import READY
-from trialboot.report.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.status_with_advice import READY
 from trialboot.report.metrics import render_metrics_page
 
 NOW = Shell(Path("/nowhere")).host.timestamp()

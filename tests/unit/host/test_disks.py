@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from trialboot.host.disk_sectors import read_sectors_uncached, write_sectors
+from trialboot.host.boot.disk_sectors import read_sectors_uncached, write_sectors
+from trialboot.host.file_systems.mounts import Mount, list_underlying_disks
 from trialboot.host.host import Host
-from trialboot.host.mounts import Mount, list_underlying_disks
 
 PARTITIONS = {
     "sda": ("sda1", "sda2"),

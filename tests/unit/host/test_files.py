@@ -9,6 +9,7 @@ import pytest
 
 from tests.unit.loaders.host_folder import PowerCutError, power_for
 from trialboot.core.errors import BootStoreError
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.host.files import (
     lock_for_update,
     make_folder,
@@ -17,7 +18,6 @@ from trialboot.host.files import (
     reraise_oserror_as,
     write_durably,
 )
-from trialboot.host.hashes import file_sha256
 
 
 def test_durable_write_sets_mode_regardless_of_umask(tmp_path: Path) -> None:

@@ -15,9 +15,9 @@ import pytest
 from tests.fakes.folder import folder_host
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import KNOWN_GOOD, resolve_next_boot_entry
-from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu

@@ -16,10 +16,10 @@ from tests.unit.loaders.asked import boots
 from tests.unit.loaders.host_folder import OLD as OLD_BY_GRUB
 from tests.unit.loaders.host_folder import SIMPLE, make_node
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import KNOWN_GOOD, MenuEntry
-from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls

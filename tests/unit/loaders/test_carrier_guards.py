@@ -16,7 +16,7 @@ from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, raid_node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.menu import BOOT_NEXT, OWN_BLOCK, RAID_MEMBER, Menu, OneShotCarrier
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots import carriers, second_env_block
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable

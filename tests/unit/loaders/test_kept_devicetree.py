@@ -8,7 +8,7 @@ from tests.unit.answers import known, why_not
 from tests.unit.loaders.machines import MAKERS, debian
 from trialboot.core.errors import BootStoreError, LoaderError
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.host.hashes import file_sha256
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.loaders.known_good_entry_edits import find_foreign_edits_to_known_good
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.writers.boot_store import boot_sets, intact_parts

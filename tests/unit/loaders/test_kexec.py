@@ -12,8 +12,8 @@ from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.grub import format_environment, parse_environment
 from trialboot.core.menus.menu import KEXEC, KNOWN_GOOD, OneShotCarrier
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.status_enums import ProtectionLevel
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 
 TRIAL = "0123456789abcdef"

@@ -16,7 +16,7 @@ from tests.unit.loaders.host_folder import make_node
 from tests.unit.loaders.machines import fedora
 from trialboot.core.errors import HostError
 from trialboot.core.status_enums import ProtectionLevel
-from trialboot.host.file_system_journals import checkpoint_file_system_journal
+from trialboot.host.file_systems.file_system_journals import checkpoint_file_system_journal
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.panic_and_watchdog_settings import WATCHDOG_IN_INITRD, read_watchdog_timeout

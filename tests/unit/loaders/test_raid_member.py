@@ -31,7 +31,7 @@ from trialboot.core.menus.menu import (
     resolve_next_boot_entry,
 )
 from trialboot.core.status_enums import ProtectionLevel
-from trialboot.host.raid import ArrayMember, list_underlying_raid_members, write_boot_sectors
+from trialboot.host.boot.raid import ArrayMember, list_underlying_raid_members, write_boot_sectors
 from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 
 

@@ -36,7 +36,7 @@ from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
-from trialboot.host import efi_variables
+from trialboot.host.boot import efi_variables
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.carriers import (
     choose_carrier,

@@ -18,7 +18,7 @@ from tests.unit.report.states import AT
 from trialboot.core import verdict as verdicts
 from trialboot.core.basic_host_facts import BootId, BpfVerifierCost, EntryId, Unknown
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.rollout.board import BoardUpdate, LastBoardAnswer, Permission
 from trialboot.core.status_enums import (
     BoardAnswer,

@@ -11,8 +11,8 @@ import yaml
 
 from trialboot.cluster import longhorn
 from trialboot.features.fleet.board_client import NAME, NAMESPACE
-from trialboot.features.fleet.rules.board_format import MAX_BYTES, entry_key
-from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.board.board_format import MAX_BYTES, entry_key
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
 RIGHTS: Final = {

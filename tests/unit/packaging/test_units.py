@@ -19,8 +19,8 @@ from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.records.fleet_records import MEMBERSHIP
-from trialboot.report import state_json as report
 from trialboot.report.state_file import write_state_and_login_message
+from trialboot.report.to_json import state_json as report
 from trialboot.workers.late_start import LONGEST_START
 
 SYSTEMD = Path(__file__).parents[3] / "systemd"

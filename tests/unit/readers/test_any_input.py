@@ -30,7 +30,7 @@ from trialboot.core.update.kernel_config import parse_relevant_kernel_options
 from trialboot.features.doctor import read_host_settings
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
 from trialboot.features.load_test.rules.iproute2_object import parse_iproute2_object
-from trialboot.host import rtnetlink
+from trialboot.host.network import rtnetlink
 from trialboot.readers import (
     boot_time_settings,
     ebpf,

@@ -20,8 +20,8 @@ from tests.fakes.netlink_messages import (
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.sample.network_facts import AttachedBpfProgram
-from trialboot.host import bpf
 from trialboot.host.host import Host
+from trialboot.host.kernel import bpf
 from trialboot.readers import ebpf
 
 TCX_INGRESS, TCX_EGRESS, NETKIT_PRIMARY, NETKIT_PEER = 46, 47, 54, 55

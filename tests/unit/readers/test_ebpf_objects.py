@@ -12,8 +12,8 @@ from tests.fakes.bpf_kernel import FakeKernel
 from tests.fakes.folder import write
 from trialboot.core.basic_host_facts import BpfVerifierCost, Unknown
 from trialboot.core.sample.network_facts import BpfObjects
-from trialboot.host import bpf
 from trialboot.host.host import Host
+from trialboot.host.kernel import bpf
 from trialboot.readers.ebpf_objects import MAX_PINS, normalize_pin_path, read_bpf_objects
 
 Read = Callable[[FakeKernel], BpfObjects]

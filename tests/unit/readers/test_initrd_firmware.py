@@ -16,7 +16,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.formats.compressed_initrd import find_padding_after_initrd
 from trialboot.core.formats.cpio_archive import END, build_archive, pack_member
 from trialboot.core.update.with_known_good_firmware import build_firmware_initrd
-from trialboot.host.hashes import hash_tree
+from trialboot.host.file_systems.hashes import hash_tree
 from trialboot.readers.initrd_firmware import read_firmware_files, read_initrd_contents
 
 LARGE = os.urandom(1000) * 600

@@ -9,7 +9,7 @@ from tests.fakes.module_files import note
 from tests.unit.workers.debian_host import BOOT, OLD, debian
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.host.host import Host
 from trialboot.readers.kernel import (
     parse_kernel_build_string,

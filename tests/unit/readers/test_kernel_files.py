@@ -11,7 +11,7 @@ from tests.fakes.kernel_images import gzip_image, kernel_image, plain_image, zbo
 from tests.fakes.module_files import PACK
 from tests.unit.boot_hosts import image_parts
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.host.hashes import Cache
+from trialboot.host.file_systems.hashes import Cache
 from trialboot.host.host import Host
 from trialboot.readers.kernel_files import read_kernel_config_options, read_version_banner
 

@@ -28,9 +28,9 @@ from trialboot.core.update.modules_and_devices import (
     ModulesForDevice,
     ModuleTree,
 )
-from trialboot.host.hashes import is_kernel_module_path
+from trialboot.host.file_systems.hashes import is_kernel_module_path
 from trialboot.host.host import Host
-from trialboot.host.kmod import MAX_MODULE_BYTES
+from trialboot.host.kernel.kmod import MAX_MODULE_BYTES
 from trialboot.readers import modules
 
 LOADED = """\

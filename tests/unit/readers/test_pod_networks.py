@@ -5,8 +5,8 @@ import struct
 import pytest
 
 from tests.fakes import netlink_messages
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
-from trialboot.host.rtnetlink import LinkEntry, parse_link
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
+from trialboot.host.network.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
     find_host_ends_of_pod_links,
     parse_api_service_from_environ,

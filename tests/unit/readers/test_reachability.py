@@ -7,7 +7,7 @@ import time
 import pytest
 
 from trialboot.core.checks.network.active_proof import DefaultGateway
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
 from trialboot.readers.reachability import internet_checksum, probe_addresses
 

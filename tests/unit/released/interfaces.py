@@ -68,12 +68,12 @@ from trialboot.core.verdict import Verdict
 from trialboot.daemon import bus, journal_logging
 from trialboot.features.doctor.screen import diagnosis_to_json as json_of
 from trialboot.features.fleet.kubectl import arguments as plugin
-from trialboot.features.fleet.rules import node_summary
-from trialboot.features.fleet.rules.board_format import entry_key
-from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
-from trialboot.features.fleet.rules.poll_state import PollState
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline
-from trialboot.features.fleet.rules.turn_reservation import TurnReservation
+from trialboot.features.fleet.rules.board.board_format import entry_key
+from trialboot.features.fleet.rules.board.board_format import serialize_entry as entry_text
+from trialboot.features.fleet.rules.overview import node_summary
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.rules.soaks.soak_checks import SoakBaseline
+from trialboot.features.fleet.rules.turns.turn_reservation import TurnReservation
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadTestResults

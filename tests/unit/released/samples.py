@@ -23,7 +23,7 @@ from tests.unit.report.states import (
 from trialboot.core.basic_host_facts import BootId, BpfVerifierCost, EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems, LostBaselineItems
-from trialboot.core.drain_blockers import Drain, DrainBlocker
+from trialboot.core.kubernetes.drain_blockers import Drain, DrainBlocker
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.rollout.board_entries import (
@@ -34,7 +34,13 @@ from trialboot.core.rollout.board_entries import (
     RehearsalFailed,
     Stalled,
 )
-from trialboot.core.skipped_upgrade import SkippedUpgrade
+from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
+from trialboot.core.rollout.packages.waiting_packages import (
+    Step,
+    WaitCause,
+    WaitingPackage,
+    WaitingPackages,
+)
 from trialboot.core.status_enums import KnownGoodComparison, Phase, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds, KernelCrashCount
@@ -48,15 +54,14 @@ from trialboot.core.trial.state_types import (
     KnownGoodComparisonState,
     Probation,
 )
-from trialboot.core.waiting_packages import Step, WaitCause, WaitingPackage, WaitingPackages
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
 from trialboot.features.notify.rules.notification import Notification, NotifiedEvent
 from trialboot.features.rehearsal.rules.result import NewlyRefusedProgram, RehearsalResult
 from trialboot.records.node_object_records import DeliveredNodeState
-from trialboot.report.accepted_losses_json import losses_to_json
 from trialboot.report.metrics import CHECKS
+from trialboot.report.to_json.accepted_losses_json import losses_to_json
 
 HISTORY: Final[History] = incident().history
 

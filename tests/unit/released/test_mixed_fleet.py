@@ -28,11 +28,11 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.board_format import parse_board
-from trialboot.features.fleet.rules.board_format import serialize_entry as entry_text
-from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
-from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry as joined
-from trialboot.features.fleet.rules.turn_decision import decide_permission as ask
+from trialboot.features.fleet.rules.board.board_format import parse_board
+from trialboot.features.fleet.rules.board.board_format import serialize_entry as entry_text
+from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry as joined
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission as ask
+from trialboot.features.fleet.rules.turns.etcd_quorum import new_control_plane_turn
 
 _ASK: Final = """
 import json, sys
@@ -217,7 +217,7 @@ import json, sys
 from dataclasses import replace
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WAITING
 from tests.unit.features.fleet.rules.samples import NEW
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import decide_poll
 now, boards = json.load(sys.stdin)

@@ -18,15 +18,20 @@ from trialboot.core.basic_host_facts import ApiServerContact, Package
 from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
+from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
-from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.core.rollout.may_reboot_polls import MayRebootPolls
-from trialboot.core.rollout.package_results import PackageResults, UpgradeRequest, UpgradeTurn
-from trialboot.core.rollout.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.package_results import (
+    PackageResults,
+    UpgradeRequest,
+    UpgradeTurn,
+)
+from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
+from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.waiting_packages import WaitingPackages
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
 from trialboot.core.trial.desired_node_state import DesiredNodeState
@@ -42,11 +47,10 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_machine.drill import DrillOrder
 from trialboot.core.update.host_snapshot import BootedSet, StartedLoaderPrograms
 from trialboot.core.update.used_modules import UsedModule
-from trialboot.core.waiting_packages import WaitingPackages
-from trialboot.features.fleet.rules.poll_state import PollState
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline
-from trialboot.features.fleet.rules.storage_reads import VolumeReading
-from trialboot.features.fleet.rules.turn_reservation import TurnReservation
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.rules.polls.storage_reads import VolumeReading
+from trialboot.features.fleet.rules.soaks.soak_checks import SoakBaseline
+from trialboot.features.fleet.rules.turns.turn_reservation import TurnReservation
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadTestResults
 from trialboot.features.notify.rules.notification import PendingDelivery, StateBehindNotifications

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from tests.unit.report.states import GOOD, change, next_boot
 from tests.unit.report.states import state as known
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.status_enums import ChangeArea, ProtectionLevel
 from trialboot.core.trial.state import Trial
 

@@ -3,11 +3,11 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.screen_layout import Block, TerminalStyle, render_blocks
-from trialboot.report.status_screen import build_status_screen
-from trialboot.report.verification_progress import VerifyProgress
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.layout.screen_layout import Block, TerminalStyle, render_blocks
+from trialboot.report.screens.next_screen import build_next_boot_screen
+from trialboot.report.screens.status_screen import build_status_screen
+from trialboot.report.screens.why_screen import build_why_screen
+from trialboot.report.state.verification_progress import VerifyProgress
 
 
 def lines_of(blocks: Iterable[Block]) -> list[str]:

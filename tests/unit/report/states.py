@@ -8,9 +8,9 @@ from tests.unit.core.checks.samples import boot_set
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.next_boots import refusing
 from trialboot.core.basic_host_facts import BootId, EntryId
-from trialboot.core.drain_blockers import Drain, DrainBlocker
+from trialboot.core.kubernetes.drain_blockers import Drain, DrainBlocker
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.status_enums import (
     WAITS_FOR_BASELINE,
     ChangeArea,
@@ -20,7 +20,6 @@ from trialboot.core.status_enums import (
     ProtectionLevel,
     short_fingerprint,
 )
-from trialboot.core.timeline_tags import infer_tag_of_older_timeline_entry
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -32,10 +31,11 @@ from trialboot.core.trial.state_types import (
     RefusedUpdate,
     TimelineEntry,
 )
+from trialboot.core.trial.timeline_tags import infer_tag_of_older_timeline_entry
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
-from trialboot.report import state_json as report
+from trialboot.report.to_json import state_json as report
 
 AT: Final = "2026-01-01T00:00:00Z"
 GOOD, NEW = (

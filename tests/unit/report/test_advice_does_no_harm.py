@@ -22,7 +22,7 @@ from tests.unit.report.states import (
 from trialboot.core.status_enums import Outcome, Phase, RebootRefusal
 from trialboot.core.trial.state_types import Probation
 from trialboot.records.node_object_records import DeliveredNodeState
-from trialboot.report.failure_advice import describe_undo_unless_kernel
+from trialboot.report.advice.failure_advice import describe_undo_unless_kernel
 
 IN_SERVICE = DeliveredNodeState(desired=WISH, cordoned=False, foreign=False)
 OURS = replace(IN_SERVICE, cordoned=True)

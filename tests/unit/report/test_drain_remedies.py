@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.drain_blockers import DrainBlocker
-from trialboot.report.blocked_drain_text import choose_drain_remedy, describe_blocked_drain
+from trialboot.core.kubernetes.drain_blockers import DrainBlocker
+from trialboot.report.advice.blocked_drain_text import choose_drain_remedy, describe_blocked_drain
 
 WEB = DrainBlocker(
     namespace="shop", pod="web-1", budget="web", is_ready=False, is_replaceable=True

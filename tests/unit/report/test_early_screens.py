@@ -12,8 +12,11 @@ from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permissio
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.timestamp import add_seconds
 from trialboot.report.login_notice import build_login_notice_lines, build_warning_lines
+from trialboot.report.state.verification_progress import (
+    VerifyProgress,
+    write_verification_progress,
+)
 from trialboot.report.state_file import NOTICE, write_package_run_notice
-from trialboot.report.verification_progress import VerifyProgress, write_verification_progress
 
 SOUND = trial(Phase.STEADY, judged=PROVEN)
 GOOD_NEWS = {

@@ -9,7 +9,7 @@ from tests.unit.report.states import state
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.state import without_previous_known_good
-from trialboot.report.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
 
 BAD = replace(
     update("argument a=1"),

@@ -11,9 +11,9 @@ from trialboot.core.status_enums import ChangeArea, Outcome, Phase
 from trialboot.core.trial.state_types import Probation
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
-from trialboot.report.headline_and_advice import choose_most_urgent_status
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.screens.why_screen import build_why_screen
 
 FREE = DeliveredNodeState(desired=replace(WISH, boot="boot-1"), cordoned=False, foreign=False)
 RESTART = "restart the CNI's agent"

@@ -7,7 +7,7 @@ from tests.unit.report.states import condemned
 from trialboot.core.trial.blame import assign_blame
 from trialboot.core.trial.state import Trial
 from trialboot.core.update.update import Update
-from trialboot.report.failure_json import failure_to_json
+from trialboot.report.to_json.failure_json import failure_to_json
 
 
 def count_lookups(files: int) -> int:

@@ -18,7 +18,6 @@ from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.rollout import board
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.how_boots_ended import BootEnds, KernelCrashCount
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -29,10 +28,11 @@ from trialboot.core.trial.state_types import (
     RefusedUpdate,
     TimelineEntry,
 )
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.metrics import MAX_FAILURES, render_metrics_page
-from trialboot.report.older_state_files import add_missing_state_keys
+from trialboot.report.state.older_state_files import add_missing_state_keys
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
 

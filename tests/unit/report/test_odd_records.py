@@ -12,8 +12,8 @@ from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.blame import describe_new_dependency_version
 from trialboot.report.login_notice import build_login_notice_lines
 from trialboot.report.metrics import render_metrics_page
-from trialboot.report.monitoring_summary import format_one_line_status
-from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.state.monitoring_summary import format_one_line_status
+from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
 
 
 @pytest.mark.parametrize("mode", ["armed", "observe"])

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 from tests.unit.features.fleet.rules.answers import GO
 from tests.unit.packaging.fleet import HEALTHY, node, page, samples
-from trialboot.report.advice import ATTENTION
-from trialboot.report.status_screen import build_status_screen
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.advice.status_with_advice import ATTENTION
+from trialboot.report.screens.status_screen import build_status_screen
+from trialboot.report.screens.why_screen import build_why_screen
 
 
 def metric(state, name):

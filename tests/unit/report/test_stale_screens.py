@@ -9,8 +9,8 @@ from tests.unit.report.states import AT, NEW, PROVEN, condemned, next_boot, stat
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
-from trialboot.report.advice import WATCH
-from trialboot.report.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.status_with_advice import WATCH
 
 
 def test_snapshot_from_before_a_blessing_shows_no_change_without_a_trial():

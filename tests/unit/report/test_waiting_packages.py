@@ -6,10 +6,15 @@ import pytest
 
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import PROVEN, state, trial, unchanged
+from trialboot.core.rollout.packages.waiting_packages import (
+    Step,
+    WaitCause,
+    WaitingPackage,
+    WaitingPackages,
+)
 from trialboot.core.status_enums import Phase
-from trialboot.core.waiting_packages import Step, WaitCause, WaitingPackage, WaitingPackages
 from trialboot.report.metrics import render_metrics_page
-from trialboot.report.waiting_package_rows import describe_waiting_packages
+from trialboot.report.rows.waiting_package_rows import describe_waiting_packages
 
 
 def waiting(version, cause="failed", since="1970-01-02T00:00:00Z", what="upgrade"):

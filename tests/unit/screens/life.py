@@ -64,9 +64,9 @@ from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.operator_requests import convert_request_to_event
 from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.daemon.package_runs import PackageRuns
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.board_poll import decide_entry_and_permission
-from trialboot.features.fleet.rules.evidence_on_update import is_entry_about_any_part
+from trialboot.features.fleet.rules.board.evidence_on_update import is_entry_about_any_part
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.board_poll import decide_entry_and_permission
 from trialboot.features.history.history_file import (
     read_changes_of_failed_update,
     read_foreseen_settings,
@@ -83,7 +83,7 @@ from trialboot.records import (
 )
 from trialboot.records.package_result_records import load_package_failures
 from trialboot.report import state_file
-from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
 from trialboot.snapshot.how_boots_ended import UPTIMES, record_how_earlier_boots_ended
 from trialboot.verification.judge_samples import SampleWithoutVerdict
 from trialboot.workers import pin, snapshot, take_turn, verify

@@ -21,13 +21,16 @@ from tests.unit.recorded import compare
 from tests.unit.report.states import observed
 from trialboot.core.basic_host_facts import CrashRecorders, Unknown
 from trialboot.core.menus.menu import GRUB_BLS, SAVED
-from trialboot.core.protection_assessment import assess_protection, grubenv_write_obstacles
+from trialboot.core.protection.protection_assessment import (
+    assess_protection,
+    grubenv_write_obstacles,
+)
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.features.doctor.rules.diagnosis import diagnose
 from trialboot.features.doctor.rules.facts_and_rows import BoardStatus, DoctorFacts, Severity
 from trialboot.features.doctor.screen import render_doctor_screen
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 
 ENDANGERED: Final = replace(
     NETWORKD, version=(249, 11), files=(replace(UPLINK, peer_gateways=UPLINK.gateways),)

@@ -19,17 +19,17 @@ from trialboot.cli.replay import replay_command
 from trialboot.core.checks.cni_version import describe_cni_version
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.suspects import compare_boot_sets
 from trialboot.core.trial.events import Booted, Event, Judgement, SnapshotTaken
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import BootSetWithEntry, Pinned
 from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.core.update.suspects import compare_boot_sets
 from trialboot.core.update.update import Update
 from trialboot.features.bundle.bundle_file import Bundle, unpack_bundle
 from trialboot.features.bundle.replay import replay_bundle
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
-from trialboot.report.why_screen import build_why_screen
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.screens.why_screen import build_why_screen
 
 HERE: Final = Path(__file__).parent
 BUNDLES: Final = HERE.parent / "features/bundle/recorded"

@@ -57,19 +57,19 @@ from trialboot.cli import commands as cli
 from trialboot.cli.kured import decide_if_kured_should_reboot
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_screen import render_verdict_screen
-from trialboot.core.rollout.package_results import PackageFailure, PackageResults
+from trialboot.core.rollout.packages.package_results import PackageFailure, PackageResults
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
 from trialboot.core.trial.state_types import MAX_TIMELINE
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.package_result_records import RESULTS
-from trialboot.report import why_screen  # noqa: F401  nobody may not load it
-from trialboot.report.advice import ROLL_BACK_IN_TURN
+from trialboot.report.advice.status_with_advice import ROLL_BACK_IN_TURN
+from trialboot.report.screens import why_screen  # noqa: F401  nobody may not load it
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80

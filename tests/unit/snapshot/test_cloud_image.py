@@ -9,9 +9,9 @@ from tests.unit.core.menus.menus import ENTRY, HEADER, WITH, WITHOUT
 from tests.unit.snapshot.snapshots import boot_after_all, look, rows, set_of, why
 from tests.unit.workers.debian_host import NEW, OLD, Debian, debian
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.menus.menu import NEEDS_INITRD
 from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
 
 
 def cloud_host(root: Path, command_line: str) -> Debian:

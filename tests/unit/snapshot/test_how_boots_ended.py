@@ -12,8 +12,8 @@ from trialboot.cli.history import render_history_screen
 from trialboot.core.basic_host_facts import CrashRecorders
 from trialboot.core.trial.state import Trial
 from trialboot.readers.crashes import read_crash_capture_support
-from trialboot.report.probation_and_crashes_json import crashes_to_json
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.to_json.probation_and_crashes_json import crashes_to_json
 from trialboot.snapshot.how_boots_ended import UPTIMES
 
 

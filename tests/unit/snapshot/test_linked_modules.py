@@ -9,7 +9,6 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.scenarios import node
 from tests.unit.scenarios.node import NEW, OLD, Node, Part
 from trialboot.core.basic_host_facts import EntryId
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import Repair
@@ -18,8 +17,9 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.core.update.file_tree import hash_file_tree
 from trialboot.core.update.next_boot_change import ChangeKind
-from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.workers import pin
 from trialboot.writers.boot_store import boot_sets

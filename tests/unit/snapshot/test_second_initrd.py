@@ -11,12 +11,12 @@ from tests.unit.core.trial.flat import flat_trial
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import Menu
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.core.update.file_tree import hash_file_tree
 from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.records import trial_records
 from trialboot.snapshot import snapshot

@@ -44,12 +44,10 @@ from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import UNREAD, Fingerprint
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.errors import HostError, LoaderError, StoreError
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.grub_lexer import quote_command_line
 from trialboot.core.menus.menu import BOOT_WORD, INSTEAD_WORD, KEXEC_WORD, KNOWN_GOOD
-from trialboot.core.protection_level import Protection
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.status_enums import ChangeArea, Phase
 from trialboot.core.trial.events import SnapshotTaken
 from trialboot.core.trial.queries.boot_marker_evidence import PredictedBoot
@@ -57,9 +55,11 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import BootSetWithEntry, UpdateWithoutSpace
 from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.features.rehearsal.snapshot_with_rehearsal import read_next_boot
 from trialboot.host import records
-from trialboot.host.hashes import file_sha256
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.loaders import host_menu_backup
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.records import verdict_records

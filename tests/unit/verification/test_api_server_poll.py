@@ -16,8 +16,8 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, NodeConfig, ProveConfig
 from trialboot.core import basic_host_facts, daemon_paths
+from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.remembered_pods import KnownWorkloads
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.trial.desired_node_state import DesiredNodeState

@@ -14,14 +14,14 @@ from tests.unit.core.trial.samples import condemned, target
 from tests.unit.features.fleet.rules.applications import FALL, apps, broken
 from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board
-from trialboot.core.remembered_pods import KnownWorkloads
+from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision
 from trialboot.core.verdict import Verdict
 from trialboot.features.fleet.rules.application_comparison import compare_with_nodes_without_update
-from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.host.host import Host
 from trialboot.records import trial_records

@@ -6,9 +6,9 @@ from pathlib import Path
 from tests.fakes.folder import Clock
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import DefaultGateway
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
-from trialboot.host.netns import Namespace, own_network_namespace_inode
+from trialboot.host.network.netns import Namespace, own_network_namespace_inode
 from trialboot.records.pod_probe_records import ProbeRequest, ProbeResults, probe_results_record
 from trialboot.verification.send_probes import (
     probe_from_namespace,

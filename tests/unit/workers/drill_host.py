@@ -8,7 +8,7 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, Node, make_node
 from tests.unit.workers.standstill_systemd import line_of
 from trialboot.core.basic_host_facts import BootId, EntryId
-from trialboot.core.kernel_command_line import normalize_command_line
+from trialboot.core.formats.kernel_command_line import normalize_command_line
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import Drill, DrillFault

@@ -6,13 +6,13 @@ from tests.unit.core.trial.flat import flat_trial
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import Menu, ResolvedEntry, resolve_wanted_entry
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_types import BootSetWithEntry
-from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu

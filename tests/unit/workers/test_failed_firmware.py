@@ -30,8 +30,8 @@ from trialboot.records import fleet_records
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
 from trialboot.records.failures_of_older_release import BROUGHT, FirmwareOfFailedUpdate
 from trialboot.report.disarm_warning import read_warning_before_disarm
-from trialboot.report.next_screen import failed_firmware_rows
-from trialboot.report.state_json import StateFileInputs, build_state_json
+from trialboot.report.screens.next_screen import failed_firmware_rows
+from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
 from trialboot.workers import keep_boot_sets, take_turn
 from trialboot.writers.boot_store import file_layout
 from trialboot.writers.boot_store.free_space import measure_firmware_bytes

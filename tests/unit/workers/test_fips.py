@@ -12,11 +12,11 @@ from tests.fakes.folder import write
 from tests.unit.boot_hosts import FEDORA_OLD
 from tests.unit.loaders.machines import Machine, fedora, systemd_boot
 from trialboot.core.errors import BootStoreError, LoaderError
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.actions import Repair
+from trialboot.core.update.file_tree import hash_file_tree
 from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
-from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.workers import pin
 from trialboot.writers.boot_store import boot_sets, kept_parts
 

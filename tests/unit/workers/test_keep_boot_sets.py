@@ -11,9 +11,9 @@ from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.state_types import BootSetWithEntry
-from trialboot.host.hashes import file_sha256, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers.keep_boot_sets import keep_menu_entry_files, repair_kept_boot_set

@@ -35,11 +35,10 @@ from tests.unit.workers.standing import menu_of, older_and_own
 from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.errors import BootStoreError, BootStoreFullError, LoaderError, StoreError
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import KNOWN_GOOD, Menu, ResolvedEntry, resolve_next_boot_entry
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.rollout.board import OneShotAwaitingTurn
 from trialboot.core.status_enums import Phase, ProtectionLevel
 from trialboot.core.trial.actions import (
@@ -58,8 +57,9 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import BootSetWithEntry, Drill, DrillFault, Failure
+from trialboot.core.update.file_tree import hash_file_tree
 from trialboot.host import records
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path

@@ -16,7 +16,7 @@ from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Repair
 from trialboot.core.trial.state import Decision
 from trialboot.core.update.next_boot_change import ChangeKind
-from trialboot.host.hashes import file_sha256
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.readers.initrd_firmware import read_firmware_files
 from trialboot.records import trial_records
 from trialboot.workers import pin

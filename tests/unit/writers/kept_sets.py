@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from tests.unit.answers import known
-from trialboot.core.file_tree import hash_file_tree
-from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.writers.boot_store import boot_sets, kept_parts, manifest
 
 RELEASE = "6.1.0-56-amd64"

@@ -26,9 +26,9 @@ from tests.unit.loaders.host_folder import (
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
 from trialboot.core.errors import BootStoreError, BootStoreFullError
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
-from trialboot.core.kernel_command_line import normalize_command_line
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.core.formats.kernel_command_line import normalize_command_line
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.writers.boot_store import (
     boot_sets,
     file_layout,

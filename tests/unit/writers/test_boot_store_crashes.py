@@ -9,10 +9,10 @@ import pytest
 
 from tests.unit.loaders.host_folder import Node, every_cut, make_node, refuse_links
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.workers import pin

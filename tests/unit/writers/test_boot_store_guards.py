@@ -21,8 +21,8 @@ from tests.unit.writers.kept_sets import (
 )
 from trialboot.core.errors import BootStoreError, BootStoreFullError
 from trialboot.core.menus.menu import MODULES_WORD
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.host.files import free_bytes
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.boot_store import (
     boot_sets,

@@ -6,7 +6,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.cluster.desired_states import PROVEN
-from trialboot.core.drain_blockers import Drain, DrainBlocker
+from trialboot.core.kubernetes.drain_blockers import Drain, DrainBlocker
 from trialboot.records.node_object_records import DELIVERED, DeliveredNodeState, was_drain_given_up
 
 BLOCKED = DeliveredNodeState(

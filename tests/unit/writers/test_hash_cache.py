@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from tests.unit.loaders.host_folder import kept, make_node
 from trialboot.core.errors import BootStoreError, StoreError
-from trialboot.host.hashes import Links, file_cache_key, file_sha256, hash_tree
+from trialboot.host.file_systems.hashes import Links, file_cache_key, file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.writers import hash_cache
 from trialboot.writers.boot_store import boot_sets, kept_parts

@@ -13,9 +13,9 @@ from tests.unit.file_systems import other_file_system
 from tests.unit.loaders.host_folder import Node, PowerCutError, make_node, power_for
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
-from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
-from trialboot.host.module_symlinks import resolve_symlinks_leaving_module_tree
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, hash_tree
+from trialboot.host.kernel.module_symlinks import resolve_symlinks_leaving_module_tree
 from trialboot.writers.boot_store import (
     boot_sets,
     file_layout,

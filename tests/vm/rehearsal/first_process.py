@@ -9,7 +9,7 @@ from pathlib import Path
 
 from trialboot.core.record_codec import to_json_value
 from trialboot.features.rehearsal.network_needs import read_network_needs
-from trialboot.host import pid1
+from trialboot.host.boot import pid1
 from trialboot.host.host import Host
 
 SCRIPT = "/node.sh"

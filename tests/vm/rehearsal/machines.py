@@ -27,8 +27,7 @@ from trialboot.features.rehearsal.rules.virtual_machine import (
     build_qemu_command,
     parse_guest_report,
 )
-from trialboot.host.find_program import find_executable
-from trialboot.host.host import Host
+from trialboot.host.host import Host, find_executable
 
 _SECONDS = 300
 _PACKAGES = (

@@ -6,7 +6,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.baseline.network_items import BaselineItem
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.remembered_pods import CONTAINERS_START
+from trialboot.core.kubernetes.remembered_pods import CONTAINERS_START
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 
 STEADY_SECONDS: Final = 30.0

@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.new_pods import find_last_container_start
-from trialboot.core.remembered_pods import (
+from trialboot.core.kubernetes.remembered_pods import (
     MOVE_LASTS,
     Application,
     KnownWorkloads,

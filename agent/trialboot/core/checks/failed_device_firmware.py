@@ -13,7 +13,7 @@ from trialboot.core.checks.firmware_errors_in_log import (
 )
 from trialboot.core.sample.devices_and_mounts import BusDevice
 from trialboot.core.status_enums import Outcome
-from trialboot.core.suspects import mentions_word
+from trialboot.core.update.suspects import mentions_word
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 

@@ -35,8 +35,13 @@ from trialboot.core.sample.cni_profiles import SPLAT
 from trialboot.core.sample.kernel_refusals import MAX_QUOTES, strip_refusal_details
 from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
 from trialboot.core.status_enums import Outcome
-from trialboot.core.suspects import is_new_kernel, mentions_change, mentions_module, mentions_word
 from trialboot.core.update.next_boot_change import Change
+from trialboot.core.update.suspects import (
+    is_new_kernel,
+    mentions_change,
+    mentions_module,
+    mentions_word,
+)
 from trialboot.core.verdict import Verdict, names_of_broken_items
 
 _MAX_OTHERS: Final = 5

@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.safe_text import shorten_text
+from trialboot.core.text.safe_text import shorten_text
 from trialboot.core.verdict import Check, CheckAnswer, make_check, truncate_reasons
 
 _ANSWERS: Final = {0: CheckAnswer.PASS, 2: CheckAnswer.FAIL}

@@ -4,7 +4,7 @@ import re
 from typing import Final
 
 from trialboot.core.basic_host_facts import EntryId, Unknown
-from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value
 from trialboot.core.menus.menu import (
     BOOT_WORD,
     CANDIDATE,

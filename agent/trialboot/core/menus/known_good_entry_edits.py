@@ -9,7 +9,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from trialboot.core.kernel_command_line import find_removed_arguments, normalize_command_line
+from trialboot.core.formats.kernel_command_line import (
+    find_removed_arguments,
+    normalize_command_line,
+)
 from trialboot.core.menus.bls import parse_key_values
 from trialboot.core.menus.blscfg import parse_entry_fields
 from trialboot.core.menus.grub_lexer import format_word

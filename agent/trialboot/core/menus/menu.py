@@ -13,7 +13,7 @@ from typing import Final
 from trialboot.core import status_enums
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value
 from trialboot.core.menus.uki import UnifiedImage
 
 KNOWN_GOOD: Final = EntryId(status_enums.KNOWN_GOOD)

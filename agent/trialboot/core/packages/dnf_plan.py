@@ -29,7 +29,7 @@ class DnfStep(NamedTuple):
 
 
 def parse_dnf4_plan(text: str) -> set[tuple[str, str]]:
-    """Return the sources in the output of host/dnf_simulation.py, to which plugins add lines."""
+    """Return the sources in the output of `dnf_simulation`, to which plugins add lines."""
     rows = _DNF4_STEP.findall(text)
     return _name_sources([DnfStep(x[0] == "remove", x[1], x[2], source_rpm=x[3]) for x in rows])
 

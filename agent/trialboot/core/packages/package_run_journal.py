@@ -34,7 +34,7 @@ from trialboot.core.packages.transaction import (
     Transaction,
     count_changed_packages,
 )
-from trialboot.core.safe_text import shorten_text
+from trialboot.core.text.safe_text import shorten_text
 from trialboot.core.timestamp import Timestamp
 
 QUIET: Final = 60.0

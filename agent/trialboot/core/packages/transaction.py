@@ -7,7 +7,7 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.packages.hook_note import NOBODY, PackageManagerProcess
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.safe_text import shorten_text
+from trialboot.core.text.safe_text import shorten_text
 from trialboot.core.timestamp import NEVER, Timestamp
 
 NO_REPORT: Final = "not told"

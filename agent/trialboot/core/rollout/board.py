@@ -17,7 +17,7 @@ from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.board_entries import Entry, Soaking
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.update_on_board import BoardUpdate as BoardUpdate  # noqa: PLC0414  one place for all types
+from trialboot.core.update.update_on_board import BoardUpdate as BoardUpdate  # noqa: PLC0414  one place for all types
 
 ENOUGH: Final = 16
 """The number of successes of one node group that stay on the board."""

@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Final, TypeVar
 from trialboot.core.record_codec import field_names_by_stored_key
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.update.update_on_board import BoardUpdate
 
 ANY: Final = BoardUpdate(parts=(), like="")
 """The candidate of an entry that names no parts. It matches any candidate of any node."""

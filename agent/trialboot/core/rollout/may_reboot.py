@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.drain_blockers import Drain, must_pause_after_blocked_drain
+from trialboot.core.kubernetes.drain_blockers import Drain, must_pause_after_blocked_drain
 from trialboot.core.packages.half_installed import (
     InterruptedInstallation,
     list_half_installed_packages,

@@ -4,9 +4,9 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from trialboot.core.safe_text import shorten_text
 from trialboot.core.sample.kernel_refusals import LONGEST_QUOTE
-from trialboot.core.secret_masking import mask_log_line
+from trialboot.core.text.safe_text import shorten_text
+from trialboot.core.text.secret_masking import mask_log_line
 
 _FATAL: Final = re.compile(
     r"level=(?:fatal|panic) msg=(.+)|^F\d{4} .*?\] (.+)|\[(?:FATAL|PANIC)\]\[\d+\] (.+)"

@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.safe_text import shorten_text
 from trialboot.core.sample.cni_profiles import DECISIVE, REFUSAL
-from trialboot.core.secret_masking import mask_log_line
+from trialboot.core.text.safe_text import shorten_text
+from trialboot.core.text.secret_masking import mask_log_line
 
 MAX_QUOTES: Final = 3
 QUIET_SECONDS: Final = 60.0

@@ -15,10 +15,10 @@ from typing import Final
 from trialboot.core.check_table import CheckName, CniDependence, traits_of
 from trialboot.core.checks.firmware_errors_in_log import is_file_not_found_message
 from trialboot.core.failure_cause import KERNEL_REPORTS
-from trialboot.core.suspects import mentions_word, select_parts_about_panic_handling
 from trialboot.core.trial.state_types import Blame, BootSetWithEntry, Failure
 from trialboot.core.update.firmware_parts import group_by_content, select_firmware_parts
 from trialboot.core.update.part import PartKind, select_parts
+from trialboot.core.update.suspects import mentions_word, select_parts_about_panic_handling
 from trialboot.core.update.update import (
     FailureDependency,
     FirmwareRequest,

@@ -9,7 +9,6 @@ from dataclasses import dataclass, field, replace
 
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.held_back_firmware import (
     THIS_NODE,
     FirmwareFailure,
@@ -26,6 +25,7 @@ from trialboot.core.update.changed_parts import (
     describe_update,
     find_firmware_needed_by_new_drivers,
 )
+from trialboot.core.update.file_tree import hash_file_tree
 from trialboot.core.update.firmware_changes import firmware_changes, list_firmware_names_by_driver
 from trialboot.core.update.firmware_in_initrd import (
     BootSetWithInitrdFirmware,
@@ -37,7 +37,7 @@ from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.modules_and_devices import Module
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.update.part import PartKind, select_parts
-from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.update.update_on_board import BoardUpdate
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.recall_matching import matches_recall
 from trialboot.core.trial.blame import list_content_hashes_of_suspects, list_suspects
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
@@ -24,6 +23,7 @@ from trialboot.core.update.firmware_parts import (
     stands_for_many_firmware_files,
 )
 from trialboot.core.update.part import GONE, PartKind, parse_part, select_parts
+from trialboot.core.update.recall_matching import matches_recall
 from trialboot.core.update.update import PlainNames
 
 THIS_NODE: Final = "this node"

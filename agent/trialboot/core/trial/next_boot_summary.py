@@ -7,7 +7,7 @@ from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import WHOLE, PackageDatabaseState
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import (
@@ -86,7 +86,7 @@ class NextBoot:
     parts: tuple[str, ...] = ()
     """What `wanted` changes, as named in the fleet; empty if nothing, or if that is not known."""
     like: str = ""
-    """The node group of this node: see `core.update_on_board.BoardUpdate`."""
+    """The node group of this node: see `core.update.update_on_board.BoardUpdate`."""
     cni: str = ""
     """The name and version of the CNI that last worked; empty if that is not known."""
     rehearsed: str = ""

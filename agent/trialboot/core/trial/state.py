@@ -6,7 +6,6 @@ from typing import ClassVar
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.failure_cause import sort_cause_first
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action
 from trialboot.core.trial.state_types import (
@@ -24,6 +23,7 @@ from trialboot.core.trial.state_types import (
     Unpinned,
 )
 from trialboot.core.trial.stored_trial import StoredTrial, TrialFields
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.verdict import Verdict
 
 

@@ -9,8 +9,8 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.failure_cause import read_verifier_refusal_of_older_findings
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.status_enums import SHARED, KnownGoodComparison, Phase
-from trialboot.core.timeline_tags import TimelineTag, infer_tag_of_older_timeline_entry
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.timeline_tags import TimelineTag, infer_tag_of_older_timeline_entry
 from trialboot.core.update.update import FirmwareRequest, PlainNames, Update
 
 MAX_TIMELINE: Final = 24

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.kernel_command_line import find_removed_arguments
+from trialboot.core.formats.kernel_command_line import find_removed_arguments
 from trialboot.core.status_enums import SHOWN_DIGITS
 from trialboot.core.update.firmware_changes import (
     index_firmware_files,

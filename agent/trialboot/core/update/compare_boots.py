@@ -4,7 +4,6 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.update.boot_loader_changes import (
     boot_program_changes,
@@ -33,6 +32,7 @@ from trialboot.core.update.pre_checks import (
     SWITCHED_OFF,
     pre_check_failure_for_change,
 )
+from trialboot.core.update.running_kernel import Kernel
 
 # These options only control how modules are checked on loading: they affect no CNI program.
 _MODULE_CHECK_OPTIONS: Final = frozenset({"MODVERSIONS", "MODULE_SIG", "MODULE_SIG_FORCE"})

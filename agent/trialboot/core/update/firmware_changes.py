@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value
 from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.update.firmware_lookup import FirmwareFiles, has_wildcard
 from trialboot.core.update.host_snapshot import BootSetDetails

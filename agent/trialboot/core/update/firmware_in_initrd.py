@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from trialboot.core.file_tree import HashedFileTree
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.firmware_changes import index_firmware_files
 from trialboot.core.update.firmware_lookup import NOWHERE, FirmwareFiles, firmware_name_for_path
 from trialboot.core.update.host_snapshot import BootSetDetails

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from fnmatch import filter as matching
 from typing import Final
 
-from trialboot.core.file_tree import HashedFileTree
+from trialboot.core.update.file_tree import HashedFileTree
 
 NOWHERE: Final = "/left-behind-by-trialboot"
 """The target of a link that hides a file of an earlier initrd."""

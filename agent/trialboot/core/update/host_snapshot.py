@@ -5,11 +5,10 @@ from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import BootId, EntryId, Package, Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.packages.transaction import PackageDatabaseState
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.update.boot_loader_programs import BootPrograms, SignedKernels
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.modules_and_devices import (
     BootTimeSetting,
     Dkms,
@@ -17,6 +16,7 @@ from trialboot.core.update.modules_and_devices import (
     Module,
     ModuleTree,
 )
+from trialboot.core.update.running_kernel import Kernel
 
 NOT_READ: Final = Unknown("it was not read")
 

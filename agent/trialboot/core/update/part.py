@@ -7,7 +7,7 @@ from hashlib import sha256
 from typing import Final
 
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.secret_masking import mask_without_exceptions
+from trialboot.core.text.secret_masking import mask_without_exceptions
 
 GONE: Final = "gone"
 """The version of a file that the update removes."""

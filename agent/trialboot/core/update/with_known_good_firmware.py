@@ -9,9 +9,9 @@ import zlib
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
-from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.formats import microcode
 from trialboot.core.formats.cpio_archive import END, pack_member
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.firmware_lookup import NOWHERE, FirmwareFiles
 
 _FOLDER, _FILE, _LINK = stat.S_IFDIR | 0o755, stat.S_IFREG | 0o644, stat.S_IFLNK | 0o777

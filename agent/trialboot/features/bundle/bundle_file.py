@@ -18,11 +18,11 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.errors import HostError
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.secret_masking import mask_json
+from trialboot.core.text.secret_masking import mask_json
 from trialboot.core.trial.events import Judgement
 from trialboot.features.bundle.rules.json_diff import apply_edits, list_edits
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_with_size_limit
 from trialboot.verification.judge_samples import (
     MAX_READINGS,
     SampleReadings,

@@ -13,8 +13,14 @@ from trialboot.features.bundle.screen import content_rows, verdict_rows
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import read_menu
-from trialboot.report.common_screen_rows import labeled_rows
-from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
+from trialboot.report.layout.screen_layout import (
+    Block,
+    Headline,
+    SuggestedCommand,
+    Table,
+    TextColor,
+)
+from trialboot.report.rows.common_screen_rows import labeled_rows
 
 
 def export_bundle(host: Host, boot: str, output: str) -> list[Block]:

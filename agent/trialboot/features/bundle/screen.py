@@ -6,7 +6,7 @@ from trialboot.core.status_enums import Outcome
 from trialboot.core.update.change_summary import format_count
 from trialboot.features.bundle.bundle_file import Bundle
 from trialboot.features.bundle.replay import summarize_verdict
-from trialboot.report.common_screen_rows import Row, labeled_rows
+from trialboot.report.rows.common_screen_rows import Row, labeled_rows
 
 
 def verdict_rows(bundle: Bundle) -> list[Row]:

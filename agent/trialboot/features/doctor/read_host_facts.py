@@ -13,7 +13,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import MANAGER
 from trialboot.core.errors import ClusterError, LoaderError, RefusedError, TrialbootError
 from trialboot.core.menus.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, resolve_wanted_entry
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial, desired_loader_state
@@ -30,8 +30,8 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     WatchdogFacts,
 )
 from trialboot.features.fleet.board_client import read_board, supports_admission_policies
-from trialboot.features.fleet.rules.board_format import format_patch_command
-from trialboot.features.fleet.rules.board_settings import find_missing_settings
+from trialboot.features.fleet.rules.board.board_format import format_patch_command
+from trialboot.features.fleet.rules.board.board_settings import find_missing_settings
 from trialboot.features.install import install_system_files
 from trialboot.features.install.python_environment import current_python_environment
 from trialboot.features.load_test import load_test

@@ -18,7 +18,7 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     GrubConfigFacts,
     MetricsSocket,
 )
-from trialboot.host import efi_variables
+from trialboot.host.boot import efi_variables
 from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd, read_unit_property
 from trialboot.loaders.boot_files import GRUB_CFG

@@ -21,8 +21,8 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     RunningNetworkd,
 )
 from trialboot.features.doctor.rules.networkd import parse_systemd_version
-from trialboot.host import netlink, rtnetlink
 from trialboot.host.host import Host
+from trialboot.host.network import netlink, rtnetlink
 from trialboot.host.systemd import is_booted_with_systemd, read_unit_property
 from trialboot.readers.boot_time_settings import read_network_files, read_networkd_conf
 from trialboot.readers.cni.configuration import read_cni_configuration

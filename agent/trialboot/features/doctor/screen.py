@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.failure_cause import summarize_cause
-from trialboot.core.protection_level import is_below_minimum_protection
+from trialboot.core.protection.protection_level import is_below_minimum_protection
 from trialboot.core.status_enums import Outcome, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoot
 from trialboot.features.doctor.rules import recoverable_failures
@@ -15,9 +15,8 @@ from trialboot.features.doctor.rules.recoverable_failures import (
     RecoveryAnswer,
     assess_recovery_per_failure,
 )
-from trialboot.report.advice import WATCH
-from trialboot.report.common_screen_rows import WOULD, Row
-from trialboot.report.screen_layout import (
+from trialboot.report.advice.status_with_advice import WATCH
+from trialboot.report.layout.screen_layout import (
     Block,
     Cell,
     Headline,
@@ -29,6 +28,7 @@ from trialboot.report.screen_layout import (
     success_text,
     warning_text,
 )
+from trialboot.report.rows.common_screen_rows import WOULD, Row
 
 _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
     RecoveryAnswer.YES: success_text("yes"),

@@ -21,10 +21,10 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.json_tables import dict_or_empty
+from trialboot.core.formats.json_tables import dict_or_empty
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.features.fleet.rules.board_format import (
+from trialboot.features.fleet.rules.board.board_format import (
     NAME,
     NAMESPACE,
     entry_key,
@@ -32,7 +32,7 @@ from trialboot.features.fleet.rules.board_format import (
     parse_board,
     serialize_entry,
 )
-from trialboot.features.fleet.rules.poll_times import jitter_fraction
+from trialboot.features.fleet.rules.polls.poll_times import jitter_fraction
 
 FULL: Final = 900_000
 """The size in bytes above which no entry is added. The rest of the 1 MiB is for existing ones."""

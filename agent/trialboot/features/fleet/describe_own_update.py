@@ -7,7 +7,7 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.rollout.board import BoardUpdate
 from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
 from trialboot.core.update.next_boot_change import Change
-from trialboot.features.fleet.rules.update_identity import (
+from trialboot.features.fleet.rules.board.update_identity import (
     compute_hardware_id,
     compute_node_group_id,
     identify_changed_parts,

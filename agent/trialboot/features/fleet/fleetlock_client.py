@@ -9,10 +9,10 @@ import ssl
 from contextlib import closing
 from typing import Final
 
-from trialboot.core.address_settings import FleetLockServer, parse_lock_server
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, HostError
 from trialboot.core.rollout.board import Permission
+from trialboot.core.settings.address_settings import FleetLockServer, parse_lock_server
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.fleetlock import (
     HEADERS,

@@ -6,7 +6,7 @@ from typing import Final
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.update.part import Part, PartKind, parse_part
-from trialboot.report.screen_layout import (
+from trialboot.report.layout.screen_layout import (
     Block,
     Cell,
     ColoredText,
@@ -15,7 +15,7 @@ from trialboot.report.screen_layout import (
     success_text,
     warning_text,
 )
-from trialboot.report.state_json_types import BoardEntryJson, FleetJson
+from trialboot.report.state.state_json_types import BoardEntryJson, FleetJson
 
 MAX_REPORTS: Final = 10
 _WORDS: Final[Mapping[str, ColoredText]] = {

@@ -16,8 +16,8 @@ from trialboot.features.fleet.board_client import (
     read_board_version,
     remove_entries,
 )
-from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
-from trialboot.features.fleet.rules.evidence_on_update import DAY
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
 from trialboot.host.output import print_error

@@ -1,8 +1,8 @@
 """Decides which patch publishes a node's summary on its Node, or removes it."""
 
 from trialboot.cluster.api import Body
-from trialboot.core.json_tables import dict_or_empty
-from trialboot.features.fleet.rules.node_summary import (
+from trialboot.core.formats.json_tables import dict_or_empty
+from trialboot.features.fleet.rules.overview.node_summary import (
     RETRY,
     SUMMARY,
     NodeSummary,

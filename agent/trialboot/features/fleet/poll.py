@@ -9,15 +9,15 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from trialboot.core.basic_host_facts import BootId
-from trialboot.core.collect_board_news import collect_board_news
 from trialboot.core.rollout.board import Board, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.rollout.package_results import PackageWatch
+from trialboot.core.rollout.collect_board_news import collect_board_news
+from trialboot.core.rollout.packages.package_results import PackageWatch
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, find_watched_update
-from trialboot.features.fleet.rules.package_reports import list_package_failures
-from trialboot.features.fleet.rules.package_soak import must_read_pods_for_packages
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
+from trialboot.features.fleet.rules.packages.package_reports import list_package_failures
+from trialboot.features.fleet.rules.packages.package_soak import must_read_pods_for_packages
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     PollResult,
     decide_poll,
     has_soaked,
@@ -26,9 +26,9 @@ from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
     must_request_reboot,
     must_reserve_turn,
 )
-from trialboot.features.fleet.rules.poll_spacing import decide_poll_spacing
-from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.turn_reservation import (
+from trialboot.features.fleet.rules.polls.poll_spacing import decide_poll_spacing
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
+from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
     has_reboot_skipped_candidate,
 )

@@ -10,15 +10,15 @@ from trialboot.cluster.read_node_and_pods import read_node_and_pods
 from trialboot.config import is_armed
 from trialboot.core.rollout.board import Board, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.rollout.package_results import PackageWatch
+from trialboot.core.rollout.packages.package_results import PackageWatch
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.board_client import update_entry_with_retries
 from trialboot.features.fleet.large_cluster_polls import prune_board, remember_cluster_size
 from trialboot.features.fleet.read_other_nodes import read_node_facts
 from trialboot.features.fleet.read_storage import with_volumes
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_packages, judge_soak
 from trialboot.host.host import Host
 from trialboot.records.request_records import REBOOT_INTENT

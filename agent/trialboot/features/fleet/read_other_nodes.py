@@ -7,16 +7,16 @@ from urllib.parse import quote
 from trialboot.cluster.api import AS_TABLE, ApiClient, raise_for_status
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.json_tables import dicts_or_empty
+from trialboot.core.formats.json_tables import dicts_or_empty
 from trialboot.core.rollout.board import Board, NodeObjectFacts
 from trialboot.core.trial.desired_node_state import (
     CONTROL_PLANE_ROLES,
     would_half_of_nodes_stay_in_service,
 )
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.board_poll import derive_node_facts, must_list_nodes
-from trialboot.features.fleet.rules.etcd_quorum import is_control_plane_turn
-from trialboot.features.fleet.rules.parse_node_objects import parse_node, parse_node_table
+from trialboot.features.fleet.rules.overview.parse_node_objects import parse_node, parse_node_table
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.board_poll import derive_node_facts, must_list_nodes
+from trialboot.features.fleet.rules.turns.etcd_quorum import is_control_plane_turn
 
 
 def read_node_facts(api: ApiClient, board: Board, this: OwnNodeFacts) -> NodeObjectFacts:

@@ -11,13 +11,13 @@ from trialboot.core.errors import ClusterError, StoreError
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_answer_age import FRESH
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.storage import is_reboot_a_repair
-from trialboot.features.fleet.rules.storage_reads import (
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.storage_reads import (
     VolumeReading,
     must_read_volumes,
     with_reading,
 )
+from trialboot.features.fleet.rules.turns.storage import is_reboot_a_repair
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 from trialboot.records.request_records import REBOOT_INTENT, REBOOT_QUESTION

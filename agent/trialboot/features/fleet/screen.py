@@ -6,9 +6,15 @@ from trialboot.features.fleet.format_board_reports import (
     render_board_error_rows,
     render_reports_table,
 )
-from trialboot.report.next_boot import is_waiting_for_fleet, why_known_good_boots_next
-from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
-from trialboot.report.state_json_types import FleetJson, StateJson, require_present
+from trialboot.report.layout.screen_layout import (
+    Block,
+    Headline,
+    SuggestedCommand,
+    Table,
+    TextColor,
+)
+from trialboot.report.state.next_boot import is_waiting_for_fleet, why_known_good_boots_next
+from trialboot.report.state.state_json_types import FleetJson, StateJson, require_present
 
 
 def render_fleet_screen(state: StateJson, age: str, lock: str = "") -> list[Block]:

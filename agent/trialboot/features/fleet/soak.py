@@ -10,13 +10,13 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ClusterError, ConfigError
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.rollout.package_results import PackageWatch
+from trialboot.core.rollout.packages.package_results import PackageWatch
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.desired_node_state import NodeEvent
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import (
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak_checks import (
     SoakBaseline,
     add_passed_applications,
     check_workloads_during_soak,

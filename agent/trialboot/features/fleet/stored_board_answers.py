@@ -10,11 +10,11 @@ from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board_entry import build_rehearsal_refusal_report
-from trialboot.features.fleet.rules.poll_state import PollState
-from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fraction
-from trialboot.features.fleet.rules.turn_reservation import (
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.entries.board_entry import build_rehearsal_refusal_report
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.rules.polls.poll_times import LocalFleetState, jitter_fraction
+from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
     reservation_for_this_boot,
 )

@@ -9,12 +9,12 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import Failure
 from trialboot.core.update.next_boot_change import Change
+from trialboot.core.update.suspects import BootSetDifferences
 from trialboot.features.history.rules.boots import (
     History,
     PastBoot,

@@ -3,7 +3,7 @@
 from typing import TypeAlias
 from xml.etree import ElementTree as ET
 
-from trialboot.core.safe_text import escape_unprintable
+from trialboot.core.text.safe_text import escape_unprintable
 
 Element: TypeAlias = ET.Element
 

@@ -8,11 +8,11 @@ from trialboot.core.check_table import describe_check
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.status_enums import ChangeRisk, Outcome, phase_display_name
-from trialboot.core.suspects import BootSetDifferences
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
 from trialboot.core.trial.state_types import Failure
-from trialboot.core.update_origin import find_boot_set_origin
+from trialboot.core.update.suspects import BootSetDifferences
+from trialboot.core.update.update_origin import find_boot_set_origin
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.html_elements import Element, make_element, serialize_page
 from trialboot.features.history.page_style import STYLE
@@ -24,9 +24,12 @@ from trialboot.features.history.rules.past_trial import (
     last_unsound_verdict,
 )
 from trialboot.features.history.timeline import TONES, render_timeline_svg
-from trialboot.report.common_screen_rows import describe_package_run
-from trialboot.report.observe_mode import describe_observed_boot, observed_boot_failure_reasons
-from trialboot.report.state_json import observed_boot_to_json
+from trialboot.report.rows.common_screen_rows import describe_package_run
+from trialboot.report.state.observe_mode import (
+    describe_observed_boot,
+    observed_boot_failure_reasons,
+)
+from trialboot.report.to_json.state_json import observed_boot_to_json
 
 _NEXT: Final = "The next boot "
 """The start of a candidate's summary, which was written before its trial."""

@@ -23,7 +23,7 @@ from trialboot.features.load_test.rules.iproute2_object import (
 from trialboot.features.load_test.rules.libbpf_log import classify_load_failure
 from trialboot.features.load_test.rules.programs_in_use import XDP, XDP_OBJECT
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, RefusedProgram
-from trialboot.host.bpf import (
+from trialboot.host.kernel.bpf import (
     PROGRAMS,
     ProgramRefusedError,
     bpf,

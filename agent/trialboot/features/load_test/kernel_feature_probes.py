@@ -17,8 +17,8 @@ from trialboot.core.errors import HostError
 from trialboot.features.load_test.rules.libbpf_log import verifier_log_tail
 from trialboot.features.load_test.rules.result import Accepted, KernelFeatureProbe, RefusedProgram
 from trialboot.host import child_process
-from trialboot.host.bpf import ProgramRefusedError, Syscall, bpf, create_map, load_program
 from trialboot.host.host import Host
+from trialboot.host.kernel.bpf import ProgramRefusedError, Syscall, bpf, create_map, load_program
 
 _SCHED_CLS, _CGROUP_SOCK, _SOCK_ADDR = 3, 9, 18  # BPF_PROG_TYPE_*
 _INET4_CONNECT, _UDP4_SENDMSG = 10, 14  # BPF_CGROUP_*

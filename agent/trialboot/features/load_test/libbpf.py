@@ -30,14 +30,14 @@ from trialboot.features.load_test.rules.iproute2_object import (
 from trialboot.features.load_test.rules.libbpf_log import parse_libbpf_failure_log
 from trialboot.features.load_test.rules.programs_in_use import XDP, XDP_OBJECT
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, RefusedProgram
-from trialboot.host.bpf import (
+from trialboot.host.c_library import load_c_library
+from trialboot.host.kernel.bpf import (
     PROGRAMS,
     bpf,
     program_tag,
     read_object_info_by_fd,
     verified_instruction_count,
 )
-from trialboot.host.c_library import load_c_library
 
 LIBRARIES: Final = ("libbpf.so.1", "libbpf.so.0")
 

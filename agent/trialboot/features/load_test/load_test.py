@@ -14,7 +14,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.update.running_kernel import Kernel
 from trialboot.core.verdict import Check
 from trialboot.features.load_test import bpf_object_store, libbpf
 from trialboot.features.load_test.kernel_feature_probes import run_feature_probes

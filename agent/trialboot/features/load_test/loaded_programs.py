@@ -11,7 +11,7 @@ from trialboot.core.sample.cni_profiles import KERNEL_KEEPS
 from trialboot.features.load_test.rules.bpf_elf import read_c_string
 from trialboot.features.load_test.rules.btf import parse_btf_types
 from trialboot.features.load_test.rules.programs_in_use import LoadedProgram
-from trialboot.host import bpf
+from trialboot.host.kernel import bpf
 
 
 def read_loaded_programs(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram, ...]:

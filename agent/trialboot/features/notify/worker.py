@@ -9,7 +9,7 @@ from typing import Final
 from trialboot.core.checks.operator_checks import OperatorCheckLevel, judge_operator_check_exit
 from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
-from trialboot.core.safe_text import to_printable_json
+from trialboot.core.text.safe_text import to_printable_json
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import (
     Notification,

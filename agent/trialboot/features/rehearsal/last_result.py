@@ -8,7 +8,7 @@ from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ConfigError
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.update.next_boot_change import Change, sort_by_risk
-from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.features.load_test import bpf_object_store
 from trialboot.features.load_test.rules.result import KeptObjectsManifest
@@ -19,8 +19,7 @@ from trialboot.features.rehearsal.rules.result import (
     summarize_rehearsal,
     were_programs_and_initrd_accepted,
 )
-from trialboot.host.find_program import find_executable
-from trialboot.host.host import Host
+from trialboot.host.host import Host, find_executable
 from trialboot.host.records import Record
 from trialboot.snapshot.next_boot import RehearsedChanges
 

@@ -11,8 +11,7 @@ from trialboot.features.rehearsal.rules.network_needs import (
     select_modules_to_load,
 )
 from trialboot.features.rehearsal.rules.virtual_machine import NetworkNeeds, NetworkTestStep
-from trialboot.host.find_program import find_executable
-from trialboot.host.host import Host
+from trialboot.host.host import Host, find_executable
 
 _FOLDERS: Final = (
     "/usr/lib64/xtables", "/usr/lib/xtables",

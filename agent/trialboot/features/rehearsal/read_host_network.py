@@ -17,8 +17,7 @@ from trialboot.features.rehearsal.rules.network_needs import (
     Saved,
     find_nft_tables_not_from_iptables,
 )
-from trialboot.host.find_program import find_executable
-from trialboot.host.host import Host
+from trialboot.host.host import Host, find_executable
 
 _SECONDS: Final = 600.0
 """nft takes 17 s of CPU time for 10,000 Services, and a rehearsal gets only spare CPU time."""

@@ -26,11 +26,10 @@ from trialboot.features.rehearsal.virtual_machines import (
     Run,
     resolve_kernel_and_initrd_files,
 )
+from trialboot.host.boot.raid import list_underlying_raid_members
+from trialboot.host.file_systems.mounts import find_mount_for_path, read_udev_properties
 from trialboot.host.files import free_bytes, reraise_oserror_as
-from trialboot.host.find_program import find_executable
-from trialboot.host.host import Host
-from trialboot.host.mounts import find_mount_for_path, read_udev_properties
-from trialboot.host.raid import list_underlying_raid_members
+from trialboot.host.host import Host, find_executable
 from trialboot.loaders.menu_files import read_menu
 from trialboot.writers.boot_store.file_layout import remove_folder
 

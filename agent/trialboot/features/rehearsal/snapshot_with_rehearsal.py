@@ -6,7 +6,7 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.describe_own_update import read_candidate_parts_and_node_group
 from trialboot.features.rehearsal.last_result import add_rehearsal_result_to_changes
-from trialboot.host.hashes import Links
+from trialboot.host.file_systems.hashes import Links
 from trialboot.host.host import Host
 from trialboot.snapshot import next_boot, snapshot
 from trialboot.writers import hash_cache

@@ -32,7 +32,7 @@ from trialboot.features.rehearsal.rules.virtual_machine import (
     parse_guest_report,
 )
 from trialboot.host import records
-from trialboot.host.file_trees import copy_byte_range
+from trialboot.host.file_systems.file_trees import copy_byte_range
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 from trialboot.snapshot.boot_set_details import entry_file_paths

@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.systemd_boot import LOADER_VENDOR, encode_string_variable
-from trialboot.host import efi_variables
+from trialboot.host.boot import efi_variables
 from trialboot.host.host import Host
 from trialboot.loaders.errors import naming
 

@@ -7,13 +7,13 @@ from typing import ClassVar, Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.menu import OWN_BLOCK
-from trialboot.host.host import Host
-from trialboot.host.mounts import (
+from trialboot.host.file_systems.mounts import (
     Mount,
     find_mount_for_path,
     read_block_device_type,
     read_udev_properties,
 )
+from trialboot.host.host import Host
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.grub_disks import find_device_with_same_uuid
 from trialboot.loaders.one_shots.trial_env_file import TrialEnvCarrier

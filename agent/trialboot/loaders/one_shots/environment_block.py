@@ -17,11 +17,15 @@ from trialboot.core.menus.grub_environment import (
     restore_host_environment,
 )
 from trialboot.core.menus.grub_saved_default import with_one_shot, without_any_one_shot
-from trialboot.core.protection_assessment import ENVIRONMENT_BLOCK, grubenv_write_obstacles
-from trialboot.host.file_system_journals import (
+from trialboot.core.protection.protection_assessment import (
+    ENVIRONMENT_BLOCK,
+    grubenv_write_obstacles,
+)
+from trialboot.host.file_systems.file_system_journals import (
     checkpoint_file_system_journal,
     write_environment_block,
 )
+from trialboot.host.file_systems.mounts import find_mount_for_path, read_block_device_type
 from trialboot.host.files import (
     remove_durably,
     remove_leftover_temp_file,
@@ -29,7 +33,6 @@ from trialboot.host.files import (
     write_durably,
 )
 from trialboot.host.host import Host
-from trialboot.host.mounts import find_mount_for_path, read_block_device_type
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     BOOT_SETS,

@@ -15,11 +15,11 @@ from typing import ClassVar, Final
 from trialboot.config import read_config
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ConfigError, HostError, LoaderError
-from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value
 from trialboot.core.menus.menu import KEXEC, KEXEC_WORD
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.update.running_kernel import Kernel
+from trialboot.host.file_systems.mounts import find_mount_for_path
 from trialboot.host.host import Host
-from trialboot.host.mounts import find_mount_for_path
 from trialboot.loaders.boot_files import GRUB_FOLDER
 from trialboot.loaders.one_shots.trial_env_file import ONCE, TrialEnvCarrier
 

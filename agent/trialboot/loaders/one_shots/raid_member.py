@@ -18,15 +18,19 @@ from trialboot.core.formats.small_fat_image import (
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.grub_environment import parse_variables_or_empty
 from trialboot.core.menus.menu import RAID_MEMBER
-from trialboot.host.host import Host
-from trialboot.host.mounts import find_mount_for_path, read_disk_block_size, read_udev_properties
-from trialboot.host.raid import (
+from trialboot.host.boot.raid import (
     BOOT_SECTORS,
     ArrayMember,
     list_underlying_raid_members,
     read_boot_sectors,
     write_boot_sectors,
 )
+from trialboot.host.file_systems.mounts import (
+    find_mount_for_path,
+    read_disk_block_size,
+    read_udev_properties,
+)
+from trialboot.host.host import Host
 from trialboot.loaders.boot_files import GRUB_FOLDER
 from trialboot.loaders.errors import naming
 from trialboot.loaders.one_shots.trial_env_file import TrialEnvCarrier

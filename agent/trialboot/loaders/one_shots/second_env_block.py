@@ -21,9 +21,9 @@ from trialboot.core.menus.grub_environment import (
     parse_variables_or_empty,
 )
 from trialboot.core.menus.grub_saved_default import ONCE
-from trialboot.host.disk_sectors import read_sectors, write_sectors
+from trialboot.host.boot.disk_sectors import read_sectors, write_sectors
+from trialboot.host.file_systems.mounts import find_mount_for_path
 from trialboot.host.host import Host
-from trialboot.host.mounts import find_mount_for_path
 from trialboot.loaders.errors import naming
 
 _NAME: Final = "GRUB's second environment block"

@@ -13,7 +13,7 @@ from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.menus.menu import OneShotCarrier
-from trialboot.host.file_system_journals import checkpoint_file_system_journal
+from trialboot.host.file_systems.file_system_journals import checkpoint_file_system_journal
 from trialboot.host.files import make_folder, remove_folder_if_empty, sync_folder, write_durably
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import read_mounts_or_empty, read_trialboot_env_block

@@ -33,9 +33,9 @@ from trialboot.core.menus.efi import (
 )
 from trialboot.core.menus.esp_images import LoaderImage, find_partition_used_by_firmware
 from trialboot.core.menus.menu import BOOT_NEXT, NOT_STARTED
-from trialboot.host import efi_variables
+from trialboot.host.boot import efi_variables
+from trialboot.host.file_systems.mounts import Mount, find_mount_for_path
 from trialboot.host.files import make_folder, sync_folder, write_durably
-from trialboot.host.mounts import Mount, find_mount_for_path
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.esps import (
     find_esp_partitions,

@@ -20,9 +20,9 @@ from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.sample.network_facts import CniConfiguration
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit, sanitize_line
 from trialboot.host.host import Host
-from trialboot.host.kubelet_folders import read_kubelet_folders
-from trialboot.host.size_limited_reads import read_with_size_limit, sanitize_line
+from trialboot.host.kubernetes.kubelet_folders import read_kubelet_folders
 
 _K3S: Final = "/agent/etc/cni/net.d"
 """The folder of k3s, below its `data-dir`. It comes before all others."""

@@ -6,8 +6,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit, sanitize_line
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_with_size_limit, sanitize_line
 
 _POD: Final = re.compile(
     r"pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12}|[0-9a-f]{32})(?![0-9a-f])"

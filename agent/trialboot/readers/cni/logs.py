@@ -24,8 +24,8 @@ from trialboot.core.sample.kernel_refusals import (
     find_repeated_kernel_refusals,
     select_refusal_quotes,
 )
+from trialboot.host.file_systems.size_limited_reads import read_tail, sanitize_line
 from trialboot.host.host import Host
-from trialboot.host.size_limited_reads import read_tail, sanitize_line
 from trialboot.readers.cni.pods import BootTimeSpan, ContainerLog
 
 _NEWEST: Final = 2

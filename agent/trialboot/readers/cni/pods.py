@@ -15,9 +15,9 @@ from itertools import islice
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
 from trialboot.host.host import Host
-from trialboot.host.kubelet_folders import read_kubelet_folders
-from trialboot.host.size_limited_reads import read_with_size_limit
+from trialboot.host.kubernetes.kubelet_folders import read_kubelet_folders
 
 _LOGS: Final = "/var/log/pods"
 _OTHER_POD_FOLDERS: Final = (

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.update.modules_and_devices import DeviceFirmware
-from trialboot.host import netlink
+from trialboot.host.network import netlink
 
 ask_generic_netlink: Final = partial(netlink.send_and_receive, protocol=16)  # NETLINK_GENERIC
 _HEADER: Final = 4

@@ -16,7 +16,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.update.modules_and_devices import Interface
 from trialboot.host.host import Host
-from trialboot.host.sockets import open_socket
+from trialboot.host.network.sockets import open_socket
 
 AskDriver = Callable[[str], bytes]
 """Returns the kernel's `struct ethtool_drvinfo` of one interface. Raises `OSError`."""

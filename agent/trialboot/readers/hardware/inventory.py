@@ -2,7 +2,7 @@
 
 from trialboot.core.update.modules_and_devices import Hardware
 from trialboot.host.host import Host
-from trialboot.host.netlink import Netlink
+from trialboot.host.network.netlink import Netlink
 from trialboot.readers.hardware.devlink import ask_generic_netlink, read_devlink_firmware_versions
 from trialboot.readers.hardware.firmware_versions import read_device_firmware_versions
 from trialboot.readers.hardware.fwupd import read_pending_firmware_updates

@@ -22,10 +22,10 @@ from trialboot.core.sample.network_facts import (
     RoutingRule,
     Tunnel,
 )
-from trialboot.host import netlink, rtnetlink
+from trialboot.host.file_systems.size_limited_reads import read_proc_or_sysfs_value
 from trialboot.host.host import Host
-from trialboot.host.rtnetlink import AddressEntry, LinkEntry, NeighbourEntry
-from trialboot.host.size_limited_reads import read_proc_or_sysfs_value
+from trialboot.host.network import netlink, rtnetlink
+from trialboot.host.network.rtnetlink import AddressEntry, LinkEntry, NeighbourEntry
 from trialboot.readers.links_and_routes.routes import (
     Hop,
     Names,

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeAlias
 
 from trialboot.core.sample.network_facts import Route, RoutingRule
-from trialboot.host import netlink
+from trialboot.host.network import netlink
 
 Names: TypeAlias = Mapping[int, str]
 """Link names by ifindex. If an index is missing, the link went away meanwhile."""

@@ -11,14 +11,14 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import BootStoreError, HostError
 from trialboot.core.menus.menu import Menu
 from trialboot.core.status_enums import short_fingerprint
-from trialboot.host.file_trees import hard_link_file, list_tree_files, remove_tree
+from trialboot.host.file_systems.file_trees import hard_link_file, list_tree_files, remove_tree
+from trialboot.host.file_systems.hashes import Cache, file_sha256
 from trialboot.host.files import (
     read_with_one_retry,
     remove_folder_if_empty,
     reraise_oserror_as,
     sync_folder,
 )
-from trialboot.host.hashes import Cache, file_sha256
 from trialboot.host.host import Host
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir, read_menu

@@ -11,9 +11,9 @@ from typing import Final
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import BootStoreError
 from trialboot.host.c_library import LIBC, check_libc_result
-from trialboot.host.file_trees import hard_link_tree
+from trialboot.host.file_systems.file_trees import hard_link_tree
+from trialboot.host.file_systems.hashes import Cache
 from trialboot.host.files import open_fd
-from trialboot.host.hashes import Cache
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.loaders.menu_files import KEPT_FIRMWARE

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError
-from trialboot.core.kernel_command_line import is_fips_enabled
+from trialboot.core.formats.kernel_command_line import is_fips_enabled
 from trialboot.core.status_enums import short_fingerprint
-from trialboot.host.hashes import file_sha256
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.host.host import Host
 from trialboot.loaders.fips import (
     find_hmac_files,

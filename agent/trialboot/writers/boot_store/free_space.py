@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import BootStoreFullError
-from trialboot.core.needed_disk_space import SETS_FOR_PACKAGE_RUN
-from trialboot.host.bind_mounts import FIRMWARE
+from trialboot.core.update.needed_disk_space import SETS_FOR_PACKAGE_RUN
+from trialboot.host.file_systems.bind_mounts import FIRMWARE
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 

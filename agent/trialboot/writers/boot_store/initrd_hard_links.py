@@ -11,8 +11,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import BootStoreError
 from trialboot.core.status_enums import short_fingerprint
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.host.files import reraise_oserror_as, sync_folder
-from trialboot.host.hashes import file_sha256
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.writers.boot_store.file_layout import (

@@ -6,8 +6,8 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, combine_initrd_hashes
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
-from trialboot.host.hashes import Cache, cached_sha256, hash_tree
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
+from trialboot.host.file_systems.hashes import Cache, cached_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.writers.boot_store.boot_sets import BootSetSources

@@ -6,7 +6,6 @@ from typing import Final
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
 from trialboot.core.errors import BootStoreError
-from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import (
     BOOT_WORD,
@@ -16,8 +15,9 @@ from trialboot.core.menus.menu import (
     MODULES_WORD,
 )
 from trialboot.core.status_enums import short_fingerprint
+from trialboot.core.update.file_tree import hash_file_tree
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, Cache, file_sha256, hash_tree
 from trialboot.host.files import read_with_one_retry
-from trialboot.host.hashes import MODULE_ENDINGS, Cache, file_sha256, hash_tree
 from trialboot.host.host import Host
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 from trialboot.writers.boot_store import manifest

@@ -1,4 +1,4 @@
-"""Keeps the modules that the links in a module tree point to (`host.module_symlinks`).
+"""Keeps the modules that the links in a module tree point to (`host.kernel.module_symlinks`).
 
 Earlier releases kept the links as they were, and their text was part of the boot set's identity.
 Such a boot set keeps its name. Its modules are added to it, and the manifest has their identity.
@@ -12,13 +12,13 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import BootStoreError
-from trialboot.core.file_tree import HashedFileTree, hash_file_tree
-from trialboot.host.bind_mounts import MODULES
-from trialboot.host.file_trees import hard_link_file
+from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
+from trialboot.host.file_systems.bind_mounts import MODULES
+from trialboot.host.file_systems.file_trees import hard_link_file
+from trialboot.host.file_systems.hashes import MODULE_ENDINGS, Cache, hash_tree
 from trialboot.host.files import reraise_oserror_as
-from trialboot.host.hashes import MODULE_ENDINGS, Cache, hash_tree
 from trialboot.host.host import Host
-from trialboot.host.module_symlinks import (
+from trialboot.host.kernel.module_symlinks import (
     find_symlinks_leaving_module_tree,
     resolve_symlinks_leaving_module_tree,
 )

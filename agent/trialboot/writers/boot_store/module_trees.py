@@ -12,10 +12,10 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import BootStoreError, HostError
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.status_enums import short_fingerprint
-from trialboot.host.bind_mounts import MODULES
-from trialboot.host.file_trees import hard_link_file, list_tree_files
+from trialboot.host.file_systems.bind_mounts import MODULES
+from trialboot.host.file_systems.file_trees import hard_link_file, list_tree_files
+from trialboot.host.file_systems.hashes import Cache, is_kernel_module_path
 from trialboot.host.files import reraise_oserror_as, sync_folder
-from trialboot.host.hashes import Cache, is_kernel_module_path
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import path_exists
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, menu_path_to_host_path, read_menu

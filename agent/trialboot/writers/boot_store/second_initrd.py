@@ -14,11 +14,11 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import BootStoreError
 from trialboot.core.formats.cpio_archive import build_archive
-from trialboot.host.file_trees import list_tree_files
+from trialboot.host.boot.initrd_padding import read_padding_after_initrd
+from trialboot.host.file_systems.file_trees import list_tree_files
+from trialboot.host.file_systems.hashes import file_sha256
 from trialboot.host.files import reraise_oserror_as, write_durably
-from trialboot.host.hashes import file_sha256
 from trialboot.host.host import Host
-from trialboot.host.initrd_padding import read_padding_after_initrd
 from trialboot.writers.boot_store import manifest
 from trialboot.writers.boot_store.file_layout import kept_initrd_names
 from trialboot.writers.boot_store.kept_parts import SECOND, kept_boot_files_folder, read_manifest

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.checks.cluster_views import crashing, pod, view
 from trialboot.core.checks.application_health import learn_usual_application_health
-from trialboot.core.remembered_pods import KnownWorkloads, list_recent_failures
+from trialboot.core.kubernetes.remembered_pods import KnownWorkloads, list_recent_failures
 from trialboot.core.timestamp import add_seconds
 
 DB, WEB = (

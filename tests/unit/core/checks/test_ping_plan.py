@@ -34,9 +34,9 @@ from trialboot.core.checks.network.untried_pings import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.core.sample.cluster_view import ClusterView, NodePod, Service, ServiceEndpoint
 from trialboot.core.sample.network_facts import Address, empty_if_unknown
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 
 HERE, THERE = (
     ServiceEndpoint(address="10.244.8.5", node="n1"),

@@ -17,7 +17,12 @@ from trialboot.core.checks.network.active_proof import (
     update_reachability_baseline,
 )
 from trialboot.core.checks.network.pings import Ping, PingGroup
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod, ProbeTarget, parse_target
+from trialboot.core.settings.probe_targets import (
+    ProbeAddress,
+    ProbeMethod,
+    ProbeTarget,
+    parse_target,
+)
 from trialboot.core.verdict import Check, CheckAnswer
 
 TCP, PING, GATEWAY, SERVICE = (

@@ -38,7 +38,7 @@ from trialboot.core.checks.cluster_checks import (
     mark_pods_and_resources_as_awaited,
     update_pods_checked_only_in_soak,
 )
-from trialboot.core.remembered_pods import (
+from trialboot.core.kubernetes.remembered_pods import (
     Application,
     KnownWorkloads,
     ReadyWorkload,

@@ -7,7 +7,7 @@ from trialboot.core.packages.node_versions import (
     name_node_versions,
     update_sighting,
 )
-from trialboot.core.secret_masking import mask_secrets
+from trialboot.core.text.secret_masking import mask_secrets
 
 OLD, NEW = (name_node_versions(version, "") for version in ("v1.35.4+k3s1", "v1.36.3+k3s1"))
 

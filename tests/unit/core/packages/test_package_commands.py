@@ -12,7 +12,7 @@ from trialboot.core.packages.package_commands import (
     why_no_undo_command,
 )
 from trialboot.core.packages.suspect_packages import ChangedPackages
-from trialboot.core.secret_masking import mask_secrets
+from trialboot.core.text.secret_masking import mask_secrets
 
 APT = "apt-get install --allow-downgrades --no-remove"
 

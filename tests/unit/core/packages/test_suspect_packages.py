@@ -6,12 +6,12 @@ import pytest
 
 from tests.unit.core.packages.changed_packages import row, run
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.foreseen_settings import select_settings_named_by_verdict
 from trialboot.core.packages.package_run_journal import KEPT
 from trialboot.core.packages.suspect_packages import (
     list_changed_packages,
 )
 from trialboot.core.status_enums import Outcome
+from trialboot.core.update.foreseen_settings import select_settings_named_by_verdict
 from trialboot.core.update.next_boot_change import ChangeKind, make_change
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 

@@ -6,7 +6,7 @@ from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.updates import GPU, KERNEL, NIC, update
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.rollout.armed_update import wanted_update_as_named_on_board
-from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.update.update_on_board import BoardUpdate
 
 MERGED = "firmware x2 ab"
 

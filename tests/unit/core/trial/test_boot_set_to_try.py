@@ -23,7 +23,7 @@ from trialboot.core.update.changed_parts import (
 from trialboot.core.update.firmware_changes import firmware_changes
 from trialboot.core.update.firmware_parts import firmware_part_display_name
 from trialboot.core.update.update import FailureDependency
-from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.update.update_on_board import BoardUpdate
 
 GOOD = Files(drivers={"ice": ("b", "a")}, installed={"a": "old"}, in_initrd={"a": "old"})
 BAD = replace(GOOD, installed={"a": "new"})

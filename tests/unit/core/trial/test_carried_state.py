@@ -44,7 +44,6 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.status_enums import KnownGoodComparison, Phase
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import FALLBACK, Blessed, GoesAlone, RolledBack
 from trialboot.core.trial.next_boot_summary import make_booted_event
@@ -68,6 +67,7 @@ from trialboot.core.trial.state_types import (
     SteadyStage,
     Unpinned,
 )
+from trialboot.core.trial.timeline_tags import TimelineTag
 
 OLD_FAILURE = replace(condemned(OTHER), why="long ago")
 EXEMPT = replace(WAITING, stage=ArmedStage(NEW, alone=True))

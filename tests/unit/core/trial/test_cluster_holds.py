@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.core.trial.samples import AT, GOOD, NEW, STEADY, WAITING
-from trialboot.core.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
+from trialboot.core.kubernetes.drain_blockers import DRAIN_PAUSE, Drain, DrainBlocker
 from trialboot.core.rollout.board import LastBoardAnswer, PackageWait, Permission
 from trialboot.core.rollout.may_reboot import RebootFacts, list_cluster_holds, list_reboot_holds
 from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot, find_hold

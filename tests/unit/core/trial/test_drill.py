@@ -31,8 +31,7 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.menus.menu import BOOT_WORD, KNOWN_GOOD, SYSTEMD_BOOT, Menu
-from trialboot.core.protection_assessment import hardware_watchdog_obstacles
-from trialboot.core.running_kernel import Kernel
+from trialboot.core.protection.protection_assessment import hardware_watchdog_obstacles
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
 from trialboot.core.trial.execution.drill_boot import (
@@ -48,6 +47,7 @@ from trialboot.core.trial.state_machine.operator_requests import why_request_ref
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import BootSetWithEntry, Drill, DrillFault, Hold
 from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.core.update.running_kernel import Kernel
 
 OWN = replace(GOOD, entry=EntryId("own"))
 KEPT = replace(GOOD, entry=KNOWN_GOOD)

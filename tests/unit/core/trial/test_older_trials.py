@@ -8,9 +8,9 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import NEW, STEADY, WAITING, condemned
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.status_enums import short_fingerprint
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.state import Trial, with_timeline_entry
 from trialboot.core.trial.state_types import Failure, TimelineEntry
+from trialboot.core.trial.timeline_tags import TimelineTag
 
 ARMING = f"armed: a kernel ({short_fingerprint(NEW.boot_set.fingerprint)})"
 

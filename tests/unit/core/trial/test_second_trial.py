@@ -40,7 +40,7 @@ from tests.unit.core.trial.samples import (
     seen,
 )
 from trialboot.config import parse_config
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.status_enums import KnownGoodComparison, Phase, ProtectionLevel
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import (

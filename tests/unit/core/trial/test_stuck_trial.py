@@ -10,10 +10,10 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, OLD, OTHER, OWN, TRIAL
 from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD, SYSTEMD_BOOT
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.execution.stuck_trial import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.running_kernel import Kernel
 
 KERNEL = Kernel(
     release="6.1-new", version="", command_line="BOOT_IMAGE=/vmlinuz ro", boot=BootId("b")

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 from tests.unit.core.checks.samples import boot_set
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.packages.transaction import WHOLE
 from trialboot.core.timestamp import NEVER
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
 from trialboot.core.update.modules_and_devices import (
     Hardware,

@@ -8,10 +8,9 @@ from hypothesis import strategies as st
 
 from tests.unit.core.update.snapshots import BEFORE, BLIND, NEXT, NIC, SOUND_CARD, TREE, USE, VXLAN
 from trialboot.core.basic_host_facts import BootId, Unknown
-from trialboot.core.file_tree import HashedFileTree
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.status_enums import ChangeArea, ChangeRisk
 from trialboot.core.update.compare_boots import list_boot_changes, list_failed_pre_checks
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.host_snapshot import BootSetDetails, FactsOutsideBootSet, Snapshot
 from trialboot.core.update.modules_and_devices import (
     BootTimeSetting,
@@ -23,6 +22,7 @@ from trialboot.core.update.modules_and_devices import (
     ModulesForDevice,
 )
 from trialboot.core.update.next_boot_change import Change, ChangeKind, sort_by_risk
+from trialboot.core.update.running_kernel import Kernel
 
 USED = "this host uses it"
 

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.update.snapshots import BEFORE, BLIND, ETH0, NEXT, TREE, USE
-from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.status_enums import ChangeRisk
 from trialboot.core.update.change_summary import summarize_changes
 from trialboot.core.update.compare_boots import list_boot_changes, list_failed_pre_checks
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.host_snapshot import FactsOutsideBootSet
 from trialboot.core.update.modules_and_devices import (
     BootTimeSetting,

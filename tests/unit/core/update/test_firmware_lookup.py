@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.file_tree import HashedFileTree
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.firmware_lookup import FirmwareFiles
 
 FILES = ("a.bin", "b-2.bin.xz", "nvidia/ga102/gsp/boot.bin.xz", "updates/6.1/c.bin", "c.bin")

@@ -7,9 +7,9 @@ import pytest
 
 from tests.unit.core.checks.samples import boot_set
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.packages.transaction import WHOLE
 from trialboot.core.timestamp import NEVER
+from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.first_known_good import can_be_first_known_good
 from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
 from trialboot.core.update.modules_and_devices import Hardware, Interface, Module, ModuleTree

@@ -8,10 +8,10 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.update.snapshots import BEFORE, BLIND, USE
-from trialboot.core.file_tree import HashedFileTree
 from trialboot.core.formats import cpio_archive
 from trialboot.core.update import name_changed_firmware, with_known_good_firmware
 from trialboot.core.update.compare_boots import list_boot_changes
+from trialboot.core.update.file_tree import HashedFileTree
 
 
 def members(archive):

@@ -33,7 +33,7 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     DoctorFacts,
     KnownGoodFacts,
 )
-from trialboot.features.fleet.rules.board_settings import SHIPPED
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.host import records
 from trialboot.records import fleet_records, next_and_past_boot_records, trial_records
 from trialboot.workers import snapshot

@@ -24,7 +24,7 @@ from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_types import Hold
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.host import records
 from trialboot.records import (
     duration_and_counter_records,

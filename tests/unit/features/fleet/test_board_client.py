@@ -19,7 +19,7 @@ from trialboot.features.fleet.board_client import (
     supports_admission_policies,
     write_entry,
 )
-from trialboot.features.fleet.rules.board_format import serialize_entry
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
 
 pytestmark = pytest.mark.usefixtures("compared")
 

@@ -13,8 +13,8 @@ from trialboot.core.errors import ClusterAwayError
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import write_entry
 from trialboot.features.fleet.large_cluster_polls import COPY, read_board_unless_unchanged
-from trialboot.features.fleet.rules.board_format import serialize_entry
-from trialboot.features.fleet.rules.deleted_node_entries import MAX_AT_ONCE
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
+from trialboot.features.fleet.rules.entries.deleted_node_entries import MAX_AT_ONCE
 from trialboot.features.fleet.soak import create_event_for_failing_soak
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.workers import fleet

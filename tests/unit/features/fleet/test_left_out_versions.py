@@ -16,8 +16,8 @@ from trialboot.config import PATH
 from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.errors import HostError
 from trialboot.core.rollout.board_entries import UPGRADE, Upgrading
-from trialboot.features.fleet.rules.board_format import serialize_entry
-from trialboot.features.fleet.rules.poll_times import RARELY, seconds_until_next_poll
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
+from trialboot.features.fleet.rules.polls.poll_times import RARELY, seconds_until_next_poll
 from trialboot.features.fleet.stored_board_answers import read_local_fleet_state
 from trialboot.records import trial_records
 from trialboot.records.fleet_records import LAST_ANSWER

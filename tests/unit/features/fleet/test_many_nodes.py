@@ -18,8 +18,8 @@ from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import update_entry_with_retries, write_entry
-from trialboot.features.fleet.rules.board_format import serialize_entry
-from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.host.host import Host
 
 

@@ -12,7 +12,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
 from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.daemon.package_results import PackageResultTracker
-from trialboot.features.fleet.rules.board_format import serialize_entry
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
 from trialboot.records.package_result_records import REQUEST, RESULTS
 
 __all__ = ["Node", "node"]

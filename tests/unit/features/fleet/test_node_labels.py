@@ -12,7 +12,7 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
-from trialboot.features.fleet.rules.node_summary import RETRY, SUMMARY, parse_summary
+from trialboot.features.fleet.rules.overview.node_summary import RETRY, SUMMARY, parse_summary
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import node_object_records, trial_records

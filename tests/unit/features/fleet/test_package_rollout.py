@@ -25,8 +25,8 @@ from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.daemon.package_results import PackageResultTracker
-from trialboot.features.fleet.rules.board_format import parse_board
-from trialboot.features.fleet.rules.package_soak import CANARY_AWAITED
+from trialboot.features.fleet.rules.board.board_format import parse_board
+from trialboot.features.fleet.rules.packages.package_soak import CANARY_AWAITED
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.records.fleet_records import LAST_ANSWER
 from trialboot.records.package_result_records import STOPS

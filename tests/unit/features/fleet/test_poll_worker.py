@@ -29,8 +29,8 @@ from trialboot.core.rollout.armed_update import find_fleet_refusal
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, LastTakenTurn
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.poll_state import PollState
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.stored_board_answers import LOOKED, read_last_fleet_answer
 from trialboot.host import records
 from trialboot.host.host import Host

@@ -16,8 +16,8 @@ from trialboot.cli import commands
 from trialboot.config import PATH
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.rollout.board_entries import UPGRADE, Upgrading
-from trialboot.core.rollout.package_results import UpgradeTurn
-from trialboot.features.fleet.rules.board_format import serialize_entry
+from trialboot.core.rollout.packages.package_results import UpgradeTurn
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
 from trialboot.host.records import backup_copy_path
 from trialboot.records.fleet_records import LAST_ANSWER
 from trialboot.records.package_result_records import DONE, REQUEST, STOPS, TURN

@@ -21,8 +21,8 @@ from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, Permi
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.board_polling import FleetPollScheduler
-from trialboot.features.fleet.rules.poll_state import PollState
-from trialboot.features.fleet.rules.poll_times import RARELY, SOON
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.rules.polls.poll_times import RARELY, SOON
 from trialboot.features.fleet.stored_board_answers import LOOKED
 from trialboot.host import records
 from trialboot.records import fleet_records

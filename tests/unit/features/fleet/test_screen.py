@@ -13,8 +13,8 @@ from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.features.fleet.format_board_reports import format_update_part
 from trialboot.features.fleet.screen import render_fleet_screen
-from trialboot.report.older_state_files import add_missing_state_keys
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.state.older_state_files import add_missing_state_keys
 
 FIRST = "worker-1 tries it first"
 BOTH = BoardUpdate(parts=(KERNEL, FIRMWARE), like="ice")

@@ -26,8 +26,8 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
 from trialboot.core.trial.state import Decision, Trial
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.etcd_quorum import new_control_plane_turn
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.turns.etcd_quorum import new_control_plane_turn
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer, read_reservation
 from trialboot.host import records
 from trialboot.host.host import Host

@@ -16,8 +16,8 @@ from tests.unit.features.fleet.member_host import MINE, armed_host, configure, r
 from tests.unit.features.fleet.rules.nodes import CLAIM
 from tests.unit.report.states import state, unchanged
 from trialboot.core.rollout.board_entries import UPGRADE, Upgrading
-from trialboot.features.fleet.rules.board_format import serialize_entry
-from trialboot.features.fleet.rules.storage_reads import HOLD_LASTS
+from trialboot.features.fleet.rules.board.board_format import serialize_entry
+from trialboot.features.fleet.rules.polls.storage_reads import HOLD_LASTS
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.records.fleet_records import MEMBERSHIP, load_fleet_membership
 from trialboot.workers import fleet as poll_worker

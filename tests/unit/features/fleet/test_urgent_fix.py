@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 
-from trialboot.features.fleet.rules.board_settings import SHIPPED, parse_rollout_rules
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED, parse_rollout_rules
 
 PAGE = Path(__file__).parents[4] / "docs/operations/steering.md"
 

@@ -17,7 +17,7 @@ from trialboot.core.rollout.board_entries import PACKAGES, PackagesFailed
 from trialboot.core.trial.events import Judgement
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.package_results import PackageResultTracker
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.records import verdict_records
 from trialboot.workers import fleet as poll_worker
 

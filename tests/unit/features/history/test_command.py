@@ -14,7 +14,7 @@ from trialboot.core.basic_host_facts import BootId
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import BootResult, History, PastBoot
 from trialboot.host import records
-from trialboot.report.screen_layout import TerminalStyle, render_blocks
+from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 
 NOW: Final = datetime(2026, 12, 22, 8, tzinfo=timezone.utc)
 

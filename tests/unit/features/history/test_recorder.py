@@ -23,7 +23,7 @@ from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.rollout.package_results import PackageFailure
+from trialboot.core.rollout.packages.package_results import PackageFailure
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_machine.transitions import step

@@ -14,8 +14,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.features.load_test.kernel_feature_probes import run_feature_probes
 from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
-from trialboot.host.bpf import MAP_CREATE, Attributes, Syscall
 from trialboot.host.host import Host
+from trialboot.host.kernel.bpf import MAP_CREATE, Attributes, Syscall
 from trialboot.host.run_programs import ProgramResult
 
 MARK = "MARK of ip6tables"

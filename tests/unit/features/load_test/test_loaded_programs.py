@@ -7,7 +7,7 @@ import pytest
 from tests.fakes.bpf_kernel import FakeKernel
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
 from trialboot.features.load_test.rules.programs_in_use import LoadedProgram
-from trialboot.host import bpf
+from trialboot.host.kernel import bpf
 
 
 def test_program_unloaded_during_listing_is_skipped() -> None:

@@ -21,7 +21,7 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind, ChangeRisk
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.next_boot_change import Change, ChangeKind
-from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.load_test import bpf_object_store
 from trialboot.features.load_test.rules.result import (
     Accepted,

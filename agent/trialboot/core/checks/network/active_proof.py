@@ -17,7 +17,7 @@ from trialboot.core.checks.network.pings import (
     judge_pings,
     update_ping_baseline,
 )
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod, ProbeTarget
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod, ProbeTarget
 from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, make_check
 
 TARGETS: Final = "targets from inside pods"

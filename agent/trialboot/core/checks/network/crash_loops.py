@@ -17,7 +17,7 @@ from trialboot.core.checks.verdict_from_samples import STANDING
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.cni_profiles import AGENT_OF, SERVICE_PROXIES
 from trialboot.core.sample.network_facts import Cni, CniAgent, NodeSample, empty_if_unknown
-from trialboot.core.secret_masking import mask_log_line
+from trialboot.core.text.secret_masking import mask_log_line
 from trialboot.core.verdict import Check, CheckAnswer
 
 _RUNS_AFTER_OUTAGE: Final = 2

@@ -29,9 +29,9 @@ from trialboot.core.checks.network.pings import (
     index_pings_by_group_and_family,
     targets_in_ping_baseline,
 )
-from trialboot.core.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.core.sample.cluster_view import ClusterView, Service
 from trialboot.core.sample.network_facts import Network
+from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 
 MAX_MEMBERS: Final = 32
 """The maximum number of pods that are pinged, and likewise of other nodes."""

@@ -4,19 +4,19 @@ from dataclasses import dataclass
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.kernel_command_line import normalize_command_line
+from trialboot.core.formats.kernel_command_line import normalize_command_line
 from trialboot.core.menus.booted_entry import was_booted_from_known_good_entry
 from trialboot.core.menus.menu import Menu
-from trialboot.core.protection_assessment import (
+from trialboot.core.protection.protection_assessment import (
     hardware_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.drill import DrillOrder
 from trialboot.core.trial.state_types import Drill, DrillFault
+from trialboot.core.update.running_kernel import Kernel
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,7 +10,6 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.suspects import BootSetDifferences, compare_boot_sets
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Booted, Judgement
 from trialboot.core.trial.state import Trial
@@ -18,6 +17,7 @@ from trialboot.core.trial.state_machine.second_trial import find_crash
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import NO_BOOT, BootSetWithEntry, Pinned, StartedStage
 from trialboot.core.trial.trial_settings import TrialSettings
+from trialboot.core.update.suspects import BootSetDifferences, compare_boot_sets
 
 MAX_BOOTS: Final = 32
 

@@ -15,7 +15,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
-from trialboot.core.kernel_command_line import (
+from trialboot.core.formats.kernel_command_line import (
     get_argument_value,
     normalize_command_line,
     without_argument,
@@ -31,9 +31,9 @@ from trialboot.core.menus.menu import (
     Menu,
     resolve_next_boot_entry,
 )
-from trialboot.core.running_kernel import Kernel
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.state import Trial
+from trialboot.core.update.running_kernel import Kernel
 
 _SHELL_WORDS: Final = frozenset(
     {"emergency", "rescue", "single", "-b", "-s", "s", "S", "1", "rd.break", "rd.emergency"}

@@ -15,7 +15,7 @@ from typing import ClassVar
 
 from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.kernel_command_line import get_argument_value, normalize_command_line
+from trialboot.core.formats.kernel_command_line import get_argument_value, normalize_command_line
 from trialboot.core.menus.booted_entry import (
     boot_image_path,
     possible_booted_entries,

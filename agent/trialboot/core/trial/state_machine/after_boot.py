@@ -4,7 +4,6 @@ from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.status_enums import Phase, short_fingerprint
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.checks_of_this_boot import without_verdict
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
 from trialboot.core.trial.state import (
@@ -26,6 +25,7 @@ from trialboot.core.trial.state_types import (
     LostOneShots,
     StartedStage,
 )
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.trial.trial_settings import TrialSettings
 
 

@@ -5,7 +5,6 @@ from dataclasses import replace
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.status_enums import Phase, short_fingerprint
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.blame import describe_new_dependency_version, find_stopping_failure
 from trialboot.core.trial.events import NextBootUnknownForLong, SnapshotTaken
@@ -35,6 +34,7 @@ from trialboot.core.trial.state_machine.boot_loader_actions import (
 from trialboot.core.trial.state_machine.hold_expiry import end_hold_if_expired
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
 from trialboot.core.trial.state_types import ArmedStage, BootSetWithEntry, Pinned, RefusedUpdate
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.trial.trial_settings import TrialSettings
 
 

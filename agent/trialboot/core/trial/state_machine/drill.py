@@ -15,7 +15,6 @@ from typing import ClassVar, Final
 from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.boot_set import BootSet
 from trialboot.core.status_enums import KNOWN_GOOD, Outcome, Phase
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Reboot, Repair
 from trialboot.core.trial.checks_of_this_boot import without_verdict
@@ -36,6 +35,7 @@ from trialboot.core.trial.state_types import (
     DrillResult,
     SteadyStage,
 )
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.trial.trial_settings import TrialSettings
 
 CUT_OFF: Final = (

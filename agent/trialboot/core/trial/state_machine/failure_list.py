@@ -7,7 +7,6 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.status_enums import Phase
-from trialboot.core.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import blame
 from trialboot.core.trial.state import (
@@ -25,6 +24,7 @@ from trialboot.core.trial.state_types import (
     Failure,
     TimelineEntry,
 )
+from trialboot.core.trial.timeline_tags import BLESSINGS, TimelineTag
 from trialboot.core.update.firmware_parts import path_or_processor_of_part, select_firmware_parts
 from trialboot.core.update.update import FailureDependency, Update, dependency_name
 from trialboot.core.verdict import list_known_losses

@@ -8,9 +8,9 @@ from dataclasses import replace
 
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.status_enums import KnownGoodComparison, Outcome
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.trial.state import Trial, summarize_verdict_reasons
 from trialboot.core.trial.state_types import KnownGoodComparisonState
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.verdict import Verdict, names_of_broken_items
 
 

@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.status_enums import Phase
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.checks_of_this_boot import with_all_checks_passed
 from trialboot.core.trial.events import (
@@ -57,6 +56,7 @@ from trialboot.core.trial.state_types import (
     Pinned,
     StartedStage,
 )
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.trial.trial_settings import TrialSettings
 
 _UNARMED = "this host is not armed: its boot loader is its own (trialboot arm)"

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.timeline_tags import TimelineTag
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Discard, Reboot
 from trialboot.core.trial.blame import assign_blame
@@ -48,6 +47,7 @@ from trialboot.core.trial.state_types import (
     SteadyStage,
     UpdateWithoutSpace,
 )
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import (
     Verdict,

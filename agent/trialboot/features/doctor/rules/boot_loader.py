@@ -5,9 +5,9 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu
 from trialboot.core.menus.other_boot_menus import BootOrder
-from trialboot.core.needed_disk_space import SETS_FOR_PACKAGE_RUN, SETS_KEPT
-from trialboot.core.protection_level import FIRST_REBOOT
+from trialboot.core.protection.protection_level import FIRST_REBOOT
 from trialboot.core.status_enums import ProtectionLevel
+from trialboot.core.update.needed_disk_space import SETS_FOR_PACKAGE_RUN, SETS_KEPT
 from trialboot.features.doctor.rules.facts_and_rows import (
     ALMOST_FULL,
     DoctorFacts,

@@ -1,6 +1,6 @@
 """Judges a host for `doctor` and `arm`: its level of protection, and one row for each subject.
 
-Level and rows use the same functions of `core.protection_assessment`. So each reason for a lower
+Level and rows use the same functions of `core.protection`. So each reason for a lower
 level is also a row, with a remedy.
 """
 
@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.status_enums import Outcome, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
 from trialboot.features.doctor.rules import (

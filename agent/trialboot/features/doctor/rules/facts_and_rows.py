@@ -13,7 +13,7 @@ from trialboot.core.formats.networkd_files import NetworkFile
 from trialboot.core.menus.menu import Menu
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
 from trialboot.core.packages.automatic_upgrades import AutomaticReboot
-from trialboot.core.protection_level import Protection
+from trialboot.core.protection.protection_level import Protection
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.sample.network_facts import Route, RoutingRule
 from trialboot.core.status_enums import ProtectionLevel

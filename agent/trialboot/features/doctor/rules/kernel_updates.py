@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.update_origin import is_metapackage
+from trialboot.core.update.update_origin import is_metapackage
 from trialboot.features.doctor.rules.facts_and_rows import (
     AptKernels,
     DnfKernels,

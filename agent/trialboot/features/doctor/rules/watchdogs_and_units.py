@@ -5,13 +5,13 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
-from trialboot.core.needed_disk_space import FIRMWARE_TREES_KEPT
-from trialboot.core.protection_assessment import (
+from trialboot.core.protection.protection_assessment import (
     hardware_watchdog_obstacles,
     initrd_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
+from trialboot.core.update.needed_disk_space import FIRMWARE_TREES_KEPT
 from trialboot.features.doctor.rules.facts_and_rows import (
     ALMOST_FULL,
     DoctorFacts,
@@ -42,7 +42,7 @@ _JUDGED_ELSEWHERE: Final = frozenset({
 def _row_from_problems(
     against: tuple[str, ...], good: str, remedy: str, fact: object
 ) -> DoctorRow:
-    """Judge a fact by the reasons that `core.protection_assessment` has against it."""
+    """Judge a fact by the reasons that `core.protection.protection_assessment` has against it."""
     if not against:
         return fine(good)
     judged = unknown if isinstance(fact, Unknown) else lowers

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from trialboot.core.errors import ClusterError
-from trialboot.core.json_tables import dicts_or_empty
+from trialboot.core.formats.json_tables import dicts_or_empty
 from trialboot.core.rollout.board import Board
-from trialboot.features.fleet.rules.board_format import NAME, NAMESPACE, parse_board
-from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject, parse_node
-from trialboot.host.kubectl import Kubectl
+from trialboot.features.fleet.rules.board.board_format import NAME, NAMESPACE, parse_board
+from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject, parse_node
+from trialboot.host.kubernetes.kubectl import Kubectl
 
 _BOARD = ("configmap", NAME, f"--namespace={NAMESPACE}")
 _MANAGER = "--field-manager=flux-client-side-apply"

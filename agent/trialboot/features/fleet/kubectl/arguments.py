@@ -10,9 +10,9 @@ from typing import Any, Final, TextIO
 from trialboot import __version__
 from trialboot.core.errors import TrialbootError
 from trialboot.features.fleet.kubectl import commands
-from trialboot.host.kubectl import Kubectl
+from trialboot.host.kubernetes.kubectl import Kubectl
 from trialboot.host.output import write_and_flush
-from trialboot.report.screen_layout import (
+from trialboot.report.layout.screen_layout import (
     Block,
     SuggestedCommand,
     detect_terminal_style,

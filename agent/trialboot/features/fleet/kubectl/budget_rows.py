@@ -5,17 +5,17 @@ from typing import Final
 
 from trialboot.core.rollout.board import Board
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.board_format import format_patch_command
-from trialboot.features.fleet.rules.board_settings import find_missing_settings
-from trialboot.features.fleet.rules.budget import budget_size, describe_nodes_at_risk
-from trialboot.features.fleet.rules.budget_usage import (
+from trialboot.features.fleet.rules.board.board_format import format_patch_command
+from trialboot.features.fleet.rules.board.board_settings import find_missing_settings
+from trialboot.features.fleet.rules.overview.budget_usage import (
     KEEP_UP_DAYS,
     count_nodes_long_without_turn,
     find_next_nodes,
     find_users_of_budget,
 )
-from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
-from trialboot.report.screen_layout import (
+from trialboot.features.fleet.rules.overview.rollout_overview import NodeRolloutStatus
+from trialboot.features.fleet.rules.turns.budget import budget_size, describe_nodes_at_risk
+from trialboot.report.layout.screen_layout import (
     Block,
     Cell,
     Headline,

@@ -27,23 +27,29 @@ from trialboot.features.fleet.kubectl.status_headline import (
 )
 from trialboot.features.fleet.kubectl.status_screen import MAX_OF_A_STAGE, render_status_screen
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
-from trialboot.features.fleet.rules.board_format import entry_key
-from trialboot.features.fleet.rules.board_settings import (
+from trialboot.features.fleet.rules.board.board_format import entry_key
+from trialboot.features.fleet.rules.board.board_settings import (
     find_recalled_change_part,
     parse_rollout_rules,
     split_recall_setting,
 )
-from trialboot.features.fleet.rules.node_summary import RETRY
-from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject
-from trialboot.features.fleet.rules.rollout_overview import (
+from trialboot.features.fleet.rules.overview.node_summary import RETRY
+from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject
+from trialboot.features.fleet.rules.overview.rollout_overview import (
     NodeRolloutStatus,
     RolloutStage,
     derive_node_statuses,
     find_unmatched_settings,
     with_node_facts,
 )
-from trialboot.host.kubectl import Kubectl
-from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
+from trialboot.host.kubernetes.kubectl import Kubectl
+from trialboot.report.layout.screen_layout import (
+    Block,
+    Headline,
+    SuggestedCommand,
+    Table,
+    TextColor,
+)
 
 Confirm: TypeAlias = Callable[[Sequence[Block]], None]
 """Shows what will be done, and raises `TrialbootError` unless the user agrees."""

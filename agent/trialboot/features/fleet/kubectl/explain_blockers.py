@@ -3,12 +3,12 @@
 from dataclasses import replace
 from functools import cache, partial
 
-from trialboot.core.disruption_budgets import DisruptionBudget, parse_budgets
 from trialboot.core.errors import ClusterError
-from trialboot.core.pods_in_drain import find_blockers, parse_pods_in_drain
+from trialboot.core.kubernetes.disruption_budgets import DisruptionBudget, parse_budgets
+from trialboot.core.kubernetes.pods_in_drain import find_blockers, parse_pods_in_drain
 from trialboot.features.fleet.kubectl.status_headline import list_blockers
-from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
-from trialboot.host.kubectl import Kubectl
+from trialboot.features.fleet.rules.overview.rollout_overview import NodeRolloutStatus
+from trialboot.host.kubernetes.kubectl import Kubectl
 
 
 def with_explained_blockers(kubectl: Kubectl, standing: NodeRolloutStatus) -> NodeRolloutStatus:

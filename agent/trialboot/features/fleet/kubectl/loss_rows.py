@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from trialboot.features.fleet.kubectl.status_headline import format_node_names
-from trialboot.features.fleet.rules.node_summary import MAX_LOSSES
-from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus
-from trialboot.report.screen_layout import Block, SuggestedCommand, Table
+from trialboot.features.fleet.rules.overview.node_summary import MAX_LOSSES
+from trialboot.features.fleet.rules.overview.rollout_overview import NodeRolloutStatus
+from trialboot.report.layout.screen_layout import Block, SuggestedCommand, Table
 
 _MAX_GROUPS: Final = 3
 _PLAIN_LINE: Final = re.compile(

@@ -8,19 +8,28 @@ from typing import Final
 from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import PackagesFailed
-from trialboot.core.rollout.package_results import get_source
+from trialboot.core.rollout.packages.package_results import get_source
+from trialboot.core.rollout.packages.waiting_packages import choose_step
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
-from trialboot.core.waiting_packages import choose_step
-from trialboot.features.fleet.rules.evidence_on_update import DAY
-from trialboot.features.fleet.rules.package_reports import (
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.overview.rollout_overview import (
+    NodeRolloutStatus,
+    RolloutStage,
+)
+from trialboot.features.fleet.rules.packages.package_reports import (
     digest_version,
     find_failures_by_version,
     is_version_stopped,
     list_package_failures,
 )
-from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus, RolloutStage
-from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table, TextColor
-from trialboot.report.waiting_package_rows import describe_waiting_packages, join_names
+from trialboot.report.layout.screen_layout import (
+    Block,
+    Headline,
+    SuggestedCommand,
+    Table,
+    TextColor,
+)
+from trialboot.report.rows.waiting_package_rows import describe_waiting_packages, join_names
 
 _SHOWN_FOR: Final = 7 * DAY
 """Seconds for which a failure is shown although no node is known to wait because of it."""

@@ -4,12 +4,12 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from trialboot.features.fleet.kubectl.status_headline import format_node_names
-from trialboot.features.fleet.rules.rollout_overview import (
+from trialboot.features.fleet.rules.overview.rollout_overview import (
     WORSE_REASONS,
     NodeRolloutStatus,
     RolloutStage,
 )
-from trialboot.report.screen_layout import Block, SuggestedCommand, Table
+from trialboot.report.layout.screen_layout import Block, SuggestedCommand, Table
 
 _FOLLOWS: Final = "a second trial on {}, at the first reboot after a pause, normally of an hour"
 _REBOOT: Final = (

@@ -4,20 +4,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.drain_blockers import DrainBlocker
+from trialboot.core.kubernetes.drain_blockers import DrainBlocker
 from trialboot.core.rollout.board import Board, BoardSettings, Budget, Gate
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.format_board_reports import format_change
 from trialboot.features.fleet.kubectl.package_rows import find_package_headlines
-from trialboot.features.fleet.rules.board_format import NAME, NAMESPACE
-from trialboot.features.fleet.rules.board_settings import find_recalled_change_part
-from trialboot.features.fleet.rules.rollout_overview import (
+from trialboot.features.fleet.rules.board.board_format import NAME, NAMESPACE
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.overview.rollout_overview import (
     WAITING_STAGES,
     NodeRolloutStatus,
     RolloutStage,
 )
-from trialboot.features.fleet.rules.update_progress import summarize_changes
-from trialboot.report.screen_layout import Headline, TextColor
+from trialboot.features.fleet.rules.overview.update_progress import summarize_changes
+from trialboot.report.layout.screen_layout import Headline, TextColor
 
 NEEDS_PERSON: Final = (
     RolloutStage.STRANDED,

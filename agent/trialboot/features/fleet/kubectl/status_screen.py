@@ -28,16 +28,19 @@ from trialboot.features.fleet.kubectl.status_headline import (
     headlines_by_urgency,
     list_blockers,
 )
-from trialboot.features.fleet.rules.board_settings import find_recalled_change_part
-from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
-from trialboot.features.fleet.rules.rollout_overview import (
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.overview.rollout_overview import (
     WAITING_STAGES,
     NodeRolloutStatus,
     RolloutStage,
 )
-from trialboot.features.fleet.rules.update_progress import UpdateProgress, summarize_changes
-from trialboot.report.blocked_drain_text import choose_drain_remedy, describe_blocker
-from trialboot.report.screen_layout import (
+from trialboot.features.fleet.rules.overview.update_progress import (
+    UpdateProgress,
+    summarize_changes,
+)
+from trialboot.report.advice.blocked_drain_text import choose_drain_remedy, describe_blocker
+from trialboot.report.layout.screen_layout import (
     Block,
     Cell,
     ColoredText,
@@ -46,7 +49,7 @@ from trialboot.report.screen_layout import (
     TextColor,
     dimmed_text,
 )
-from trialboot.report.why_boot_failed import describe_retry_after_cni_upgrade
+from trialboot.report.state.why_boot_failed import describe_retry_after_cni_upgrade
 
 MAX_NODES: Final = 30
 """In a larger cluster only `MAX_OF_A_STAGE` nodes of each stage are listed."""

@@ -7,7 +7,7 @@ from trialboot.core.rollout.board import Board, Gate, LastBoardAnswer, Permissio
 from trialboot.core.rollout.board_entries import Failed, Undecided
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import Timestamp, format_short_time
-from trialboot.core.update_on_board import BoardUpdate
+from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.format_board_reports import (
     format_change,
     render_board_error_rows,
@@ -21,11 +21,14 @@ from trialboot.features.fleet.kubectl.status_screen import (
     advise_on_cni_upgrade,
     format_stage_details,
 )
-from trialboot.features.fleet.rules.evidence_on_update import reports_for_change_parts
-from trialboot.features.fleet.rules.parse_node_objects import ParsedNodeObject
-from trialboot.features.fleet.rules.rollout_overview import NodeRolloutStatus, RolloutStage
-from trialboot.report.board_answer_json import fleet_answer_to_json
-from trialboot.report.screen_layout import Block, Headline, SuggestedCommand, Table
+from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject
+from trialboot.features.fleet.rules.overview.rollout_overview import (
+    NodeRolloutStatus,
+    RolloutStage,
+)
+from trialboot.report.layout.screen_layout import Block, Headline, SuggestedCommand, Table
+from trialboot.report.to_json.board_answer_json import fleet_answer_to_json
 
 MAX_EVENTS: Final = 5
 _ON_THE_NODE: Final = (

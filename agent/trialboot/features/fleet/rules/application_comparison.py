@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.remembered_pods import (
+from trialboot.core.kubernetes.remembered_pods import (
     digest_text,
     list_application_results,
     list_recent_failures,
@@ -27,19 +27,19 @@ from trialboot.core.rollout.board_entries import (
     Passed,
     Soaking,
 )
-from trialboot.core.rollout.package_results import MAX_FAILING
+from trialboot.core.rollout.packages.package_results import MAX_FAILING
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.evidence_on_update import (
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board.evidence_on_update import (
     DAY,
     RECENT_DAYS,
     find_kernel_release,
     is_entry_about_any_part,
     list_blamed_applications,
 )
-from trialboot.features.fleet.rules.failing_volumes import do_volumes_fail_without
-from trialboot.features.fleet.rules.soak import FailingApplication, SoakObservation
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.soaks.failing_volumes import do_volumes_fail_without
+from trialboot.features.fleet.rules.soaks.soak import FailingApplication, SoakObservation
 
 MAX_ANSWERS: Final = 32
 """The most digests in a list of answers: entries are small."""

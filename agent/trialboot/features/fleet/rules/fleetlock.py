@@ -9,7 +9,7 @@ import re
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.json_tables import dict_or_empty
+from trialboot.core.formats.json_tables import dict_or_empty
 from trialboot.core.rollout.board import Permission
 from trialboot.core.status_enums import BoardAnswer
 

@@ -11,12 +11,16 @@ from typing import Final, TypeAlias
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.status_enums import ChangeArea, Outcome, Phase
-from trialboot.core.timeline_tags import BLESSINGS, TimelineTag, infer_tag_of_older_timeline_entry
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import NO_BOOT, Failure, TimelineEntry
+from trialboot.core.trial.timeline_tags import (
+    BLESSINGS,
+    TimelineTag,
+    infer_tag_of_older_timeline_entry,
+)
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.verdict import CheckAnswer, Verdict, had_nothing_to_check
 

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.status_enums import Outcome
-from trialboot.core.suspects import BootSetDifferences, compare_releases
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
 from trialboot.core.trial.state_types import TimelineEntry
+from trialboot.core.update.suspects import BootSetDifferences, compare_releases
 from trialboot.core.verdict import Verdict
 from trialboot.features.history.rules.boots import FAILED, BootResult, History, PastBoot
 

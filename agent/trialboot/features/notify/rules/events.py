@@ -17,7 +17,7 @@ from trialboot.core.trial.state import (
     summarize_verdict_reasons,
 )
 from trialboot.core.trial.state_types import AT_REST
-from trialboot.core.update_origin import find_boot_set_origin
+from trialboot.core.update.update_origin import find_boot_set_origin
 from trialboot.core.verdict import list_known_losses
 from trialboot.features.notify.rules.notification import (
     Notification,

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, Final
 
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.safe_text import escape_to_single_line
+from trialboot.core.text.safe_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Keep, PinKnownGood
 from trialboot.core.trial.execution.observe_mode import ObservedBoot

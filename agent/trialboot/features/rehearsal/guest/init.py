@@ -19,7 +19,7 @@ from trialboot.features.rehearsal.rules.virtual_machine import (
     NetworkTestStep,
     StepResult,
 )
-from trialboot.host import pid1
+from trialboot.host.boot import pid1
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 

@@ -20,7 +20,7 @@ from trialboot.features.rehearsal.rules.pod_to_service_test import (
     build_service_nat_commands,
 )
 from trialboot.host.host import Host
-from trialboot.host.netns import NewNamespace
+from trialboot.host.network.netns import NewNamespace
 
 _SECONDS: Final = 10.0
 _MAX_OUTPUT_BYTES: Final = 4096

@@ -6,7 +6,7 @@ from types import MappingProxyType
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value
 
 CONTROLLERS: Final = MappingProxyType(
     {

@@ -8,7 +8,7 @@ from trialboot.core.basic_host_facts import CrashRecorders, EntryId, Package, Un
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.formats.networkd_files import NetworkFile
 from trialboot.core.menus.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.protection_assessment import (
+from trialboot.core.protection.protection_assessment import (
     ENVIRONMENT_BLOCK,
     ProtectionFacts,
     assess_protection,

@@ -29,12 +29,12 @@ from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
 from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
 from trialboot.core.packages.automatic_upgrades import AutomaticReboot
-from trialboot.core.protection_assessment import (
+from trialboot.core.protection.protection_assessment import (
     ProtectionFacts,
     assess_protection,
     grubenv_write_obstacles,
 )
-from trialboot.core.protection_level import (
+from trialboot.core.protection.protection_level import (
     Protection,
     is_below_minimum_protection,
     minimum_protection_errors,

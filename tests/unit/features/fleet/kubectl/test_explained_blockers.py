@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.budget_samples import budget, pod
 from tests.unit.features.fleet.kubectl.laptop import Laptop
 from tests.unit.features.fleet.rules.clusters import RECOVERED, node
-from trialboot.core.drain_blockers import DrainBlocker
+from trialboot.core.kubernetes.drain_blockers import DrainBlocker
 
 PODS = ("pods", "--all-namespaces", "--field-selector=spec.nodeName=w1")
 BUDGETS = ("poddisruptionbudgets", "--namespace=default")

@@ -16,8 +16,8 @@ from tests.unit.features.fleet.rules.clusters import (
     upgrading,
 )
 from trialboot.core.rollout.board_entries import Undecided
-from trialboot.features.fleet.rules.board_settings import SHIPPED
-from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
+from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
 
 UNWELL = replace(PACKAGE_FAILURE, unwell=True)
 

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.features.fleet.kubectl.laptop import Laptop
 from tests.unit.features.fleet.rules.clusters import NEW, RECOVERED, SAMPLES
 from trialboot.features.fleet.kubectl import commands
-from trialboot.features.fleet.rules.node_summary import RETRY
+from trialboot.features.fleet.rules.overview.node_summary import RETRY
 
 
 def test_pause_sets_rollout_gate_to_closed_and_resume_resets_it() -> None:

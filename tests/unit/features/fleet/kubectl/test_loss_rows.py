@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.features.fleet.kubectl.laptop import Laptop
 from tests.unit.features.fleet.rules.clusters import node
-from trialboot.features.fleet.rules.node_summary import MAX_LOSSES, NodeSummary
+from trialboot.features.fleet.rules.overview.node_summary import MAX_LOSSES, NodeSummary
 
 GATEWAY = "route: default via 10.0.2.2 dev eth0 table 254"
 

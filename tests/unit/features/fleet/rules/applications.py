@@ -10,8 +10,11 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.features.fleet.rules.application_comparison import compare_with_nodes_without_update
-from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation
+from trialboot.features.fleet.rules.soaks.soak_checks import (
+    SoakBaseline,
+    check_workloads_during_soak,
+)
 
 Pods = tuple[NodePod, ...]
 AGENT = pod("agent")

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from tests.unit.features.fleet.rules.samples import altered, at, says
-from trialboot.core.drain_blockers import DrainBlocker
+from trialboot.core.kubernetes.drain_blockers import DrainBlocker
 from trialboot.core.rollout.board_entries import (
     PACKAGES,
     REBOOT,
@@ -15,12 +15,12 @@ from trialboot.core.rollout.board_entries import (
     Rebooting,
     Upgrading,
 )
+from trialboot.core.rollout.packages.waiting_packages import WaitCause, WaitingPackage
 from trialboot.core.status_enums import BoardReportKind, Phase
-from trialboot.core.waiting_packages import WaitCause, WaitingPackage
-from trialboot.features.fleet.rules.board_format import entry_key, serialize_entry
-from trialboot.features.fleet.rules.board_settings import SHIPPED
-from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
-from trialboot.features.fleet.rules.node_summary import (
+from trialboot.features.fleet.rules.board.board_format import entry_key, serialize_entry
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
+from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
+from trialboot.features.fleet.rules.overview.node_summary import (
     RETRY,
     SUMMARY,
     NodeSummary,

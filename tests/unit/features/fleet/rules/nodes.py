@@ -14,7 +14,7 @@ from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import Probation
 from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 
 CLAIM = LastTakenTurn(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
 WAITING = trials.WAITING

@@ -17,16 +17,16 @@ from trialboot.core.rollout.board_entries import (
     PackagesFailed,
     Upgrading,
 )
-from trialboot.core.rollout.package_results import (
+from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageFailure,
     PackageResults,
     UpgradeRequest,
     UpgradeTurn,
 )
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.package_reports import digest_version
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.packages.package_reports import digest_version
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
 )
 

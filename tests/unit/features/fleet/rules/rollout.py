@@ -26,13 +26,13 @@ from trialboot.core.rollout.board import (
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.board_entry import (
-    OwnNodeFacts,
+from trialboot.features.fleet.rules.entries.board_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
 )
-from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
-from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
 BEFORE, LONG_AGO, NOW = "2025-12-31T00:00:00Z", at(0), at(600)
 

@@ -15,18 +15,21 @@ from tests.unit.features.fleet.rules.package_polls import (
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.rollout.board_entries import PackagesFailed
-from trialboot.core.rollout.package_failures import with_finding
-from trialboot.core.rollout.package_results import (
+from trialboot.core.rollout.packages.package_failures import with_finding
+from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageResults,
     PackageWatch,
     UpgradeTurn,
 )
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
-from trialboot.features.fleet.rules.package_soak import (
+from trialboot.features.fleet.rules.packages.package_soak import (
     list_new_versions,
 )
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
+from trialboot.features.fleet.rules.soaks.soak_checks import (
+    SoakBaseline,
+    check_workloads_during_soak,
+)
 
 WORKED, FAILING = (
     learn_usual_application_health(view(*x), at(50)) for x in (apps("d"), broken("d"))

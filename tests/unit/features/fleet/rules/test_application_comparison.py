@@ -10,7 +10,7 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, this_
 from tests.unit.features.fleet.rules.own_entries import SOUND
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
-from trialboot.core.remembered_pods import KnownWorkloads
+from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board_entries import (
     PACKAGES,
     Failed,
@@ -20,7 +20,7 @@ from trialboot.core.rollout.board_entries import (
     Stalled,
     Trying,
 )
-from trialboot.core.rollout.package_results import MAX_FAILING
+from trialboot.core.rollout.packages.package_results import MAX_FAILING
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.state_machine.transitions import step
@@ -28,24 +28,26 @@ from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.features.fleet.rules.application_comparison import (
     build_comparison_report,
 )
-from trialboot.features.fleet.rules.board_entry import (
-    find_watched_update,
+from trialboot.features.fleet.rules.board.board_format import (
+    boot_id_on_board,
+    entry_key,
+    parse_board,
+    serialize_entry,
 )
-from trialboot.features.fleet.rules.board_format import entry_key, parse_board, serialize_entry
-from trialboot.features.fleet.rules.board_settings import SHIPPED
-from trialboot.features.fleet.rules.budget import AtRiskReason, find_nodes_at_risk
-from trialboot.features.fleet.rules.evidence_on_update import DAY
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+from trialboot.features.fleet.rules.board.board_settings import SHIPPED
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.own_node_facts import find_watched_update
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
+    find_own_soak_trouble,
     has_soaked,
     is_soak_new,
     must_read_pods_for_soak,
 )
-from trialboot.features.fleet.rules.soak import boot_id_on_board
-from trialboot.features.fleet.rules.soak_checks import check_workloads_during_soak
-from trialboot.features.fleet.rules.turn_decision import decide_permission
-from trialboot.features.fleet.rules.unhealthy_in_soak import find_own_soak_trouble
+from trialboot.features.fleet.rules.soaks.soak_checks import check_workloads_during_soak
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
+from trialboot.features.fleet.rules.turns.budget import AtRiskReason, find_nodes_at_risk
 
 NOW = at(100)
 WORKED, BROKEN = (

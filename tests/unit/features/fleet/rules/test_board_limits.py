@@ -18,23 +18,27 @@ from tests.unit.features.fleet.rules.package_polls import (
 from tests.unit.features.fleet.rules.samples import at
 from tests.unit.features.fleet.rules.soaking_node import TURN, VITAL, WORKED, Node, answer, fresh
 from trialboot.core.checks.application_health import learn_usual_application_health
-from trialboot.core.remembered_pods import KnownWorkloads
+from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import ENOUGH
 from trialboot.core.rollout.board_entries import PackagesFailed, list_reports
-from trialboot.core.rollout.package_results import (
+from trialboot.core.rollout.packages.package_results import (
     MAX_FAILING,
     PackageFacts,
     PackageResults,
     UpgradeRequest,
 )
-from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
-from trialboot.features.fleet.rules.package_reports import (
+from trialboot.features.fleet.rules.board.board_format import (
+    MAX_BYTES,
+    parse_board,
+    serialize_entry,
+)
+from trialboot.features.fleet.rules.packages.package_reports import (
     MAX_DIGESTS,
     MAX_FAILURES,
     build_report_on_failure,
 )
-from trialboot.features.fleet.rules.package_soak import list_new_versions
-from trialboot.features.fleet.rules.package_turns import find_upgrade_stops
+from trialboot.features.fleet.rules.packages.package_soak import list_new_versions
+from trialboot.features.fleet.rules.packages.package_turns import find_upgrade_stops
 
 
 def versions(count, name="some-source-package"):

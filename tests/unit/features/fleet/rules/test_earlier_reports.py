@@ -18,14 +18,14 @@ from tests.unit.features.fleet.rules.own_entries import SOUND, TRYING, mine, oth
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.status_enums import BoardReportKind, Phase
-from trialboot.features.fleet.rules.board_entry import build_own_entry
-from trialboot.features.fleet.rules.board_poll import (
+from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
+from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
+from trialboot.features.fleet.rules.polls.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
     without_stale_running_boot_set,
 )
-from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
-from trialboot.features.fleet.rules.poll_state import PollState
+from trialboot.features.fleet.rules.polls.poll_state import PollState
 
 NOW = at(600)
 BOTH = replace(NEW, parts=(FIRMWARE, KERNEL))

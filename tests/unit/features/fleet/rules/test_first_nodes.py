@@ -9,12 +9,12 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.board_poll import (
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.polls.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
-from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
 WORKER = waiting_node("worker", is_control_plane=False)
 MASTER = waiting_node("master", is_control_plane=True)

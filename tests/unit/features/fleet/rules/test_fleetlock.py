@@ -4,9 +4,13 @@ import json
 
 import pytest
 
-from trialboot.core.address_settings import FleetLockServer, is_valid_group_name, parse_lock_server
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Permission
+from trialboot.core.settings.address_settings import (
+    FleetLockServer,
+    is_valid_group_name,
+    parse_lock_server,
+)
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.fleetlock import (
     build_request_body,

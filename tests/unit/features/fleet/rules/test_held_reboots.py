@@ -8,7 +8,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WAITING
 from tests.unit.features.fleet.rules.nodes import CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at, board
-from trialboot.core.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
+from trialboot.core.kubernetes.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardSettings,
@@ -20,13 +20,13 @@ from trialboot.core.rollout.board import (
 )
 from trialboot.core.rollout.board_entries import REBOOT, Broken, Failed, Proven
 from trialboot.core.status_enums import BoardAnswer
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.poll_and_shutdown_decisions import (
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
     must_reserve_turn,
 )
-from trialboot.features.fleet.rules.poll_times import (
+from trialboot.features.fleet.rules.polls.poll_times import (
     SOON,
     LocalFleetState,
     seconds_until_next_poll,

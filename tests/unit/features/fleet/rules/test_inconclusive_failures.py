@@ -17,15 +17,15 @@ from trialboot.core.rollout.board_entries import Entry, Soaking, Trying
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, KnownGoodComparison, Phase
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import Hold, KnownGoodComparisonState
-from trialboot.features.fleet.rules.board_entry import (
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.entries.board_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
 )
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
-from trialboot.features.fleet.rules.trial_report import build_trial_result_report
-from trialboot.features.fleet.rules.turn_decision import decide_permission
-from trialboot.features.fleet.rules.turn_reservation import is_second_trial_armed
+from trialboot.features.fleet.rules.polls.poll_times import why_keep_fleetlock_slot
+from trialboot.features.fleet.rules.trials.trial_report import build_trial_result_report
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
+from trialboot.features.fleet.rules.turns.turn_reservation import is_second_trial_armed
 
 GO, WAIT, FAILED = BoardAnswer.GO, BoardAnswer.WAIT, BoardAnswer.FAILED
 NOW, NEXT_YEAR = at(600), "2027-01-01T00:00:00Z"

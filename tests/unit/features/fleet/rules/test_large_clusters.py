@@ -9,9 +9,9 @@ from tests.unit.features.fleet.rules.nodes import NOT_SURE, RECALLED, this_node,
 from tests.unit.features.fleet.rules.samples import at, board, says
 from trialboot.core.rollout.board import BoardSettings, Gate, NodeObjectFacts
 from trialboot.core.status_enums import BoardReportKind
-from trialboot.features.fleet.rules.deleted_node_entries import find_obsolete_entries
-from trialboot.features.fleet.rules.evidence_on_update import DAY
-from trialboot.features.fleet.rules.poll_spacing import CLUSTER_RATE, decide_poll_spacing
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
+from trialboot.features.fleet.rules.polls.poll_spacing import CLUSTER_RATE, decide_poll_spacing
 
 PASSED = says("me", BoardReportKind.SOUND)
 

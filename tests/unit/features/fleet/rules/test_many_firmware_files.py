@@ -10,13 +10,18 @@ from tests.unit.features.fleet.rules.samples import at, board, says
 from trialboot.core.rollout.board import BoardSettings, LastTakenTurn, NodeObjectFacts
 from trialboot.core.rollout.board_entries import Proven, Trying
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
-from trialboot.features.fleet.rules.board_format import MAX_BYTES, parse_board, serialize_entry
-from trialboot.features.fleet.rules.failed_firmware import list_firmware_failures
-from trialboot.features.fleet.rules.recall import find_recall_of_known_good
-from trialboot.features.fleet.rules.trial_report import build_failure_report
-from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board.board_format import (
+    MAX_BYTES,
+    parse_board,
+    serialize_entry,
+)
+from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.trials.failed_firmware import list_firmware_failures
+from trialboot.features.fleet.rules.trials.recall import find_recall_of_known_good
+from trialboot.features.fleet.rules.trials.trial_report import build_failure_report
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
 GPUS = tuple(f"firmware amdgpu/chip{number}.bin 1" for number in range(227))
 NAMED = logged("ice.pkg is bad")

@@ -19,18 +19,15 @@ from tests.unit.features.fleet.rules.rollout import (
 from tests.unit.features.fleet.rules.samples import says
 from trialboot.core.rollout.board import ENOUGH, BoardUpdate
 from trialboot.core.status_enums import BoardReportKind
-from trialboot.features.fleet.rules import (
-    board_entry,
-    evidence_on_update,
-    trial_report,
-    turn_decision,
-)
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
-from trialboot.features.fleet.rules.board_poll import (
+from trialboot.features.fleet.rules.board import evidence_on_update
+from trialboot.features.fleet.rules.entries import board_entry
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
-from trialboot.features.fleet.rules.poll_state import has_own_entry_changed
+from trialboot.features.fleet.rules.polls.poll_state import has_own_entry_changed
+from trialboot.features.fleet.rules.trials import trial_report, turn_decision
 
 pytestmark = pytest.mark.deep
 

@@ -20,12 +20,13 @@ from trialboot.core.rollout.board import Board, LastTakenTurn, Permission
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.events import Retried
-from trialboot.features.fleet.rules.board_entry import OwnNodeFacts, build_own_entry
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.merge_reports import merge_reports_into_entry
-from trialboot.features.fleet.rules.poll_state import PollState, has_own_entry_changed
-from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
-from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
+from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.poll_state import PollState, has_own_entry_changed
+from trialboot.features.fleet.rules.polls.poll_times import why_keep_fleetlock_slot
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
 CLAIM = LastTakenTurn(fingerprint=faults.NEW.boot_set.fingerprint, candidate=NEW, at=at(2))
 NOW = at(20)

@@ -9,7 +9,7 @@ from tests.unit.features.fleet.rules.applications import app
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.application_health import learn_usual_application_health
-from trialboot.features.fleet.rules.soak_checks import (
+from trialboot.features.fleet.rules.soaks.soak_checks import (
     SoakBaseline,
     add_passed_applications,
     check_workloads_during_soak,

@@ -10,11 +10,11 @@ from tests.unit.features.fleet.rules.own_entries import BROKEN, SOUND, soaking
 from tests.unit.features.fleet.rules.samples import altered, at, board
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.rollout.board import BoardSettings
-from trialboot.features.fleet.rules.board_entry import build_own_entry
-from trialboot.features.fleet.rules.soak import (
+from trialboot.features.fleet.rules.board.board_format import boot_id_on_board
+from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
+from trialboot.features.fleet.rules.soaks.soak import (
     SoakObservation,
     advance_soak,
-    boot_id_on_board,
     recheck_success,
 )
 

@@ -7,9 +7,9 @@ import pytest
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, at, board
 from trialboot.core.rollout.board import BoardSettings, Budget, NodeObjectFacts
 from trialboot.core.rollout.board_entries import Proven, Trying
-from trialboot.core.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.turn_decision import decide_permission
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
 OLDER = BoardUpdate(parts=(FIRMWARE, KERNEL), like="ice")
 LOADS = replace(OLDER, loads_firmware=True)

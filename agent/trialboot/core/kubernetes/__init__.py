@@ -1,0 +1,1 @@
+"""What the API server's objects mean for a node: its pods, its drain and its volumes."""

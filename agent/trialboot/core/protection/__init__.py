@@ -1,0 +1,1 @@
+"""Which failures of a trial a host undoes by itself."""

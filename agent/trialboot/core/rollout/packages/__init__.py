@@ -1,0 +1,1 @@
+"""What a node knows of its own package runs: their failures, and its turn for an upgrade."""

@@ -1,0 +1,385 @@
+"""Decides what counts against a package run, and what frees its versions again.
+
+A failure begins with a new loss after a run or at its first boot, and outlasts the repair. If the
+operator has put suspects back, the others are cleared. Any other recovery is inconclusive.
+"""
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.kubernetes.remembered_pods import UsualApplicationHealth, digest_text
+from trialboot.core.packages.node_versions import is_node_suspect
+from trialboot.core.packages.suspect_packages import list_changed_packages
+from trialboot.core.packages.transaction import Journal
+from trialboot.core.packages.version_order import is_older_version
+from trialboot.core.rollout.board import PackageFinding
+from trialboot.core.rollout.packages.losses_before_upgrade import (
+    with_last_losses_of_0_9_0,
+    with_losses_that_older_release_missed,
+)
+from trialboot.core.rollout.packages.package_results import (
+    MAX_FAILING,
+    PackageFailure,
+    PackageResults,
+    PackageWatch,
+    UpgradeTurn,
+    get_source,
+    list_versions,
+    name_version,
+    with_retry,
+    without_failures,
+)
+from trialboot.core.rollout.packages.package_watch import update_watch
+from trialboot.core.rollout.packages.suspect_runs import (
+    NO_VERDICT,
+    is_more_than_difference,
+    select_suspect_runs,
+    was_cut_short,
+)
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.state import Trial, is_network_drill_active, summarize_verdict_reasons
+from trialboot.core.verdict import (
+    Verdict,
+    does_work_fail,
+    has_own_loss,
+    is_verdict_without_api_server,
+    names_of_broken_items,
+)
+
+_BRIEF: Final = 900.0
+"""Seconds within which an outage ends without a repair. Other nodes may not even notice it."""
+_ANY_APPLICATION: Final = digest_text("any application")
+"""The loss by which nodes compare an outage that has hit different applications on each."""
+_RECENT_RUNS: Final = 32
+
+
+def list_losses(verdict: Verdict | None) -> set[str]:
+    """Return the subjects that a verdict has found broken."""
+    if verdict is None or verdict.outcome is Outcome.SOUND:
+        return set()
+    is_worse = verdict.outcome is Outcome.WORSE
+    return names_of_broken_items(verdict.checks) if is_worse else {NO_VERDICT}
+
+
+def has_turn_brought_loss(
+    results: PackageResults, turn: UpgradeTurn | None, verdict: Verdict
+) -> bool:
+    """Return whether a package run has used a turn, and the node has a new loss since."""
+    if turn is None or results.last_run < turn.at:
+        return False
+    return not list_losses(verdict).issubset(turn.losses)
+
+
+def weaken_if_packages_explain(results: PackageResults, verdict: Verdict) -> Verdict:
+    """Return a verdict as inconclusive for a trial or soak, if its losses came with packages."""
+    explained = {loss for each in results.failures for loss in each.losses} - {NO_VERDICT}
+    new = list_losses(verdict).difference(results.old_losses)
+    return replace(verdict, in_doubt=True) if new and new <= explained else verdict
+
+
+def with_package_runs(
+    results: PackageResults,
+    journal: Journal,
+    boot: str,
+    *,
+    work: UsualApplicationHealth | None,
+    now: Timestamp,
+) -> PackageResults:
+    """Return the results with the journal's latest runs. `work` is what runs on the node now."""
+    last = journal[-1].time if journal else NEVER
+    own = tuple(run for run in journal if run.boot == boot)
+    watch = update_watch(results, journal, boot, work=work, now=now)
+    if last != results.last_run:
+        results = replace(results, last_run=last, sound_since=NEVER, first_verdict=NEVER)
+    installed = list_versions(list_changed_packages(own, NEVER, last).rows)
+    return replace(
+        results,
+        failures=tuple(_with_put_back(each, journal) for each in results.failures),
+        unbooted=tuple(x for x in installed if not is_node_suspect(x)),  # those already run
+        recent=tuple(sorted(set(_list_versions_of_runs(journal[-_RECENT_RUNS:])))),
+        booted_run=_find_last_booted_run(journal, boot)
+        if results.booted_run is None
+        else results.booted_run,
+        watch=watch,
+    )
+
+
+def _find_last_booted_run(journal: Journal, boot: str) -> Timestamp:
+    return max((run.time for run in journal if run.boot != boot), default=NEVER)
+
+
+def _list_versions_of_runs(runs: Journal) -> Iterator[str]:
+    for run in runs:
+        yield from () if isinstance(run.changes, Unknown) else list_versions(run.changes)
+
+
+def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure:
+    later = _list_versions_of_runs(tuple(run for run in journal if run.time > failure.at))
+    now = {get_source(version): version for version in later}
+    replaced = (
+        each
+        for each in failure.suspects
+        if each in failure.replaced or _is_newer(now.get(get_source(each), each), each)
+    )
+    failure = replace(failure, replaced=tuple(replaced))
+    put_back = (
+        each
+        for each in failure.suspects
+        if each in failure.put_back or _is_put_back(each, now.get(get_source(each), each))
+    )
+    if failure.losses:
+        return replace(failure, put_back=tuple(put_back))
+    # A downgrade after the recovery still says what the operator blames. A removal may be routine.
+    present = {source for source, x in now.items() if x != name_version(source, "")}
+    blamed = tuple(x for x in put_back if failure.in_doubt and get_source(x) in present)
+    return _narrow_to(failure, blamed) if blamed else failure
+
+
+def _narrow_to(failure: PackageFailure, put_back: tuple[str, ...]) -> PackageFailure:
+    return replace(failure, suspects=put_back, put_back=put_back, is_complete=True, in_doubt=False)
+
+
+def _is_put_back(suspect: str, now: str) -> bool:
+    is_removal = name_version(get_source(suspect), "") in {suspect, now}
+    is_older = is_older_version(now.partition("@")[2], suspect.partition("@")[2])
+    return now != suspect and (is_removal or is_older)
+
+
+def _is_newer(now: str, suspect: str) -> bool:
+    return now != suspect and not _is_put_back(suspect, now)
+
+
+def with_package_verdict(
+    results: PackageResults,
+    turn: UpgradeTurn | None,
+    trial: Trial,
+    event: Judgement,
+    journal: Journal,
+    *,
+    is_half_installed: bool = False,
+    last_start: Timestamp = NEVER,
+) -> PackageResults:
+    """Return the results after a verdict. In a trial only the known-good's verdict counts.
+
+    `last_start` is when a container has last started on the node.
+    """
+    results = with_last_losses_of_0_9_0(results, list_losses(trial.judged))
+    if trial.phase is Phase.TRIAL or is_network_drill_active(trial):
+        return results
+    # What a run has changed is known only after its end, which another verdict follows.
+    if not all(run.settled for run in journal[-1:]):
+        return replace(results, sound_since=NEVER)
+    verdict, losses = event.verdict, list_losses(event.verdict)
+    is_blind = NO_VERDICT in losses or is_verdict_without_api_server(verdict)
+    results = with_retry(results, trial)
+    results = with_losses_that_older_release_missed(results, losses, is_blind=is_blind)
+    new = _find_new_losses(results, turn, verdict)
+    runs = select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
+    results = _with_new_losses(results, event, runs if trial.pinned else (), new)
+    results = replace(
+        results,
+        first_verdict=results.first_verdict or event.at,
+        are_new_pods_untested=bool(results.unbooted) and NEVER < last_start < results.last_run,
+    )
+    if not is_blind:
+        failures = tuple(filter(None, (_recover_by_verdict(x, event) for x in results.failures)))
+        results = replace(
+            results,
+            failures=failures,
+            old_losses=tuple(sorted(losses.difference(*(each.losses for each in failures)))),
+            booted_run=_find_last_booted_run(journal, event.boot),
+        )
+    # A run that has only failed may fail each night, so it must not keep its turn for good.
+    is_unfinished = is_half_installed and any(map(was_cut_short, journal[-1:]))
+    has_failed = any(each.losses and not each.is_of_applications for each in results.failures)
+    is_unused = turn and results.last_run < turn.at
+    if is_blind or has_failed or is_unused or is_unfinished:
+        return replace(results, sound_since=NEVER)
+    since = min(results.sound_since, event.at)  # the clock may have been set back
+    is_due = turn and turn.at != results.passed_turn
+    if turn and is_due and not (since and seconds_between(since, event.at) >= turn.sound_for):
+        return replace(results, sound_since=since or event.at)
+    return replace(
+        results,
+        failures=tuple(_clear_suspects(results.failures, journal, event.boot)),
+        sound_since=NEVER,
+        passed_turn=turn.at if turn else results.passed_turn,
+    )
+
+
+def _find_new_losses(
+    results: PackageResults, turn: UpgradeTurn | None, verdict: Verdict
+) -> set[str]:
+    """Return the losses that are not known yet. An older one makes an unsure verdict worse."""
+    losses, old = list_losses(verdict), {*results.old_losses, *(turn.losses if turn else ())}
+    if losses <= old and is_verdict_without_api_server(verdict):
+        losses = set() if results.are_old_losses_unknown else {NO_VERDICT}
+    return losses.difference(old, *(each.losses for each in results.failures))
+
+
+def _with_new_losses(
+    results: PackageResults, event: Judgement, runs: Journal, new: Collection[str]
+) -> PackageResults:
+    """Count new losses against these runs; without any, remember them for other nodes."""
+    if not new:
+        return results
+    verdict, losses = event.verdict, tuple(sorted(new))
+    since = min((run.time for run in runs), default=NEVER)  # the clock may have been set back
+    changed = list_changed_packages(runs, since, event.at, verdict)
+    if not changed.rows:
+        old = (*results.old_losses, *losses)
+        return _with_onsets(replace(results, old_losses=old), map(digest_text, losses), event.at)
+    # Which symptoms a node has, such as the DNS beside a lost network, depends on its place.
+    symptoms = {x for each in verdict.checks if each.stops_work for x in each.broken}
+    symptoms -= {x for each in verdict.checks for x in each.stops_work}
+    is_hidden = NO_VERDICT in new and verdict.outcome is Outcome.WORSE
+    failure = PackageFailure(
+        at=event.at,
+        why="it does not reach the API server"
+        if is_hidden
+        else summarize_verdict_reasons(verdict),
+        suspects=list_versions(changed.rows),
+        is_complete=not changed.why_incomplete,
+        losses=losses,
+        digests=tuple(digest_text(x) for x in losses if x not in symptoms),
+        is_certain=does_work_fail(verdict) or (has_own_loss(verdict) and not results.old_losses),
+        stops_work=does_work_fail(verdict) or NO_VERDICT in new,
+        followed_boot=any(run.boot != event.boot for run in runs),
+    )
+    return _add_failure(results, failure)
+
+
+def _with_onsets(results: PackageResults, digests: Iterable[str], at: Timestamp) -> PackageResults:
+    onsets = (*results.onsets, *((digest, at) for digest in digests))
+    return replace(results, onsets=onsets[-2 * MAX_FAILING :])
+
+
+def _add_failure(results: PackageResults, new: PackageFailure) -> PackageResults:
+    """Add a failure, or join it to one with the same suspects. None is ever dropped."""
+    others = []
+    for old in results.failures:
+        if {*old.suspects} != {*new.suspects} or old.is_of_applications != new.is_of_applications:
+            others.append(old)
+        elif old.losses or old.in_doubt:
+            new = replace(
+                old if old.is_certain and old.losses else new,
+                losses=tuple(sorted({*old.losses, *new.losses})),
+                digests=tuple(sorted({*old.digests, *new.digests})),
+                is_certain=old.is_certain or new.is_certain,
+                stops_work=old.stops_work or new.stops_work,
+            )
+        else:
+            others.append(old)
+    return replace(results, failures=tuple(sorted((*others, new), key=lambda each: each.at)))
+
+
+def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFailure | None:
+    if failure.is_of_applications or not failure.losses:
+        return failure
+    is_only_elsewhere = failure.is_certain and not has_own_loss(event.verdict)
+    left = list_losses(event.verdict).intersection(failure.losses)
+    # A node without its uplink has lost each route, also one that somebody removes meanwhile.
+    works_again = failure.stops_work and not is_more_than_difference(event.verdict, left)
+    is_back = is_only_elsewhere or works_again or not left
+    return _end_failure(failure, event.at) if is_back else failure
+
+
+def _end_failure(failure: PackageFailure, now: Timestamp) -> PackageFailure | None:
+    """Return a failure after the node's recovery; None if it is withdrawn."""
+    ended = replace(failure, losses=(), is_certain=True, stops_work=False)
+    if failure.put_back:
+        return _narrow_to(ended, failure.put_back)
+    was_brief = abs(seconds_between(failure.at, now)) < _BRIEF
+    if not failure.is_of_applications:
+        is_withdrawn = failure.is_accepted or (was_brief and not failure.is_certain)
+        return None if is_withdrawn else replace(ended, in_doubt=True)
+    # The first node's failure stands, because it may be what has broken the others' applications.
+    digests = failure.digests if failure.was_first else (_ANY_APPLICATION,)
+    lasts = failure.is_certain and not was_brief
+    return replace(ended, in_doubt=True, digests=digests) if lasts else None
+
+
+def _clear_suspects(
+    failures: Collection[PackageFailure], journal: Journal, boot: str
+) -> Iterator[PackageFailure]:
+    """Yield the failures of a sound node without the suspects that it has installed again.
+
+    If it has all of them again, somebody has made them harmless here, but perhaps nowhere else.
+    """
+    failing = {x for each in failures if each.in_doubt or each.losses for x in each.suspects}
+    for failure in failures:
+        latest = {
+            get_source(version): "" if failure.followed_boot and run.boot == boot else version
+            for run in journal
+            if run.time > failure.at
+            for version in _list_versions_of_runs((run,))
+        }
+        cleared = set(latest.values()) - failing
+        left = tuple(each for each in failure.suspects if each not in cleared)
+        yield replace(failure, suspects=left or failure.suspects)
+
+
+def with_finding(results: PackageResults, found: PackageFinding) -> PackageResults:
+    """Return the results after a poll. It reports them at once, and the daemon stores them."""
+    results = _without_shared_losses(results, found)
+    watch = results.watch
+    if watch is None or watch.since != found.run:
+        return results
+    failures = (_recover_by_finding(each, found) for each in results.failures)
+    results = replace(results, failures=tuple(filter(None, failures)))
+    new = _list_new_failing_applications(results, watch, found)
+    if not new:
+        return results
+    if not found.is_blamed:
+        results = _with_onsets(results, (_ANY_APPLICATION,), found.at)
+    suspects = watch.versions if found.is_right_after else watch.vital
+    if not suspects:
+        return replace(results, watch=replace(watch, unexplained=(*watch.unexplained, *new)))
+    failure = PackageFailure(
+        at=found.at,
+        why=found.why,
+        suspects=suspects,
+        is_complete=watch.is_complete,
+        losses=new,
+        digests=new,
+        is_of_applications=True,
+        is_certain=found.is_blamed,
+        stops_work=False,
+        followed_boot=bool(watch.booted),
+        was_first=found.is_first,
+    )
+    return _add_failure(results, failure)
+
+
+def _list_new_failing_applications(
+    results: PackageResults, watch: PackageWatch, found: PackageFinding
+) -> tuple[str, ...]:
+    """Return what no failure covers. A hold can become a blame only right after its own run."""
+    known = {*watch.released, *(() if found.is_right_after else watch.unexplained)}
+    for each in results.failures:
+        may_grow = found.is_blamed and not each.is_certain and each.at >= watch.since
+        known.update(() if may_grow else each.losses)
+    return tuple(sorted({*found.holding} - known))
+
+
+def _without_shared_losses(results: PackageResults, found: PackageFinding) -> PackageResults:
+    """Withdraw the failures that other nodes have had too. A long one is asked about in parts."""
+    for each in [one for one in results.failures if one.at in found.excused]:
+        rest = tuple(digest for digest in each.digests if digest not in found.shared)
+        if not rest:
+            results = without_failures(results, [each])
+        else:
+            failures = (replace(x, digests=rest) if x is each else x for x in results.failures)
+            results = replace(results, failures=tuple(failures))
+    return results
+
+
+def _recover_by_finding(failure: PackageFailure, found: PackageFinding) -> PackageFailure | None:
+    losses = {*failure.losses} if failure.is_of_applications else set()
+    if not losses or losses.intersection(found.failing):
+        return failure
+    return _end_failure(failure, found.at)

@@ -1,0 +1,269 @@
+"""Defines what a node knows of its package runs and its turn. See `name_version` for versions."""
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import ClassVar, Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.accepted_losses import list_losses_not_accepted
+from trialboot.core.kubernetes.remembered_pods import UsualApplicationHealth
+from trialboot.core.packages.package_changes import PackageChange, group_by_source
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.state import Trial
+
+SOUND_FOR: Final = 300.0
+"""Seconds for which a node must be sound after its upgrade, unless the board's soak is shorter."""
+UNUSED_TURN_LASTS: Final = 7200.0
+"""Seconds from a yes to the package run, which include the download."""
+ASKER_WAITS: Final = 120.0
+"""Seconds for which `may-upgrade` may still be there to use a yes."""
+AFTERMATH: Final = 1800.0
+"""Seconds for which a run stays a suspect, with or without a turn."""
+MAX_FAILING: Final = 16
+"""The most digests that a report asks about at a time: entries are small."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageFailure:
+    """A loss that came with changed packages."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"replaced"})
+
+    at: Timestamp
+    why: str
+    suspects: tuple[str, ...]
+    """The likeliest first."""
+    is_complete: bool = False
+    put_back: tuple[str, ...] = ()
+    """Those that the node has downgraded or removed since."""
+    replaced: tuple[str, ...] = ()
+    """Those of which it has installed a newer version since."""
+    likely: tuple[str, ...] = ()
+    """Only records of 0.9.0 have it."""
+    losses: tuple[str, ...] = ()
+    """The subjects that it has broken; empty once the node has them back."""
+    digests: tuple[str, ...] = ()
+    """Those of its losses, by which other nodes answer."""
+    is_of_applications: bool = False
+    was_first: bool = False
+    """For applications: no other node had soaked these versions."""
+    is_certain: bool = True
+    """False while the cause may lie outside the node, or in the application."""
+    stops_work: bool = True
+    is_accepted: bool = False
+    followed_boot: bool = False
+    """It showed only at a boot, so nothing but a boot can clear a suspect."""
+    in_doubt: bool = False
+    """The node has recovered, and has put no suspect back."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageWatch:
+    """The last runs, or the first boot after them, which failing applications count against."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"vital", "unexplained"})
+
+    since: Timestamp
+    versions: tuple[str, ...]
+    is_complete: bool = True
+    booted: tuple[str, ...] = ()
+    """Those of them that this boot is the first to load."""
+    vital: tuple[str, ...] = ()
+    """The vital ones of the last runs. Weak evidence counts only against these."""
+    before: UsualApplicationHealth | None = None
+    released: tuple[str, ...] = ()
+    """The applications that failed before those runs, or that a control or `retry` has cleared."""
+    unexplained: tuple[str, ...] = ()
+    """The applications that have begun to fail since, without a suspect."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageResults:
+    """What the daemon knows of this node's package runs."""
+
+    failures: tuple[PackageFailure, ...] = ()
+    old_losses: tuple[str, ...] = ()
+    """The losses that no package run has caused."""
+    onsets: tuple[tuple[str, Timestamp], ...] = ()
+    """The digests of the last such losses, each with the time when it began."""
+    unbooted: tuple[str, ...] = ()
+    """The versions that were installed in this boot."""
+    recent: tuple[str, ...] = ()
+    """Those of the last runs in any boot."""
+    last_run: Timestamp = NEVER
+    first_verdict: Timestamp | None = None
+    """When that run was first judged; empty until then. None up to 0.9.0."""
+    booted_run: Timestamp | None = None
+    """The last run whose first boot has a verdict. None up to 0.9.0."""
+    watch: PackageWatch | None = None
+    are_new_pods_untested: bool = False
+    """The node has had pods, and none has started since the packages of this boot."""
+    sound_since: Timestamp = NEVER
+    """In a turn: the first verdict after the last run of a series without a new loss."""
+    passed_turn: Timestamp = NEVER
+    last_retry: Timestamp | None = None
+    """The retry that was applied last. None until the first look at it, and up to 0.9.0."""
+    are_old_losses_unknown: bool = False
+    """All verdicts so far are from a release up to 0.8.0, which kept no such record."""
+    last_judged_by: str = ""
+    """The older release that has made the last verdict; empty if this one has."""
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Add `last_judged_by`, which releases up to 0.10.0 do not write."""
+        return {"last_judged_by": "0.10.0" if "first_verdict" in stored else "0.9.0", **stored}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UpgradeRequest:
+    """The last question of `may-upgrade` that has had no yes."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"later"})
+
+    at: Timestamp
+    plan: tuple[str, ...] | Unknown
+    """What the upgrade would install. What has waited longest comes first."""
+    taker: str = ""
+    """The run of the service that asks; empty for a person, a script or a play."""
+    since: Timestamp = NEVER
+    """When the first question without a yes was asked; empty if that is this one."""
+    later: tuple[tuple[str, Timestamp], ...] = ()
+    """The versions that have joined the plan since then, each with its first question."""
+
+    def measure_wait(self, versions: Collection[str]) -> float:
+        """Return the seconds for which the node has waited for each of these versions."""
+        joined = (at for version, at in self.later if version in versions)
+        return abs(seconds_between(max((self.since or self.at, *joined)), self.at))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UpgradeTurn:
+    """The board's permission for an upgrade."""
+
+    at: Timestamp
+    plan: tuple[str, ...]
+    losses: tuple[str, ...] = ()
+    """What the node lacked before."""
+    sound_for: float = SOUND_FOR
+    takers: tuple[str, ...] = ()
+    """Who has had a yes in this turn, as in `UpgradeRequest`. 0.9.0 did not record that."""
+    new: tuple[str, ...] = ()
+    """The versions that this node is the first to get, until their soak has ended."""
+    soak: Entry | None = None
+    """That soak, once it has begun."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PackageFacts:
+    """All that a poll needs to know of packages."""
+
+    results: PackageResults = PackageResults()
+    turn: UpgradeTurn | None = None
+    """None once it has ended."""
+    request: UpgradeRequest | None = None
+    proven: tuple[str, ...] = ()
+    """The versions whose soak has ended well in this poll."""
+    was_idle: bool = False
+    """That soak has not seen the node's usual applications, or any."""
+    did_all_fail: bool = False
+    """It has seen applications, and none of them has worked."""
+
+
+def name_version(source: str, version: str) -> str:
+    """Return a source package's version as the board names it. No rule masks this form."""
+    return f"{source}@{version or 'removed'}"
+
+
+def get_source(version: str) -> str:
+    """Return the source package of a name from `name_version`."""
+    return version.partition("@")[0]
+
+
+def split_version(name: str) -> tuple[str, str]:
+    """Return the source and the version of a name from `name_version`."""
+    source, _, version = name.partition("@")
+    return source, "" if version == "removed" else version
+
+
+def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
+    """Return the versions that changes have brought, in their order."""
+    return tuple(name_version(source.name, source.after) for source in group_by_source(changes))
+
+
+def continue_wait(before: UpgradeRequest | None, request: UpgradeRequest) -> UpgradeRequest:
+    """Return a question with the time for which the one before it has waited for each version."""
+    if before is None or isinstance(before.plan, Unknown):
+        return request
+    plan, joined = () if isinstance(request.plan, Unknown) else request.plan, dict(before.later)
+    joined |= dict.fromkeys({*plan}.difference(before.plan), request.at)
+    later = tuple((version, joined[version]) for version in plan if version in joined)
+    return replace(request, since=before.since or before.at, later=later)
+
+
+def find_open_turn(
+    turn: UpgradeTurn,
+    results: PackageResults,
+    trial: Trial,
+    done_at: Timestamp,
+    now: Timestamp,
+) -> UpgradeTurn | None:
+    """Return a turn unless it has ended. `done_at` is when an upgrade last reported its end."""
+    if (turn.at == results.passed_turn and not turn.new) or turn.at < trial.forgiven_at <= now:
+        return None
+    is_awaited = done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_TURN_LASTS
+    return turn if is_awaited or results.last_run >= turn.at else None
+
+
+def find_turn_to_give_back(facts: PackageFacts, taker: str) -> Timestamp:
+    """Return the time of the turn that is this taker's alone; empty if there is none.
+
+    A poll may still grant the question of a taker that has gone, so that counts as a turn too.
+    """
+    if facts.turn:
+        return facts.turn.at if {taker}.issuperset(facts.turn.takers) else NEVER
+    return facts.request.at if facts.request and facts.request.taker == taker else NEVER
+
+
+def with_accepted_losses(results: PackageResults, subjects: Collection[str]) -> PackageResults:
+    """Return the results after the operator has accepted the loss of these subjects."""
+    failures = (
+        replace(each, is_accepted=True)
+        if len(list_losses_not_accepted(each.losses, subjects)) < len(each.losses)
+        else each
+        for each in results.failures
+    )
+    return replace(results, failures=tuple(failures))
+
+
+def with_retry(
+    results: PackageResults, trial: Trial, turn: UpgradeTurn | None = None
+) -> PackageResults:
+    """Return the results without the failures and the turn that a new retry has withdrawn.
+
+    It withdraws all of them, whatever their dates, because the clock may have been wrong. Only for
+    the results of 0.9.0 the dates must tell what came before that retry.
+    """
+    at, before = trial.forgiven_at, results.last_retry
+    if at in {NEVER, before}:
+        return replace(results, last_retry=before or at)
+    withdrawn = [each for each in results.failures if before is not None or each.at <= at]
+    return replace(
+        without_failures(results, withdrawn),
+        passed_turn=turn.at if turn and before is not None else results.passed_turn,
+        last_retry=at,
+    )
+
+
+def without_failures(
+    results: PackageResults, withdrawn: Collection[PackageFailure]
+) -> PackageResults:
+    """Return the results in which the losses of these failures count against no package."""
+    old, watch = set(results.old_losses), results.watch
+    for each in withdrawn:
+        if not each.is_of_applications:
+            old.update(each.losses)
+        elif watch:
+            watch = replace(watch, released=(*watch.released, *each.losses))
+    left = tuple(each for each in results.failures if each not in withdrawn)
+    return replace(results, failures=left, old_losses=tuple(sorted(old)), watch=watch)

@@ -1,0 +1,1 @@
+"""Parses the settings that name other hosts."""

@@ -1,0 +1,1 @@
+"""Makes text from other programs safe to show and to store."""

@@ -1,0 +1,1 @@
+"""The board's text and settings, and what its reports say about an update."""

@@ -1,0 +1,265 @@
+"""Sorts the board's reports into the evidence for and against one candidate."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate
+from trialboot.core.rollout.board_entries import (
+    Entry,
+    Failed,
+    PackagesFailed,
+    Passed,
+    Proven,
+    RebootRequested,
+    Rejected,
+    Soaking,
+    Stalled,
+    Trying,
+)
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.update.firmware_parts import (
+    has_other_version,
+    select_firmware_parts,
+    stands_for_many_firmware_files,
+)
+from trialboot.core.update.part import PartKind, parse_part, select_parts
+from trialboot.features.fleet.rules.board.reported_suspects import (
+    has_cni_changed_since,
+    list_failures_that_firmware_may_explain,
+    list_suspect_firmware,
+)
+
+DAY: Final = 86400.0
+NEXT_LASTS: Final = 48 * 3600.0
+"""Seconds after which the fleet stops waiting for a node that has requested its reboot."""
+RECENT_DAYS: Final = 2
+"""The days that a node must report on a change before its silence is no longer blamed on it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportsOnUpdate:
+    """The reports that bear on a node's candidate."""
+
+    others: tuple[Entry, ...]
+    """Those of other nodes on any of its parts."""
+    successes: tuple[Proven, ...]
+    """The confirmed ones of living nodes that cover all its parts."""
+    proven: tuple[Proven, ...]
+    """The successes in its node group that are old enough for this node."""
+    against: tuple[Entry, ...]
+    """Those whose trouble counts against it, and the node's own inconclusive failure."""
+    not_back: tuple[Entry, ...]
+    """Soaks that applications have failed, in any node group, while the rollback is awaited."""
+
+    @property
+    def loaded(self) -> int:
+        """The number of nodes in its node group that have proven it under load."""
+        return count_distinct_nodes(each for each in self.proven if not each.idle)
+
+    @property
+    def works_somewhere(self) -> bool:
+        """Whether a node of any node group has proven it under load."""
+        return any(not each.idle for each in self.successes)
+
+
+def gather_evidence(
+    board: Board, node: str, candidate: BoardUpdate, now: Timestamp, late: float = 0.0
+) -> ReportsOnUpdate:
+    """Return the evidence. Real work in the node's node group outweighs trouble in others."""
+    reports = reports_for_change_parts(board, candidate.all_parts)
+    others = tuple(each for each in reports if each.node != node)
+    covering = (e for e in others if {*candidate.parts} <= {*list_tested_parts(e, candidate)})
+    successes = tuple(select_successes_of_healthy_nodes(board, covering, now))
+    alike = (each for each in successes if each.candidate.like == candidate.like)
+    proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
+    has_worked = any(not each.idle for each in proven)
+    split = list_failures_that_firmware_may_explain(reports, node, candidate)
+    applying = [
+        each
+        for each in reports
+        if (each.node != node or count_inconclusive_failures(each))
+        and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
+        and each not in split
+        and not _is_explained_by_firmware(board, each, candidate)
+        and not is_firmware_due_for_own_trial(board, each, candidate)
+    ]
+    against = tuple(
+        each
+        for each in applying
+        if not has_worked or is_same_node_group(each, candidate) or _holds_all_groups(each)
+    )
+    not_back = tuple(x for x in applying if awaits_rollback_for_applications(board, x))
+    return ReportsOnUpdate(
+        others=others, successes=successes, proven=proven, against=against, not_back=not_back
+    )
+
+
+def _holds_all_groups(report: Entry) -> bool:
+    """Return whether applications or agents fail in a soak. Other groups run them too."""
+    has_failing = isinstance(report, Passed) and report.unwell and bool(report.failing)
+    return has_failing or (isinstance(report, Stalled) and not report.relapsed)
+
+
+def awaits_rollback_for_applications(board: Board, report: Entry) -> bool:
+    """Return whether applications have failed a node's soak, and it still runs that update."""
+    is_not_back = isinstance(report, Failed) and report.unwell and bool(report.blamed)
+    return is_not_back and report.node not in board.nodes.gone
+
+
+def list_tested_parts(report: Entry, candidate: BoardUpdate) -> tuple[str, ...]:
+    """Return the parts for which a success counts: firmware files only if it has loaded them.
+
+    For a candidate of an older release, which may not load them either, all parts count.
+    """
+    parts = report.candidate.parts
+    if report.candidate.loads_firmware or not candidate.loads_firmware:
+        return parts
+    files = select_parts(parts, PartKind.FIRMWARE)
+    return tuple(part for part in parts if part not in files)
+
+
+def _applies_to(report: Entry, candidate: BoardUpdate, *, is_gone: bool) -> bool:
+    """Return whether trouble with a report's change is evidence against one that shares a part.
+
+    It is not if the candidate replaces that change's kernel. Whether an added kernel deserves a
+    trial is left to the reporting node (`Rejected.unless`), as long as there is one. So is
+    whether mended firmware does, or another CNI.
+    """
+    unless = report.unless if isinstance(report, Rejected) else ()
+    if unless and {*unless} <= {*candidate.parts}:
+        return False
+    tried, wanted = find_kernel_part(report.candidate), find_kernel_part(candidate)
+    if is_gone and (
+        has_other_version(candidate.all_parts, report.candidate.parts)
+        or has_cni_changed_since(report, candidate)
+    ):
+        return False
+    return not wanted or tried == wanted or not (tried or (is_gone and report.candidate.parts))
+
+
+def _is_explained_by_firmware(board: Board, report: Entry, candidate: BoardUpdate) -> bool:
+    """Return whether a kernel had firmware that fails alone, and that the candidate lacks."""
+    if isinstance(report, Proven) or not find_kernel_part(report.candidate):
+        return False
+    lacked = {*select_firmware_parts(report.candidate.parts)}.difference(candidate.all_parts)
+    alone = (e for e in board.reports if is_final_failure(e) and is_only_firmware(e.candidate))
+    return bool(lacked) and any(
+        lacked.issuperset(list_suspect_firmware(each))
+        or any(map(stands_for_many_firmware_files, lacked.intersection(each.candidate.parts)))
+        for each in alone
+    )
+
+
+def is_firmware_due_for_own_trial(board: Board, report: Entry, candidate: BoardUpdate) -> bool:
+    """Return whether firmware that failed with a kernel is due alone, after another kernel."""
+    kernel = find_kernel_part(report.candidate)
+    if not (kernel and isinstance(report, Failed) and is_only_firmware(candidate)):
+        return False
+    later = (e for e in board.reports if isinstance(e, Trying | Passed) and e.at > report.at)
+    return any(find_kernel_part(each.candidate) not in {"", kernel} for each in later)
+
+
+def is_final_failure(report: Entry) -> bool:
+    """Return whether a node has found its change to blame, and will not try it again."""
+    return isinstance(report, Failed) and report.doubts != 1 and not report.shared
+
+
+def is_only_firmware(candidate: BoardUpdate) -> bool:
+    """Return whether a change is firmware or microcode, and at most the initrd around it."""
+    firmware = select_firmware_parts(candidate.parts)
+    initrds = select_parts(candidate.parts, PartKind.INITRD)
+    return bool(firmware) and len(firmware) + len(initrds) == len(candidate.parts)
+
+
+def find_kernel_part(candidate: BoardUpdate) -> str:
+    """Return the part that names a change's kernel; empty if it keeps the kernel."""
+    return next(iter(select_parts(candidate.parts, PartKind.KERNEL)), "")
+
+
+def find_kernel_release(candidate: BoardUpdate) -> str:
+    """Return the release of a change's kernel; empty if it keeps the kernel."""
+    return parse_part(find_kernel_part(candidate)).subject
+
+
+def select_successes_of_healthy_nodes(
+    board: Board, reports: Iterable[Entry], now: Timestamp
+) -> list[Proven]:
+    """Return the confirmed successes of nodes that are well. A dead one vouches for nothing."""
+    dead = board.nodes.gone | board.nodes.down
+    living = (e for e in reports if isinstance(e, Proven) and not e.unwell and e.node not in dead)
+    return [each for each in living if is_confirmed_success(each, board.rules, now)]
+
+
+def count_days_with_update(report: Passed, now: Timestamp) -> float:
+    """Return the days that a node has reported. Without a soak it reports none: age counts."""
+    return report.days if report.boot else seconds_between(report.at, now) / DAY
+
+
+def count_inconclusive_failures(report: Entry) -> int:
+    """Return how many trials behind a report ended without proof, unless a later one passed."""
+    return report.doubts if isinstance(report, Trying | Failed) else 0
+
+
+def list_blamed_applications(report: Entry) -> tuple[str, ...]:
+    """Return the digests of the applications that a report holds against its change."""
+    return report.blamed if isinstance(report, Passed | Failed | PackagesFailed) else ()
+
+
+def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
+    """Return the reports of all nodes on these parts; a deleted node's turn as inconclusive."""
+    gone, wanted = board.nodes.gone, frozenset(parts)
+    about = (each for each in board.reports if is_entry_about_any_part(each, wanted))
+    flat = (replace(each, earlier=()) if each.earlier else each for each in about)
+    return tuple(
+        _report_of_deleted_node(each) if each.node in gone else each
+        for each in flat
+        if not (each.node in gone and each.is_blank)
+    )
+
+
+def _report_of_deleted_node(report: Entry) -> Entry:
+    if isinstance(report, Trying | Soaking):
+        why = "its Node was deleted before it had a result"
+        doubts = 2 if count_inconclusive_failures(report) or report.doubted else 1
+        return report.as_kind(Failed, why=why, boot_set="", doubts=doubts, unwell=False)
+    return replace(report, retries=False) if isinstance(report, Failed) else report
+
+
+def do_all_applications_fail(report: Entry) -> bool:
+    """Return whether a node has soaked while none of its applications worked, and none does yet.
+
+    Releases up to 0.10.0 report any soak without load so, until the next drain has passed them by.
+    """
+    return isinstance(report, Proven) and report.idle and not report.rechecked
+
+
+def is_confirmed_success(entry: Entry, rules: BoardSettings, now: Timestamp) -> bool:
+    """Return whether an entry is a confirmed success that has outlasted the soak.
+
+    Releases up to 0.3.0 confirm nothing: their successes count by age alone.
+    """
+    return isinstance(entry, Proven) and seconds_between(entry.at, now) >= rules.soak
+
+
+def is_entry_about_any_part(entry: Entry, parts: Iterable[str]) -> bool:
+    """Return whether an entry is about one of these parts; one without parts is about any."""
+    own = entry.candidate.parts
+    return not own or not frozenset(parts).isdisjoint(own)
+
+
+def is_same_node_group(entry: Entry, candidate: BoardUpdate) -> bool:
+    """Return whether an entry may be from the update's node group, as far as both name theirs."""
+    other = entry.candidate
+    is_within = other.like in {"", candidate.like, candidate.network_group}
+    return is_within or candidate.like in {"", other.network_group}
+
+
+def count_distinct_nodes(entries: Iterable[Entry]) -> int:
+    """Return the number of distinct nodes: one may have tried the same part more than once."""
+    return len({entry.node for entry in entries})
+
+
+def is_unexpired_reboot_request(entry: Entry, now: Timestamp) -> bool:
+    """Return whether an entry is a `next` that has not expired."""
+    return isinstance(entry, RebootRequested) and seconds_between(entry.at, now) < NEXT_LASTS

@@ -1,0 +1,1 @@
+"""Builds a node's entry on the board from its reports."""

@@ -1,0 +1,1 @@
+"""Where all nodes stand in a rollout, for the kubectl plugin."""

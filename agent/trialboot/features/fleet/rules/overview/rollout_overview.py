@@ -1,0 +1,481 @@
+"""Derives where each node stands in a rollout, from the Node objects and the board.
+
+A waiting node publishes only what it wants to try. Its answer is computed here, by the rule that
+the node applies itself, so it is as current as the board.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final
+
+from trialboot.core.python_compat import TextEnum
+from trialboot.core.rollout.board import (
+    Board,
+    BoardSettings,
+    NodeObjectFacts,
+    Permission,
+    is_soak_confirmation_overdue,
+)
+from trialboot.core.rollout.board_entries import (
+    ANY,
+    Broken,
+    Entry,
+    PackageReport,
+    Passed,
+    Proven,
+    Rebooting,
+    Rejected,
+    Soaking,
+    Stalled,
+    Undecided,
+    Upgrading,
+)
+from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
+from trialboot.core.trial.desired_node_state import TRIAL_BEGINS
+from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
+from trialboot.core.update.part import kernel_part_without_build
+from trialboot.features.fleet.rules.application_comparison import is_comparison_report
+from trialboot.features.fleet.rules.board.board_format import NOTE
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.board.evidence_on_update import (
+    DAY,
+    is_confirmed_success,
+    is_entry_about_any_part,
+    is_unexpired_reboot_request,
+    reports_for_change_parts,
+)
+from trialboot.features.fleet.rules.overview.node_summary import NodeSummary
+from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject
+from trialboot.features.fleet.rules.soaks.bad_soak import BAD_SOAK_LASTS
+from trialboot.features.fleet.rules.soaks.soak import describe_soak_trouble
+from trialboot.features.fleet.rules.trials.new_update_limit import YOUNG_SOAKS
+from trialboot.features.fleet.rules.trials.recall import is_report_on_non_trial_reboot
+from trialboot.features.fleet.rules.trials.turn_decision import (
+    decide_permission,
+    is_named_as_canary,
+)
+from trialboot.features.fleet.rules.turns.broken_nodes import is_report_on_boot_without_trial
+from trialboot.features.fleet.rules.turns.budget import (
+    OVERDUE,
+    find_nodes_at_risk,
+    is_reboot_overdue,
+)
+from trialboot.features.fleet.rules.turns.etcd_quorum import is_control_plane_turn
+
+
+class RolloutStage(TextEnum):
+    """Where a node stands, the most urgent first."""
+
+    STRANDED = "stranded"
+    BROKEN = "broken"
+    """A boot has broken it, and there is no update to roll back."""
+    SILENT = "not reporting"
+    GONE = "gone"
+    """Its Node was deleted before it had a result, which counts as inconclusive."""
+    UNSURE = "unsure"
+    STALLED = "stalled"
+    """It cannot confirm its soak."""
+    UNHEALTHY = "unhealthy"
+    """Its work fails since its trial, and it has not rolled back yet."""
+    ROLLING_BACK = "rolling back"
+    """It has given up an update that is not recalled, and waits for its reboot."""
+    FAILED = "failed"
+    WORSE = "worse"
+    """Its last verdict is worse, with no change to blame."""
+    PACKAGE_FAILED = "package failed"
+    """It still lacks what it has lost with a package run."""
+    IN_DOUBT = "inconclusive"
+    """Its trial has failed without proof, and will be repeated."""
+    TRYING = "trying"
+    SOAKING = "soaking"
+    UPGRADING = "upgrading"
+    """It has its turn for an upgrade of packages."""
+    CHECKING = "being checked"
+    RECALLED = "recalled"
+    BLOCKED = "blocked"
+    """Its change has failed on another node, or is recalled."""
+    CLEARED = "cleared"
+    """Its next reboot tries its change."""
+    WAITING = "waiting"
+    HELD = "held"
+    """Its change is not armed, for a reason on the node."""
+    REPAIRED = "repaired"
+    """It has recovered from a package run whose failure still stands."""
+    STEADY = "steady"
+    UNARMED = "not armed"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeRolloutStatus:
+    """A node's stage, with the change that it is about and the reason."""
+
+    node: ParsedNodeObject
+    stage: RolloutStage
+    parts: tuple[str, ...] = ()
+    why: str = ""
+    since: Timestamp = NEVER
+    until: Timestamp = NEVER
+    """The earliest end of a soak or of a wait; empty if that is not known."""
+    is_queued: bool = False
+    """As in `Permission`."""
+
+
+_BY_REASON: Final = {
+    "Stranded": RolloutStage.STRANDED,
+    "KnownGoodDamaged": RolloutStage.STRANDED,
+    "TrialUnsure": RolloutStage.UNSURE,
+    "TrialFailed": RolloutStage.FAILED,
+    TRIAL_BEGINS: RolloutStage.TRYING,
+    AHEAD: RolloutStage.TRYING,
+}
+"""The reasons of the Node's condition that name a stage. All releases write them."""
+WORSE_REASONS: Final = frozenset({"NetworkWorse", "FaultElsewhere", "RecoveredUnsure"})
+WAITING_STAGES: Final = (
+    RolloutStage.CLEARED,
+    RolloutStage.WAITING,
+    RolloutStage.BLOCKED,
+    RolloutStage.HELD,
+)
+_NOT_BACK: Final = "it has not rolled back yet"
+_GONE: Final = "its Node is deleted: an inconclusive failure, if nodes may read Nodes"
+
+
+def derive_node_statuses(
+    nodes: Sequence[ParsedNodeObject], board: Board | None, now: Timestamp
+) -> list[NodeRolloutStatus]:
+    """Return each node's standing by name, and that of deleted nodes whose change still waits."""
+    board = board and with_node_facts(board, nodes)
+    found = [_derive_node_status(node, board, now) for node in nodes]
+    found = [*_with_permissions(found, board, now)]
+    wanted = [*{part for each in found if each.stage in WAITING_STAGES for part in each.parts}]
+    for name in board.nodes.gone if board else ():
+        said = board.reports_by(name) if board else ()
+        turns = (e for e in said if e.is_under_way or isinstance(e, Soaking))
+        if report := next((e for e in turns if is_entry_about_any_part(e, wanted)), None):
+            gone, parts = ParsedNodeObject(name=name), report.candidate.parts
+            found.append(
+                NodeRolloutStatus(node=gone, stage=RolloutStage.GONE, parts=parts, why=_GONE)
+            )
+    return sorted(found, key=lambda each: each.node.name)
+
+
+def with_node_facts(board: Board, nodes: Sequence[ParsedNodeObject]) -> Board:
+    """Return the board with what the Node objects show."""
+    servers = [node for node in nodes if node.is_control_plane]
+    authors = frozenset(e.node for e in board.entries if not e.node.startswith(NOTE))
+    facts = NodeObjectFacts(
+        servers=frozenset(node.name for node in servers),
+        unready=tuple(node.name for node in servers if not node.is_ready),
+        gone=authors - {node.name for node in nodes},
+        down=authors & {node.name for node in nodes if not node.is_ready},
+        count=len(nodes),
+    )
+    return replace(board, nodes=facts)
+
+
+def _with_permissions(
+    found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Add the board's answer to each waiting node. Nodes that ask alike share one."""
+    known: dict[object, NodeRolloutStatus] = {}
+    at_risk = find_nodes_at_risk(board, ANY, now) if board else {}
+    for each in found:
+        node, summary = each.node, each.node.summary
+        if each.stage is not RolloutStage.WAITING or summary is None:
+            yield each
+            continue
+        said = board.reports_by(node.name) if board else ()
+        own = (e for e in said if is_entry_about_any_part(e, summary.parts))
+        is_special = node.is_control_plane or any(own) or node.name in at_risk
+        asks = replace(
+            summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
+        )
+        key = (
+            node.name
+            if is_special
+            else (asks, board and is_named_as_canary(board.rules, node.name))
+        )
+        if key not in known:
+            known[key] = _status_of_waiting_node(each, summary, board, now)
+        yield replace(known[key], node=node)
+
+
+def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) -> Iterator[str]:
+    """Yield a sentence for each item of `first` and `recall` that matches nothing."""
+    nodes = [each.node for each in found if each.stage is not RolloutStage.GONE]
+    for pattern in board.rules.first:
+        if not any(
+            is_named_as_canary(BoardSettings(first=(pattern,)), node.name) for node in nodes
+        ):
+            yield f"first: «{pattern}» matches no node"
+    parts = {part for each in board.reports for part in each.candidate.parts}
+    parts |= {part for each in found for part in each.parts}
+    parts |= {part for node in nodes if node.summary for part in node.summary.parts}
+    parts |= {kernel_part_without_build(node.kernel) for node in nodes}
+    for recall in board.rules.recall:
+        if not find_recalled_change_part(BoardSettings(recall=(recall,)), parts):
+            yield f"recall: «{recall}» matches no update that a node runs or waits for"
+
+
+def is_report_about_update(report: Entry) -> bool:
+    """Return whether a report is on a trial, and not on a reboot, packages or a comparison."""
+    others = (
+        is_report_on_non_trial_reboot,
+        is_control_plane_turn,
+        is_comparison_report,
+        is_report_on_boot_without_trial,
+    )
+    return not (isinstance(report, PackageReport) or any(is_other(report) for is_other in others))
+
+
+def _derive_node_status(
+    node: ParsedNodeObject, board: Board | None, now: Timestamp
+) -> NodeRolloutStatus:
+    own = board.reports_by(node.name) if board else ()
+    reports = sorted(filter(is_report_about_update, own), key=lambda each: each.at, reverse=True)
+    if node.summary and node.summary.returns and node.reason not in _BY_REASON:
+        return _status_of_returning_node(node, node.summary, board)
+    stages = (
+        *_status_if_on_trial(node, reports, now),
+        *_status_if_broken(node, own, now),
+        *_status_if_soaking(node, reports, board.rules if board else BoardSettings(), now),
+        *_status_if_upgrading(node, own, now),
+    )
+    if stages:
+        return stages[0]
+    if node.summary:
+        found = _status_from_summary(node, node.summary, board)
+        is_due = node.summary.checking or any(isinstance(each, Rebooting) for each in own)
+        is_steady = found.stage is RolloutStage.STEADY
+        return replace(found, stage=RolloutStage.CHECKING) if is_due and is_steady else found
+    return _status_from_reports(node, reports, now)
+
+
+def _status_if_broken(
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Yield the standing of a node that a reboot has broken, or that is not back from one."""
+    for report in filter(is_report_on_boot_without_trial, reports):
+        found = NodeRolloutStatus(
+            node=node, stage=RolloutStage.BROKEN, why=report.why, since=report.at
+        )
+        if isinstance(report, Broken):
+            yield found
+        elif not node.is_ready and is_reboot_overdue(report, now):
+            yield replace(found, stage=RolloutStage.SILENT, why="it is not back from a reboot")
+
+
+def _status_if_upgrading(
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    for report in (each for each in reports if isinstance(each, Upgrading)):
+        found = NodeRolloutStatus(node=node, stage=RolloutStage.UPGRADING, since=report.at)
+        if not node.is_ready and is_reboot_overdue(report, now):
+            yield replace(found, stage=RolloutStage.SILENT, why="it is not back from its upgrade")
+        elif node.reason not in WORSE_REASONS:
+            yield found
+
+
+def _status_of_returning_node(
+    node: ParsedNodeObject, summary: NodeSummary, board: Board | None
+) -> NodeRolloutStatus:
+    """Return the standing of a node that asks for a reboot into its previous known-good."""
+    running = (kernel_part_without_build(node.kernel),)
+    parts = running if summary.waits else summary.parts or running  # a fix may wait already
+    is_recalled = board and find_recalled_change_part(board.rules, (*parts, *running))
+    what = "its drain or reboot has not finished" if node.is_cordoned else "it needs a reboot"
+    return NodeRolloutStatus(
+        node=node,
+        stage=RolloutStage.RECALLED if is_recalled else RolloutStage.ROLLING_BACK,
+        parts=parts,
+        why=f"{what}: {summary.returns}",
+    )
+
+
+def _status_if_on_trial(
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Yield the standing of a node that has its turn, is on trial, or has just failed it."""
+    turn = next((each for each in reports if each.is_under_way), None)
+    stage, summary = _BY_REASON.get(node.reason), node.summary
+    if stage is None and (turn is None or (summary and summary.failure)):
+        return
+    if stage is RolloutStage.FAILED and summary and summary.in_doubt:
+        stage = RolloutStage.IN_DOUBT
+    about = turn or next((each for each in reports if each.said is BoardReportKind.WORSE), None)
+    parts = about.candidate.parts if about and (turn or stage is not RolloutStage.TRYING) else ()
+    found = NodeRolloutStatus(
+        node=node,
+        stage=stage or RolloutStage.TRYING,
+        parts=(summary and summary.parts) or parts,
+        why=node.message
+        if stage not in {None, RolloutStage.TRYING}
+        else _describe_rollout_turn(turn, stage),
+        since=turn.at if turn else NEVER,
+    )
+    is_overdue = not node.is_ready and seconds_between(found.since, now) >= OVERDUE
+    if found.stage is RolloutStage.TRYING and is_overdue:
+        found = replace(found, stage=RolloutStage.SILENT, why="it is not back from its trial")
+    yield found
+
+
+def _describe_rollout_turn(turn: Entry | None, stage: RolloutStage | None) -> str:
+    return (turn and turn.why) or ("" if stage else "it has its turn")
+
+
+def _status_if_soaking(
+    node: ParsedNodeObject, reports: Sequence[Entry], rules: BoardSettings, now: Timestamp
+) -> Iterator[NodeRolloutStatus]:
+    """Yield the standing of a node whose success does not count yet."""
+    for report in reports:
+        trouble = describe_soak_trouble(report)
+        if report.said is not BoardReportKind.SOUND or (
+            is_confirmed_success(report, rules, now) and not trouble
+        ):
+            continue
+        soak = NodeRolloutStatus(
+            node=node, stage=RolloutStage.SOAKING, parts=report.candidate.parts
+        )
+        end = add_seconds(report.at, rules.soak)
+        goes_back = isinstance(report, Stalled) and not report.relapsed
+        patience = BAD_SOAK_LASTS + OVERDUE if goes_back else 0
+        if not node.is_ready or is_soak_confirmation_overdue(report, rules.soak, now):
+            yield replace(
+                soak,
+                stage=RolloutStage.SILENT,
+                why="it has not confirmed its soak",
+                since=min(end, now),
+            )
+        elif find_recalled_change_part(rules, soak.parts):
+            yield replace(soak, stage=RolloutStage.RECALLED, why=_NOT_BACK)
+        elif (
+            isinstance(report, Soaking)
+            and report.why
+            and seconds_between(report.at, now) >= rules.soak + patience
+        ):
+            yield replace(soak, stage=RolloutStage.STALLED, why=report.why)
+        elif trouble:
+            yield replace(soak, stage=RolloutStage.UNHEALTHY, why=trouble)
+        else:
+            yield replace(soak, why=report.why, until=NEVER if report.why else end)
+
+
+def _status_from_summary(
+    node: ParsedNodeObject, summary: NodeSummary, board: Board | None
+) -> NodeRolloutStatus:
+    """Return the standing of a node at rest."""
+    release = (kernel_part_without_build(summary.release),) if summary.release else ()
+    found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY, parts=summary.parts or release)
+    good = (kernel_part_without_build(summary.known_good),)
+    recalled = find_recalled_change_part(board.rules, good) if board else ""
+    if summary.failure and not summary.waits:
+        is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
+        if is_recalled:
+            return replace(found, why="it has rolled back from a recalled update")
+        stage = RolloutStage.IN_DOUBT if summary.in_doubt else RolloutStage.FAILED
+        return replace(found, stage=stage, why=summary.failure)
+    if recalled:
+        return replace(found, stage=RolloutStage.RECALLED, parts=(recalled,), why=_NOT_BACK)
+    if node.reason in WORSE_REASONS:
+        return replace(found, stage=RolloutStage.WORSE, why=node.message)
+    return replace(found, stage=RolloutStage.WAITING) if summary.waits else found
+
+
+def _status_of_waiting_node(
+    found: NodeRolloutStatus, summary: NodeSummary, board: Board | None, now: Timestamp
+) -> NodeRolloutStatus:
+    """Return the standing of a node with a change that it has not tried."""
+    if summary.held or summary.phase is not Phase.ARMED:
+        return replace(found, stage=RolloutStage.HELD, why=summary.held or "it is not armed yet")
+    if board is None or summary.alone:
+        return replace(found, stage=RolloutStage.CLEARED, why="the board has no say")
+    if not summary.parts:
+        return replace(found, stage=RolloutStage.WAITING, why="what it changes is not known yet")
+    answer = partial(_predict_permission, board, found.node, summary)
+    permission = answer(now, confirmed=False)
+    if permission.is_granted:
+        why = "it may take the next turn" if permission.claims else permission.why
+        return replace(found, stage=RolloutStage.CLEARED, why=why)
+    if permission.answer is BoardAnswer.FAILED:
+        return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
+    ends = (
+        end
+        for end in _times_when_permission_may_change(board, summary, now)
+        if answer(end, confirmed=True).is_granted
+    )
+    return replace(
+        found,
+        stage=RolloutStage.WAITING,
+        why=permission.why,
+        until=next(ends, NEVER),
+        is_queued=permission.is_queued,
+    )
+
+
+def _predict_permission(
+    board: Board, node: ParsedNodeObject, summary: NodeSummary, now: Timestamp, *, confirmed: bool
+) -> Permission:
+    """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
+    if confirmed:
+        board = replace(
+            board, entries=tuple(_as_if_confirmed(each, now) for each in board.entries)
+        )
+    return decide_permission(
+        board,
+        node.name,
+        summary.candidate,
+        now=now,
+        late=summary.late,
+        since=summary.since,
+        control_plane=node.is_control_plane,
+    )
+
+
+def _as_if_confirmed(entry: Entry, now: Timestamp) -> Entry:
+    """Return an entry as it will be if its node stays healthy, and reports its soak and days."""
+    entry = replace(entry, earlier=tuple(_as_if_confirmed(each, now) for each in entry.earlier))
+    if isinstance(entry, Passed) and not entry.why:
+        return entry.as_kind(Proven, days=int(seconds_between(entry.at, now) / DAY))
+    return entry
+
+
+def _times_when_permission_may_change(
+    board: Board, summary: NodeSummary, now: Timestamp
+) -> list[Timestamp]:
+    """Return the future times at which the answer may change by itself, in their order."""
+    successes = [
+        each
+        for each in reports_for_change_parts(board, summary.parts)
+        if each.said is BoardReportKind.SOUND
+    ]
+    if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
+        return []
+    delays = (
+        board.rules.soak,
+        summary.late,
+        board.rules.servers_wait or 0,
+        YOUNG_SOAKS * board.rules.soak,
+        DAY,
+    )
+    ends = {add_seconds(each.at, delay) for each in successes for delay in delays}
+    return sorted(end for end in (*ends, add_seconds(summary.since, summary.late)) if end > now)
+
+
+def _status_from_reports(
+    node: ParsedNodeObject, reports: Sequence[Entry], now: Timestamp
+) -> NodeRolloutStatus:
+    """Return the standing of a node without a summary, from its newest report."""
+    found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY)
+    if node.reason in {"", OBSERVING}:
+        return replace(found, stage=RolloutStage.UNARMED)
+    if node.reason in WORSE_REASONS:
+        return replace(found, stage=RolloutStage.WORSE, why=node.message)
+    for last in reports[:1]:
+        about = replace(found, parts=last.candidate.parts)
+        if isinstance(last, Rejected | Undecided):
+            return replace(about, stage=RolloutStage.FAILED, why=last.why)
+        if is_unexpired_reboot_request(last, now):
+            return replace(about, stage=RolloutStage.CLEARED, why="it has requested its reboot")
+    return found

@@ -1,0 +1,170 @@
+"""Derives a node's reports on packages, and finds the failures that concern a version."""
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Final
+
+from trialboot.core.kubernetes.remembered_pods import digest_text
+from trialboot.core.rollout.board import ENOUGH, Board
+from trialboot.core.rollout.board_entries import (
+    PACKAGES,
+    UPGRADE,
+    PackageReport,
+    PackagesFailed,
+    Passed,
+    Upgrading,
+)
+from trialboot.core.rollout.packages.package_results import (
+    MAX_FAILING,
+    PackageFacts,
+    PackageFailure,
+    with_retry,
+)
+from trialboot.core.text.safe_text import shorten_text
+from trialboot.core.trial.state import Trial
+
+MAX_DIGESTS: Final = 64
+"""The longest list that the board takes."""
+MAX_FAILURES: Final = 3
+"""The failures that a node reports one by one. If it has more, the oldest share one report."""
+_ROOM: Final = 600
+"""The bytes of a report for its versions. Nodes that get the same upgrade match on any of them."""
+_LONGEST_WHY: Final = 160
+
+
+def build_package_reports(
+    board: Board, node: str, facts: PackageFacts, trial: Trial
+) -> Iterator[PackageReport]:
+    """Yield a node's turn for an upgrade, and its failures that no retry has withdrawn."""
+    if turn := facts.turn:
+        named = _fit(dict.fromkeys((*turn.new, *turn.plan)))
+        is_whole = bool(turn.plan) and len(named) == len(turn.plan)
+        yield Upgrading(
+            node=node, at=turn.at, candidate=UPGRADE, suspects=named, complete=is_whole
+        )
+    for failure in _join_oldest_failures(with_retry(facts.results, trial).failures):
+        report = build_report_on_failure(node, failure)
+        yield from () if _is_hold_told_enough(board, report) else (report,)
+
+
+def _join_oldest_failures(failures: Sequence[PackageFailure]) -> Sequence[PackageFailure]:
+    """Return few enough failures with all the suspects. Joining frees none, and may stop more."""
+    if len(failures) <= MAX_FAILURES:
+        return failures
+    ordered = sorted(failures, key=lambda each: (bool(each.losses), each.in_doubt, each.at))
+    old, apart = ordered[: 1 - MAX_FAILURES], ordered[1 - MAX_FAILURES :]
+    named = [version for each in reversed(old) for version in each.suspects]
+    suspects = tuple(dict.fromkeys(named))
+    if len(_fit(suspects)) < len(suspects):  # no archive offers a replaced version any more
+        suspects = tuple(x for x in suspects if not any(x in each.replaced for each in old))
+    joined = PackageFailure(
+        at=max(each.at for each in old),
+        why=f"{len(old)} failures, the last of them: {old[-1].why}",
+        suspects=suspects,
+        is_complete=all(each.is_complete for each in old),
+        losses=old[-1].losses,
+        stops_work=any(each.losses and each.stops_work for each in old),
+        in_doubt=all(each.in_doubt for each in old) and len({*named}) == len(named),
+    )
+    return (joined, *apart)
+
+
+def _is_hold_told_enough(board: Board, report: PackagesFailed) -> bool:
+    """Return whether `ENOUGH` other nodes hold each of these versions for their applications."""
+    if not is_mere_hold(report) or len(board.entries) < ENOUGH:
+        return False
+    failures = (x for x in board.reports_by_others(report.node) if isinstance(x, PackagesFailed))
+    same = (each for each in failures if is_mere_hold(each) and _holds_as_much(each, report))
+    return len({each.node for each in same}) >= ENOUGH
+
+
+def _holds_as_much(other: PackagesFailed, report: PackagesFailed) -> bool:
+    """Return whether another report holds every upgrade that this one would."""
+    has_versions = {*report.suspects, *report.unnamed} <= {*other.suspects, *other.unnamed}
+    has_gaps = (report.complete or not other.complete) and other.overflows >= report.overflows
+    return has_versions and has_gaps
+
+
+def is_mere_hold(report: PackagesFailed) -> bool:
+    """Return whether a report rests on failing applications that do not blame its versions."""
+    return report.applications and report.unwell and not report.blamed
+
+
+def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFailed:
+    """Return a failure as the board has it. It asks other nodes only what they could excuse."""
+    named, is_of_applications = _fit(failure.suspects), failure.is_of_applications
+    is_open = bool(failure.losses) and (is_of_applications or not failure.is_certain)
+    # A reboot adds nothing to what a run has done at once, and an outage hits several nodes.
+    is_over = failure.in_doubt and not failure.followed_boot
+    unnamed = [digest_version(version) for version in failure.suspects if version not in named]
+    overflows = len(unnamed) > MAX_DIGESTS and not failure.in_doubt
+    digests = failure.digests[:MAX_FAILING]
+    return PackagesFailed(
+        node=node,
+        at=failure.at,
+        candidate=PACKAGES,
+        why=shorten_text(failure.why, _LONGEST_WHY),
+        suspects=named,
+        complete=failure.is_complete and len(named) == len(failure.suspects),
+        doubts=int(failure.in_doubt),
+        unwell=bool(failure.losses),
+        serves=bool(failure.losses) and not failure.stops_work,
+        applications=is_of_applications,
+        failing=digests if is_open or failure.in_doubt else (),
+        blamed=digests if is_of_applications and failure.is_certain and not is_over else (),
+        unnamed=() if overflows else tuple(sorted({*unnamed[:MAX_DIGESTS]})),
+        overflows=overflows,
+    )
+
+
+def digest_version(version: str) -> str:
+    """Return a package version in a few characters, so that there is room for many."""
+    return digest_text(version)[:6]
+
+
+def _fit(versions: Iterable[str]) -> tuple[str, ...]:
+    """Return as many of the first versions as fit, in the order in which the board is read."""
+    kept, room = [], _ROOM
+    for version in versions:
+        room -= len(version) + len('"",')
+        kept += [version] if room >= 0 else []
+    return tuple(sorted(kept))
+
+
+def list_package_failures(board: Board) -> list[PackagesFailed]:
+    """Return all failures of packages. A Node deleted in its turn is an inconclusive one."""
+    return [
+        each
+        if isinstance(each, PackagesFailed)
+        else each.as_kind(PackagesFailed, doubts=1, why="its Node was deleted in its turn")
+        for each in board.reports
+        if isinstance(each, PackagesFailed)
+        or (isinstance(each, Upgrading) and _was_deleted_in_turn(board, each))
+    ]
+
+
+def _was_deleted_in_turn(board: Board, turn: Upgrading) -> bool:
+    """Return whether a deletion counts against a turn. After a trial it counts against that."""
+    return turn.node in board.nodes.gone and not any(
+        isinstance(each, Passed) and each.at > turn.at for each in board.reports_by(turn.node)
+    )
+
+
+def find_failures_by_version(
+    board: Board, versions: Iterable[str]
+) -> dict[str, list[PackagesFailed]]:
+    """Return those of the versions that are suspects, each with its failures."""
+    failures = list_package_failures(board)
+    found = {version: [x for x in failures if is_suspect(version, x)] for version in versions}
+    return {version: some for version, some in found.items() if some}
+
+
+def is_suspect(version: str, failure: PackagesFailed) -> bool:
+    """Return whether a failure has a version among its suspects, by name or as a digest."""
+    if version in failure.suspects:
+        return True
+    return bool(failure.unnamed) and digest_version(version) in failure.unnamed
+
+
+def is_version_stopped(failures: Collection[PackagesFailed]) -> bool:
+    """Return whether these failures of a version stop it: a conclusive one, or any two."""
+    return len(failures) > 1 or any(not each.doubts for each in failures)

@@ -1,0 +1,281 @@
+"""Lets the first node with a new package version go alone and soak, and each node watch its pods.
+
+The soak and the comparison of applications are those of a kernel. A node that has passed the soak
+says so in its `ApplicationComparisonReport`.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.rollout.board import Board, PackageFinding
+from trialboot.core.rollout.board_entries import (
+    UPGRADE,
+    ApplicationComparisonReport,
+    PackagesFailed,
+    Passed,
+    Proven,
+    Soaking,
+    Stalled,
+    Upgrading,
+)
+from trialboot.core.rollout.packages.package_failures import with_finding
+from trialboot.core.rollout.packages.package_results import (
+    ASKER_WAITS,
+    PackageFacts,
+    PackageWatch,
+    UpgradeRequest,
+    UpgradeTurn,
+)
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.features.fleet.rules.application_comparison import (
+    compare_with_nodes_without_update,
+    is_loss_shared,
+)
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.packages.package_reports import (
+    MAX_DIGESTS,
+    build_report_on_failure,
+    digest_version,
+    is_suspect,
+    list_package_failures,
+)
+from trialboot.features.fleet.rules.soaks.failing_volumes import (
+    find_node_whose_volumes_hold_drains,
+    with_unmounted_applications,
+)
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation, advance_soak
+from trialboot.features.fleet.rules.trials.turn_decision import is_named_as_canary
+
+HOUR: Final = 3600.0
+LONGEST_SOAK: Final = 3 * HOUR
+"""Seconds. With a longer soak, each night's new versions would keep all but one node waiting."""
+CANARY_AWAITED: Final = 6 * HOUR
+"""Seconds for which a node leaves a version to one that has not begun: half of a timer's wait."""
+_FIRST_NODES: Final = 2
+"""The nodes that reboot for a version. The second one's drain gives the first one new pods."""
+_AGENTS: Final = "agents"
+"""Stands for a DaemonSet or an agent that does not work at the end of a soak."""
+
+
+def list_new_versions(board: Board, plan: Iterable[str]) -> tuple[str, ...]:
+    """Return the versions that no node has soaked since their last failure. One node is alone.
+
+    It takes two soaks without load: the last drain has usually left one node empty. A soak in
+    which all applications failed proves nothing.
+    """
+    if board.nodes.count == 1:
+        return ()
+    soaks = _find_soaks(board, sorted(plan, key=digest_version))
+    counting = {version: [x for x in some if not x.all_fail] for version, some in soaks.items()}
+    return tuple(
+        version
+        for version, some in counting.items()
+        if len(some) < _FIRST_NODES and all(each.idle for each in some)
+    )
+
+
+def _find_soaks(
+    board: Board, versions: Iterable[str]
+) -> dict[str, list[ApplicationComparisonReport]]:
+    """Return for each version the reports of its soaks since its last failure."""
+    failures = list_package_failures(board)
+    notes = [x for x in board.reports if isinstance(x, ApplicationComparisonReport) and x.proven]
+    found = {}
+    for version in versions:
+        failed = max((each.at for each in failures if is_suspect(version, each)), default=NEVER)
+        digest = digest_version(version)
+        found[version] = [x for x in notes if x.since > failed and digest in x.proven]
+    return found
+
+
+def is_reboot_wanted_for_new_pods(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a node soaks a vital version as one of the first, and has not booted it.
+
+    Pods from before the run say nothing about new ones, and a drain is what starts those.
+    """
+    soaks = _find_soaks(board, _list_unbooted_vital_versions(this) if board.rules.soak else ())
+    is_first = any(len(some) < _FIRST_NODES for some in soaks.values())
+    return is_first and not find_node_whose_volumes_hold_drains(board, now)
+
+
+def _list_unbooted_vital_versions(this: OwnNodeFacts) -> set[str]:
+    """Return the vital versions that a node soaks beside the pods that it had before them."""
+    turn, results = this.packages.turn, this.packages.results
+    if not (turn and results.watch) or results.last_run < turn.at:
+        return set()
+    return {*results.watch.vital}.intersection(turn.new, results.unbooted)
+
+
+def why_other_node_goes_first(
+    board: Board, this: OwnNodeFacts, request: UpgradeRequest, new: Sequence[str], now: Timestamp
+) -> str:
+    """Return why a node must not be the first with new versions. No wait lasts more than a day."""
+    others = [x for x in board.reports_by_others(this.node) if x.node not in board.nodes.gone]
+    failed = {
+        x.node for x in others if isinstance(x, PackagesFailed) and x.unwell and not x.serves
+    }
+    for turn in others:
+        if isinstance(turn, Upgrading) and turn.node not in failed:
+            has_them = not (turn.complete and {*new}.isdisjoint(turn.suspects))
+            if has_them and abs(seconds_between(turn.at, now)) < DAY:
+                return BoardWaitReason.TRYING.describe(turn.node)
+    waited = request.measure_wait(new)
+    if waited >= CANARY_AWAITED or is_named_as_canary(board.rules, this.node):
+        return ""
+    if board.rules.first:
+        return BoardWaitReason.FIRST.describe(", ".join(board.rules.first))
+    if not this.is_control_plane:
+        return ""
+    if worker := _find_waiting_worker(board, this.node, new):
+        return BoardWaitReason.WORKER_FIRST.describe(worker)
+    servers = board.nodes.servers
+    has_workers = not isinstance(servers, Unknown) and (board.nodes.count or 0) > len(servers)
+    is_early = has_workers and request.taker and waited < HOUR  # their timers fire within that
+    return "the workers have an hour to go before the control plane" if is_early else ""
+
+
+def _find_waiting_worker(board: Board, node: str, new: Iterable[str]) -> str:
+    digests, others = {*map(digest_version, new)}, board.reports_by_others(node)
+    notes = (each for each in others if isinstance(each, ApplicationComparisonReport))
+    return next((each.node for each in notes if digests.intersection(each.wanted)), "")
+
+
+def must_read_pods_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a poll needs this node's pods: a soak needs them, or an application fails."""
+    results = this.packages.results
+    has_failure = any(each.is_of_applications and each.losses for each in results.failures)
+    had_turn = this.last and any(isinstance(each, Upgrading) for each in this.last.all_reports)
+    is_due = (
+        had_turn or this.work.has_failing_application or are_new_pods_awaited(board, this, now)
+    )
+    return bool(results.watch and this.trial.pinned and (is_due or has_failure))
+
+
+def are_new_pods_awaited(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a node has soaked a vital version without load, and a drain may bring some.
+
+    It must report their failure before the soak of the drained node ends.
+    """
+    watch, own = this.packages.results.watch, board.reports_by(this.node)
+    notes = (x for x in own if isinstance(x, ApplicationComparisonReport) and x.idle)
+    recent = (x for x in notes if abs(seconds_between(x.since, now)) < CANARY_AWAITED)
+    soaked = {digest for each in recent for digest in each.proven}
+    vital = [x for x in (watch.vital if watch else ()) if digest_version(x) in soaked]
+    return bool(list_new_versions(board, vital))
+
+
+def follow_packages(
+    board: Board, this: OwnNodeFacts, *, clock: Timestamp, now: Timestamp
+) -> tuple[OwnNodeFacts, PackageFinding | None]:
+    """Return a node's facts after one more poll, and what its daemon has to store."""
+    facts, seen, watch = this.packages, this.upgraded, this.packages.results.watch
+    reports = (build_report_on_failure(this.node, each) for each in facts.results.failures)
+    shared = [each for each in reports if is_loss_shared(board, each)]
+    found = PackageFinding(
+        at=clock,
+        excused=tuple(each.at for each in shared),
+        shared=tuple(digest for each in shared for digest in each.failing),
+    )
+    turn = facts.turn and _advance_soak(board, this, facts.turn, now)
+    if seen and watch and board.rules.soak and not seen.out_of_service:
+        right_after = HOUR / 4 + (min(board.rules.soak, LONGEST_SOAK) if turn else 0)
+        is_late, trouble = abs(seconds_between(watch.since, clock)) > right_after, seen.trouble
+        seen = compare_with_nodes_without_update(
+            board, this, UPGRADE, seen, is_past_stale=is_late, installed_at=watch.since
+        )
+        is_stalled = bool(turn and isinstance(turn.soak, Stalled) and trouble)
+        kernels = {*this.observed.blamed} if this.observed else set()
+        found = replace(
+            found,
+            run=watch.since,
+            failing=(*(one.digest for one in seen.failing), *(_AGENTS,) * bool(trouble)),
+            holding=seen.holding or (_AGENTS,) * is_stalled,
+            why=seen.risk or trouble,
+            is_right_after=is_stalled or (not is_late and _has_old_pod_failed(seen, watch)),
+            is_blamed=is_stalled or not kernels.issuperset(seen.blamed),
+            is_first=bool(turn and turn.new),
+        )
+    results = with_finding(facts.results, found)
+    after = _end_soak(replace(facts, results=results, turn=turn), seen)
+    return replace(
+        this, upgraded=seen, packages=after
+    ), None if results == facts.results else found
+
+
+def _has_old_pod_failed(seen: SoakObservation, watch: PackageWatch) -> bool:
+    """Return whether a pod that worked here until the run is among those that hold it."""
+    holding = (one for one in seen.failing if one.digest in seen.holding)
+    return any(one.worked_before and one.bound_at < watch.since for one in holding)
+
+
+def _end_soak(facts: PackageFacts, seen: SoakObservation | None) -> PackageFacts:
+    """End a soak that has passed or failed, and a turn that has only lasted for it."""
+    turn, results = facts.turn, facts.results
+    if turn is None:
+        return facts
+    if any(each.at >= turn.at for each in results.failures):
+        turn = replace(turn, new=(), soak=None)
+    elif isinstance(turn.soak, Proven):
+        # That includes what apt has kept back, or each node would soak for it each night.
+        did_all_fail = bool(seen and seen.do_all_fail)
+        facts = replace(facts, proven=turn.new, was_idle=turn.soak.idle, did_all_fail=did_all_fail)
+        turn = replace(turn, new=(), soak=None)
+    return replace(facts, turn=turn if turn.new or turn.at != results.passed_turn else None)
+
+
+def _advance_soak(
+    board: Board, this: OwnNodeFacts, turn: UpgradeTurn, now: Timestamp
+) -> UpgradeTurn:
+    """Return a turn after one more poll. A node that stays cordoned leaves the soak to another."""
+    results, soak = this.packages.results, min(board.rules.soak, LONGEST_SOAK)
+    if not turn.new or results.last_run < turn.at:
+        return turn
+    seen, may_reboot = this.upgraded, bool(_list_unbooted_vital_versions(this))
+    if seen and may_reboot and seen.loaded_since < results.last_run:
+        seen = replace(seen, missing_work="no application has started since the upgrade")
+    begun = Soaking(node=this.node, at=now, candidate=UPGRADE)
+    report = turn.soak if isinstance(turn.soak, Passed) else begun
+    has_passed, rules = turn.at == results.passed_turn, replace(board.rules, soak=soak)
+    after = advance_soak(report, this.trial, seen, rules, now, has_passed=has_passed)
+    if isinstance(after, Proven) and not has_passed:
+        after = report
+    if may_reboot and not (has_passed or report.boot):  # it begins when the reboot is allowed
+        after = replace(after, boot="")
+    if isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR:
+        return replace(turn, new=(), soak=None)
+    return replace(turn, soak=after)
+
+
+def with_notes_on_packages(
+    report: ApplicationComparisonReport, board: Board, this: OwnNodeFacts, now: Timestamp
+) -> ApplicationComparisonReport:
+    """Add the versions that this node has soaked or waits for, and the applications that fail."""
+    facts, request = this.packages, this.packages.request
+    if facts.proven:
+        # The vital ones first, so that the nodes which soak the rest of a large run do not reboot.
+        vital = facts.results.watch.vital if facts.results.watch else ()
+        proven = _digest_versions(sorted(facts.proven, key=lambda version: version not in vital))
+        report = replace(
+            report, proven=proven, since=now, idle=facts.was_idle, all_fail=facts.did_all_fail
+        )
+    wanted: tuple[str, ...] = ()
+    is_waiting = request and abs(seconds_between(request.at, now)) < 5 * ASKER_WAITS
+    if request and is_waiting and not (facts.turn or this.is_control_plane):
+        new = list_new_versions(board, () if isinstance(request.plan, Unknown) else request.plan)
+        wanted = () if _find_waiting_worker(board, this.node, new) else new
+    failing = this.upgraded.questions if this.upgraded else ()
+    unmounted = (one for seen in (this.observed, this.upgraded) if seen for one in seen.unmounted)
+    return replace(
+        with_unmounted_applications(report, board, unmounted, this.trial.forgiven_at),
+        wanted=_digest_versions(wanted),
+        failing=tuple(sorted({*failing}.difference(this.work.worked))),
+    )
+
+
+def _digest_versions(versions: Sequence[str]) -> tuple[str, ...]:
+    """Return the digests of the first versions. The others stay new, and the next node soaks."""
+    return tuple(sorted({*map(digest_version, versions[:MAX_DIGESTS])}))

@@ -1,0 +1,271 @@
+"""Decides whether a node may install package versions, or boot with them for the first time.
+
+Either may break the node, so both get the same answer: no version that has failed, and otherwise
+as many nodes as the budget has room for. A node on which a version may have failed keeps its place
+in the budget for that version.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final, TypeAlias
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.packages.node_versions import is_node_suspect
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import Board, Gate, PackageWait
+from trialboot.core.rollout.board_entries import (
+    ANY,
+    PackagesFailed,
+    Soaking,
+)
+from trialboot.core.rollout.packages.package_failures import list_losses
+from trialboot.core.rollout.packages.package_results import (
+    AFTERMATH,
+    ASKER_WAITS,
+    SOUND_FOR,
+    PackageFacts,
+    UpgradeTurn,
+    get_source,
+)
+from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
+from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.packages.package_reports import (
+    find_failures_by_version,
+    is_mere_hold,
+    is_version_stopped,
+    list_package_failures,
+)
+from trialboot.features.fleet.rules.packages.package_soak import (
+    is_reboot_wanted_for_new_pods,
+    list_new_versions,
+    why_other_node_goes_first,
+)
+from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
+from trialboot.features.fleet.rules.turns.budget import (
+    AtRiskReason,
+    budget_size,
+)
+from trialboot.features.fleet.rules.turns.free_turn import PlaceWait, ask_for_place
+from trialboot.features.fleet.rules.turns.storage import is_reboot_a_repair
+
+REQUEST_LASTS: Final = 3 * DAY
+"""Seconds after which a node that has not asked again no longer counts as waiting."""
+_Failures: TypeAlias = dict[str, list[PackagesFailed]]
+
+
+def ask_for_reboot(
+    board: Board, this: OwnNodeFacts, now: Timestamp
+) -> tuple[PlaceWait, PackageWait | None]:
+    """Return why a reboot has no place, and why it must not boot the node's new packages yet."""
+    turn, results = this.packages.turn, this.packages.results
+    versions = _list_versions_at_stake(board, this)
+    found = _find_failures_of_boot(board, versions)
+    is_new = must_reserve_for_packages(board, this, now)
+    place = ask_for_place(
+        board,
+        this.node,
+        now,
+        update=ANY if is_new else None,
+        is_server=bool(this.is_control_plane),
+        replicas=this.replicas,
+        also_at_risk=_find_failed_nodes(board, found),
+    )
+    if wait := _find_stop(found):
+        return place, wait
+    is_downgraded = any(each.losses and each.put_back for each in results.failures)
+    pause = _why_paused(board) if versions and not is_downgraded else ""
+    why = pause or (place.budget if is_new else "")
+    if versions and turn and turn.at != results.passed_turn:
+        # A reboot might cure a fault, and its drain hide one, before anybody has seen it.
+        is_in_service = turn.new and not (isinstance(turn.soak, Soaking) and turn.soak.why)
+        why = "its upgrade has no verdict yet" if is_in_service or not results.sound_since else why
+    return place, PackageWait(why, get_source(versions[0])) if why else None
+
+
+def must_reserve_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a reboot needs a place for its new packages. A trial has one of its own."""
+    versions = _list_versions_at_stake(board, this)
+    is_plain = bool(versions and board.rules.budget) and not _awaits_trial(board, this, now)
+    return is_plain or bool(_find_failures_of_boot(board, versions))
+
+
+def _find_failures_of_boot(board: Board, versions: Sequence[str]) -> _Failures:
+    """Return what stands against booting versions. An application needs a control for that."""
+    found = find_failures_by_version(board, versions).items()
+    firm = {x: [e for e in some if e.blamed or not e.applications] for x, some in found}
+    return {version: some for version, some in firm.items() if some}
+
+
+def _find_failed_nodes(board: Board, found: _Failures) -> dict[str, AtRiskReason]:
+    """Return the nodes that keep their place for these versions. One place stays for a try."""
+    failed = sorted({each.node for some in found.values() for each in some})
+    return dict.fromkeys(failed[: max(0, budget_size(board) - 1)], AtRiskReason.FAILED)
+
+
+def _awaits_trial(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a node's next reboot needs a turn for a trial. A failed update gets none."""
+    if not candidate_if_armed(this.trial) or isinstance(this.wanted, Unknown):
+        return False
+    if is_reboot_wanted_for_new_pods(board, this, now):  # that reboot does not wait for the trial
+        return False
+    return (
+        decide_permission(board, this.node, this.wanted, now=now).answer is not BoardAnswer.FAILED
+    )
+
+
+def _list_versions_at_stake(board: Board, this: OwnNodeFacts) -> tuple[str, ...]:
+    """Return what a reboot would try; nothing if the node needs that reboot, or asks nobody."""
+    results = this.packages.results
+    is_repair = is_reboot_a_repair(this.trial) or _has_failed(this)
+    is_free = is_repair or not this.trial.pinned or board.rules.gate is Gate.OPEN
+    return () if is_free else results.unbooted
+
+
+def _has_failed(this: OwnNodeFacts) -> bool:
+    return any(x.losses and not x.is_of_applications for x in this.packages.results.failures)
+
+
+def decide_upgrade(
+    board: Board, this: OwnNodeFacts, *, clock: Timestamp, now: Timestamp
+) -> tuple[PackageFacts, PackageWait | None]:
+    """Answer `may-upgrade`: return the facts with any new turn, and why the node waits."""
+    facts, request = this.packages, this.packages.request
+    age = abs(seconds_between(request.at, clock)) if request else REQUEST_LASTS
+    if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
+        return facts, None
+    plan = () if isinstance(request.plan, Unknown) else request.plan
+    wait = _find_stop_of_upgrade(board, this.node, request.plan, now)
+    # A node that has failed may need these versions, and could not show that they work.
+    new = () if _has_failed(this) or this.trial.broken else list_new_versions(board, plan)
+    why = _why_paused(board) or ("" if facts.turn else _why_upgrade_has_no_verdict(this))
+    why = why or _why_upgrade_has_no_place(board, this, plan, now)
+    if new and not (why or (facts.turn and {*new} <= {*facts.turn.plan})):
+        why = why_other_node_goes_first(board, this, request, new, now)
+    if not why and age < ASKER_WAITS and this.is_storage_unread and not _may_need_fix(this, plan):
+        why = "Longhorn's volumes have not been read for this upgrade yet"
+    if why and not wait:
+        wait = PackageWait(why, get_source(plan[0]) if plan else "unknown")
+    if wait or age >= ASKER_WAITS:
+        return facts, wait
+    turn = facts.turn or UpgradeTurn(
+        at=request.at,
+        plan=(),
+        losses=tuple(sorted(list_losses(this.trial.judged))),
+        sound_for=min(SOUND_FOR, board.rules.soak),
+    )
+    before = turn.plan
+    turn = replace(
+        turn,
+        plan=tuple(dict.fromkeys((*plan, *turn.plan))),
+        takers=tuple(sorted({*turn.takers, request.taker})),
+        at=request.at if turn.at == facts.results.passed_turn else turn.at,  # it is judged anew
+    )
+    if this.trial.pinned and (added := [x for x in new if x not in before]):
+        turn = replace(turn, new=(*turn.new, *added), soak=None)
+    return replace(facts, turn=turn), None
+
+
+def _find_stop_of_upgrade(
+    board: Board, node: str, plan: Sequence[str] | Unknown, now: Timestamp
+) -> PackageWait | None:
+    """Return the failure that an upgrade waits for, or whose versions it has to leave out.
+
+    A new hold is only waited for: the node that an application has come from may yet lift it.
+    """
+    known = () if isinstance(plan, Unknown) else plan
+    if why := _why_any_version_is_suspect(board, node):
+        return PackageWait(why, get_source(known[0]) if known else "unknown", is_stopped=True)
+    found = find_failures_by_version(board, known or _list_suspects(board))
+    patience = min(board.rules.soak, AFTERMATH)
+    settled = {
+        version: [x for x in some if not _is_new_hold(x, patience, now)]
+        for version, some in found.items()
+    }
+    wait = _find_stop(settled)
+    if not wait and (wait := _find_stop(found)):
+        wait = replace(wait, is_stopped=False)
+    if wait and isinstance(plan, Unknown):
+        blind = f"what the upgrade would install is not known: {plan.why}"
+        return replace(wait, why=f"{wait.why}; {blind}")
+    return wait
+
+
+def _why_any_version_is_suspect(board: Board, node: str = "") -> str:
+    """Return why no upgrade is safe, except on the node that has failed and may need one."""
+    failed = (x.node for x in list_package_failures(board) if x.overflows and x.node != node)
+    name = next(failed, "")
+    return name and f"more versions have failed on {name} than the board can name"
+
+
+def _is_new_hold(failure: PackagesFailed, seconds: float, now: Timestamp) -> bool:
+    return is_mere_hold(failure) and abs(seconds_between(failure.at, now)) < seconds
+
+
+def find_upgrade_stops(board: Board) -> UpgradeStops | None:
+    """Return the pause and the stopped versions of a board; None if it has neither."""
+    found = find_failures_by_version(board, _list_suspects(board))
+    stopped = tuple(version for version, failures in found.items() if is_version_stopped(failures))
+    incomplete = tuple(x for x in stopped if not all(each.complete for each in found[x]))
+    pause = _why_paused(board) or _why_any_version_is_suspect(board)
+    stops = UpgradeStops(pause=pause, versions=stopped, incomplete=incomplete)
+    return None if stops == UpgradeStops() or board.rules.gate is Gate.OPEN else stops
+
+
+def _list_suspects(board: Board) -> list[str]:
+    """Return the suspects that an upgrade of packages could install."""
+    found = {version for each in list_package_failures(board) for version in each.suspects}
+    return sorted(version for version in found if not is_node_suspect(version))
+
+
+def _why_paused(board: Board) -> str:
+    gate = board.rules.gate
+    if isinstance(gate, Unknown):
+        return BoardWaitReason.GATE_UNKNOWN.describe(why=gate.why)
+    if gate is Gate.CLOSED:
+        return BoardWaitReason.GATE_CLOSED.describe()
+    return "" if budget_size(board) else BoardWaitReason.ZERO_BUDGET.describe()
+
+
+def _why_upgrade_has_no_verdict(this: OwnNodeFacts) -> str:
+    verdict = this.trial.judged
+    is_busy = this.trial.phase in {Phase.TRIAL, Phase.CONDEMNED} or this.trial.report_only
+    if is_busy or verdict is None or verdict.outcome is Outcome.UNSURE:
+        return "an upgrade could not be judged now: «trialboot status» says why"
+    return ""
+
+
+def _why_upgrade_has_no_place(
+    board: Board, this: OwnNodeFacts, plan: Sequence[str], now: Timestamp
+) -> str:
+    """Return why a node waits for a place. A broken server has nothing to lose."""
+    place = ask_for_place(
+        board,
+        this.node,
+        now,
+        update=ANY,
+        is_server=bool(this.is_control_plane and not this.trial.broken),
+        upgrades=True,
+        replicas=None if _may_need_fix(this, plan) else this.replicas._replace(is_repair=False),
+        also_at_risk=_find_failed_nodes(board, find_failures_by_version(board, plan)),
+    )
+    return ("" if this.packages.turn else place.servers or place.budget) or place.storage
+
+
+def _may_need_fix(this: OwnNodeFacts, plan: Sequence[str]) -> bool:
+    """Return whether storage must not hold an upgrade: the fault may prevent a rebuild."""
+    failures = (each for each in this.packages.results.failures if each.losses and each.is_certain)
+    sources = {get_source(version) for each in failures for version in each.suspects}
+    return bool(this.trial.broken) or not sources.isdisjoint(map(get_source, plan))
+
+
+def _find_stop(found: _Failures) -> PackageWait | None:
+    for version, failures in found.items():
+        if is_version_stopped(failures):
+            first = min(failures, key=lambda each: each.doubts)
+            why = f"{version} has failed on {first.node}: {first.why}"
+            return PackageWait(why, get_source(version), is_stopped=True)
+    return None

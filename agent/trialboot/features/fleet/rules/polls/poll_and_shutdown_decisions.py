@@ -1,0 +1,282 @@
+"""Holds all that the two fleet workers decide between reading the board and writing it."""
+
+from dataclasses import dataclass, replace
+
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.record_codec import convert_dataclass
+from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
+from trialboot.core.rollout.board_entries import Entry, PackageReport, Passed, Soaking
+from trialboot.core.rollout.may_reboot import list_cluster_holds
+from trialboot.core.rollout.packages.package_results import UpgradeTurn
+from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
+from trialboot.core.trial.state import Trial, is_exempt_from_permission
+from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.update.update_on_board import BoardUpdate
+from trialboot.features.fleet.rules.application_comparison import (
+    compare_with_nodes_without_update,
+    is_last_update_long_settled,
+    without_hold_of_lone_application,
+)
+from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.entries.board_entry import (
+    build_entry_for_permitted_trial,
+    build_own_entry,
+)
+from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
+from trialboot.features.fleet.rules.packages.package_reports import build_package_reports
+from trialboot.features.fleet.rules.packages.package_soak import follow_packages
+from trialboot.features.fleet.rules.packages.package_turns import (
+    decide_upgrade,
+    must_reserve_for_packages,
+)
+from trialboot.features.fleet.rules.polls.board_poll import (
+    build_state_for_next_poll,
+    decide_entry_and_permission,
+)
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.rules.polls.poll_times import LocalFleetState
+from trialboot.features.fleet.rules.soaks.bad_soak import (
+    why_bad_soak_rolls_back,
+    why_idle_node_rolls_back_too,
+    why_reset_in_soak_rolls_back,
+)
+from trialboot.features.fleet.rules.soaks.soak import describe_soak_trouble
+from trialboot.features.fleet.rules.trials.recall import find_recall_of_known_good
+from trialboot.features.fleet.rules.trials.turn_decision import grant_by_operator_override
+from trialboot.features.fleet.rules.turns.turn_reservation import (
+    RESERVED,
+    TurnReservation,
+    count_shutdown_without_board_answer,
+    expects_no_fleet_answer_at_shutdown,
+    is_second_trial_armed,
+    reservation_time_if_still_valid,
+    update_reservation,
+    why_stop_requesting_reboots,
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PollResult:
+    """What one poll writes on the board, and then stores."""
+
+    entry: Entry | None
+    asked: LastBoardAnswer
+    looked: PollState
+    reservation: TurnReservation | None
+    upgrade_turn: UpgradeTurn | None
+
+
+def collect_own_node_facts(
+    node: str,
+    known: LocalFleetState,
+    clock: Timestamp,
+    *,
+    wanted: BoardUpdate | Unknown,
+    is_control_plane: bool | None,
+    late: float = 0.0,
+    second_trial: bool = True,
+) -> OwnNodeFacts:
+    """Return what a node's records mean for the board. `clock` is its own time."""
+    return OwnNodeFacts(
+        node=node,
+        trial=known.trial,
+        claim=known.membership.claim,
+        wanted=wanted,
+        refused=known.refused,
+        since=known.trial.armed_at,
+        late=late,
+        second_trial=second_trial,
+        is_control_plane=is_control_plane,
+        reserved=reservation_time_if_still_valid(known.reservation, clock),
+        in_vain=why_stop_requesting_reboots(known.reservation),
+        last=known.last.entry if known.last else None,
+        packages=known.packages,
+    )
+
+
+def must_request_reboot(
+    this: OwnNodeFacts, held: TurnReservation | None, *, was_missed: bool
+) -> bool:
+    """Return whether a candidate needs a reboot that no package will ask for."""
+    is_futile = expects_no_fleet_answer_at_shutdown(
+        held, control_plane=bool(this.is_control_plane)
+    )
+    return not is_futile and (was_missed or is_second_trial_armed(this.trial))
+
+
+def must_reserve_turn(
+    board: Board,
+    this: OwnNodeFacts,
+    held: TurnReservation | None,
+    *,
+    was_missed: bool,
+    is_armed: bool,
+    now: Timestamp,
+) -> bool:
+    """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
+    has_new_packages = must_reserve_for_packages(board, this, now)
+    is_scarce = bool(this.is_control_plane) or this.has_replicas or has_new_packages
+    if candidate_if_armed(this.trial):
+        return is_scarce or bool(held or was_missed)
+    return is_scarce and is_armed
+
+
+def must_read_pods_for_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether a poll needs this node's pods, because it soaks or watches a change."""
+    after = board.with_entry(this.node, build_own_entry(board, this, now=now))
+    successes = _list_successes(after, this.node, find_watched_update(after, this))
+    return any(board.rules.soak or isinstance(each, Soaking) for each in successes)
+
+
+def has_soaked(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
+    """Return whether this node has run the watched update in service for the time of a soak."""
+    last = _list_successes(board, this.node, find_watched_update(board, this))
+    return any(e.boot and seconds_between(e.at, now) >= board.rules.soak for e in last)
+
+
+def is_soak_new(board: Board, node: str, claim: LastTakenTurn | None) -> bool:
+    """Return whether a node has yet to report that its last trial has passed."""
+    return not _list_successes(board, node, claim)
+
+
+def _list_successes(board: Board, node: str, claim: LastTakenTurn | None) -> list[Passed]:
+    own = (each for each in board.reports_by(node) if isinstance(each, Passed))
+    return [each for each in own if claim and each.candidate == claim.candidate]
+
+
+def decide_poll(
+    board: Board,
+    this: OwnNodeFacts,
+    held: TurnReservation | None,
+    *,
+    renews: bool,
+    boot: BootId,
+    clock: Timestamp,
+    now: Timestamp,
+) -> PollResult:
+    """Decide a poll. With `renews` it reserves the turn. `now` is the API server's time."""
+    trial, armed = this.trial, candidate_if_armed(this.trial)
+    interrupted = why_reset_in_soak_rolls_back(
+        board, this.node, trial, this.reset, second_trial=this.second_trial
+    )
+    if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
+        this = replace(this, observed=None)
+    elif this.observed and (watched := find_watched_update(board, this)):
+        is_stale = watched != this.claim or is_last_update_long_settled(board, this, now)
+        seen = compare_with_nodes_without_update(
+            board, this, watched.candidate, this.observed, is_past_stale=is_stale
+        )
+        seen = without_hold_of_lone_application(seen) if is_stale else seen
+        if watched.at < trial.forgiven_at:  # after «retry» they are only reported
+            seen = replace(this.observed, reported=seen.reported, failing=seen.failing)
+        this = replace(this, observed=seen)
+    this, finding = follow_packages(board, this, clock=clock, now=now)
+    if finding:  # it counts in this poll's own answers
+        rest = (e for e in board.reports_by(this.node) if not isinstance(e, PackageReport))
+        own = build_package_reports(board, this.node, this.packages, trial)
+        board = board.with_entry(this.node, merge_reports_into_entry(*own, *rest))
+    packages, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
+    this = replace(this, packages=packages)
+    found = decide_entry_and_permission(board, this, now=now)
+    renews = renews and not this.is_storage_unread
+    if renews or this.reserved:
+        reserved = clock if renews else this.reserved
+        is_given = armed and found.permission.is_granted
+        this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
+        found = decide_entry_and_permission(board, this, now=now)
+    settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
+    recall = (
+        find_recall_of_known_good(board.rules, trial, this.claim)
+        or interrupted
+        or why_bad_soak_rolls_back(settled, this.node, trial, now, second_trial=this.second_trial)
+        or why_idle_node_rolls_back_too(settled, this.node, trial, this.observed, now)
+    )
+    reported = (each.reported for each in (this.observed, this.upgraded) if each)
+    asked = replace(
+        convert_dataclass(found, LastBoardAnswer),
+        at=clock,
+        fingerprint=armed.boot_set.fingerprint if armed else None,
+        candidate=subject,
+        entries=reports_for_change_parts(settled, subject.parts) if subject else (),
+        soak=board.rules.soak,
+        mistakes=board.unread,
+        recall=recall,
+        reserved_at=clock if found.reserved_at else this.reserved,
+        control_plane=bool(this.is_control_plane),
+        storage_unknown=this.volumes.why if isinstance(this.volumes, Unknown) else "",
+        is_storage_unread=this.is_storage_unread,
+        has_replicas=this.has_replicas,
+        upgrade_wait=upgrade_wait,
+        upgrade_asked_at=packages.request.at if packages.request else NEVER,
+        package_finding=finding,
+        soak_trouble=find_own_soak_trouble(settled, this),
+        failing_applications=next(filter(None, reported), ()),
+    )
+    return PollResult(
+        entry=found.entry,
+        asked=asked,
+        looked=build_state_for_next_poll(settled, this, found, boot=boot, now=now),
+        reservation=update_reservation(held, trial, this.reserved),
+        upgrade_turn=packages.turn,
+    )
+
+
+def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
+    """Return `LastBoardAnswer.soak_trouble`: what holds this node's update, or its packages."""
+    watched = find_watched_update(board, this)
+    tried = watched.candidate if watched else None
+    reports = (each for each in board.reports_by(this.node) if each.candidate == tried)
+    trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
+    if trouble and this.observed:  # the board has no names before the soak ends
+        return this.observed.trouble or this.observed.risk or trouble
+    failures = (each for each in this.packages.results.failures if each.is_of_applications)
+    return trouble or next((each.why for each in failures if each.losses), "")
+
+
+def _select_subject(this: OwnNodeFacts) -> BoardUpdate | None:
+    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
+    if candidate_if_armed(this.trial) is None:
+        last = this.refused or this.claim
+        return last.candidate if last else None
+    return this.wanted if isinstance(this.wanted, BoardUpdate) else None
+
+
+def decide_shutdown(
+    board: Board, this: OwnNodeFacts, claim: LastTakenTurn
+) -> tuple[Permission, Entry | None]:
+    """Return the answer for a reboot at the claim's time, and the entry to write before it."""
+    found = decide_entry_and_permission(board, this, now=claim.at)
+    permission, hold = found.permission, next(list_cluster_holds(this.trial, found), None)
+    if hold and permission.is_granted:
+        permission = Permission(answer=BoardAnswer.WAIT, why=describe_reason_against_reboot(hold))
+    permission = apply_go_alone(this.trial, permission)
+    if permission.claims or (this.is_control_plane and permission.is_granted):
+        return permission, build_entry_for_permitted_trial(board, this, claim)
+    return permission, board.entry_for_node(this.node)
+
+
+def decide_shutdown_without_board(
+    known: LocalFleetState,
+    armed: BootSetWithEntry,
+    why: str,
+    clock: Timestamp,
+    *,
+    is_unreached: bool,
+) -> tuple[Permission, TurnReservation | None]:
+    """Return the answer for a reboot that could not use the board, and its reservation."""
+    held = known.reservation
+    if reservation_time_if_still_valid(held, clock):
+        return RESERVED, held
+    if is_unreached and known.asked and known.asked.permission.is_granted:
+        held = count_shutdown_without_board_answer(held, known.trial, armed, clock)
+    return apply_go_alone(known.trial, Permission(answer=BoardAnswer.AWAY, why=why)), held
+
+
+def apply_go_alone(trial: Trial, permission: Permission) -> Permission:
+    """Return the effective answer: the operator's `go-alone` overrules the fleet."""
+    is_exempt = is_exempt_from_permission(trial)
+    return grant_by_operator_override(permission) if is_exempt else permission

@@ -1,0 +1,64 @@
+"""Defines what one poll stores for the next, and finds out whether a node has news.
+
+The daemon needs only this, and not the rules of a poll, which would cost it memory.
+"""
+
+from dataclasses import dataclass, replace
+from typing import ClassVar, Final
+
+from trialboot.core.basic_host_facts import BootId
+from trialboot.core.rollout.board import Board, BoardSettings
+from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.timestamp import Timestamp
+from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+
+CONTROL_PLANE: Final = "control plane"
+WORKER: Final = "worker"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PollState:
+    """The state that one poll stores for the next. The answer is in `LastBoardAnswer`."""
+
+    STORED_AS: ClassVar[str] = "Looked"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn", "awaits_new_pods"})
+
+    boot: BootId
+    entry: Entry | None = None
+    """This node's reports, including those not written because enough others had made them."""
+    soak: float = BoardSettings().soak
+    """As in `BoardSettings`."""
+    calls: bool = False
+    """This node needs a reboot that nothing else requests. Valid for this boot only."""
+    role: str = ""
+    """`CONTROL_PLANE` or `WORKER`; empty if it was not read in this boot."""
+    has_quorum_turn: bool = False
+    """This node holds the control plane's turn."""
+    awaits_new_pods: bool = False
+    """The next node's drain is to test this node's packages."""
+
+    @property
+    def is_control_plane(self) -> bool | None:
+        """Whether this is a control plane node; None if its role was not read."""
+        return self.role == CONTROL_PLANE if self.role else None
+
+
+def has_own_entry_changed(last: PollState | None, this: OwnNodeFacts, *, now: Timestamp) -> bool:
+    """Return whether a node's entry has changed since its last poll.
+
+    A `trying` entry without a reason does not count, because the node wrote it before the reboot.
+    """
+    last = last or PollState(boot=this.trial.boot)
+    entry = build_entry_ignoring_other_nodes(last, this, now)
+    return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
+
+
+def build_entry_ignoring_other_nodes(
+    last: PollState, this: OwnNodeFacts, now: Timestamp
+) -> Entry | None:
+    """Return the entry that a node would write if no other node had one."""
+    entries = (last.entry,) if last.entry else ()
+    board = Board(rules=BoardSettings(soak=last.soak), entries=entries, version="")
+    node = last.entry.node if last.entry else ""
+    return build_own_entry(board, replace(this, node=node), now=now)

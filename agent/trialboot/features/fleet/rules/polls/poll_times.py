@@ -1,0 +1,308 @@
+"""Decides when a node next polls the fleet's board.
+
+While no candidate waits and there is nothing to report, it polls once a day, because a board may
+have been created or deleted in the meantime. After a trial or a package run it polls each hour:
+the update may be recalled, or break an application that arrives later. In a large cluster
+`poll_spacing.py` stretches these pauses.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from hashlib import sha256
+from typing import Final
+
+from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.kubernetes.remembered_pods import MOVE_LASTS
+from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
+from trialboot.core.rollout.board import (
+    BoardMembership,
+    BoardSettings,
+    BoardUpdate,
+    LastBoardAnswer,
+    LastTakenTurn,
+)
+from trialboot.core.rollout.board_entries import (
+    Entry,
+    Failed,
+    Proven,
+    Rebooting,
+    Soaking,
+    Trying,
+    Upgrading,
+    list_reports,
+)
+from trialboot.core.rollout.may_reboot import list_cluster_holds
+from trialboot.core.rollout.packages.package_results import PackageFacts
+from trialboot.core.status_enums import (
+    BoardAnswer,
+    KnownGoodComparison,
+    Outcome,
+    Phase,
+    short_fingerprint,
+)
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.state import Trial, is_known_good
+from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
+from trialboot.core.trial.state_machine.second_trial import (
+    first_inconclusive_failure,
+    open_inconclusive_failures,
+)
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.poll_state import (
+    CONTROL_PLANE,
+    PollState,
+    has_own_entry_changed,
+)
+from trialboot.features.fleet.rules.soaks.soak import can_success_still_fail
+from trialboot.features.fleet.rules.trials.trial_report import LEAVE_LASTS
+from trialboot.features.fleet.rules.turns.broken_nodes import is_report_on_boot_without_trial
+from trialboot.features.fleet.rules.turns.turn_reservation import (
+    TurnReservation,
+    reservation_time_if_still_valid,
+)
+
+SOON, RARELY = 600.0, 3600.0
+"""Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
+SHORTEST: Final = 15.0
+_WITH_QUORUM_TURN: Final = 60.0
+_IN_PACKAGE_SOAK: Final = 150.0
+_SOAK: Final = BoardSettings().soak
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LocalFleetState:
+    """What a node knows without asking the cluster."""
+
+    trial: Trial
+    wanted: BoardUpdate | None
+    """What the armed candidate changes, if that is known."""
+    refused: Entry | None = None
+    """The report of a rehearsal on this node; None if it refused nothing."""
+    membership: BoardMembership
+    asked: LastBoardAnswer | None
+    last: PollState | None
+    share: float
+    """See `jitter_fraction`."""
+    reservation: TurnReservation | None = None
+    packages: PackageFacts = field(default_factory=PackageFacts)
+    has_failing_application: bool = False
+    """An application failed here at the last poll, and other nodes may yet say why."""
+    failures_changed_at: Timestamp = NEVER
+    """As in `UsualApplicationHealth`."""
+    has_waiting_packages: bool = False
+
+
+def jitter_fraction(identity: str) -> float:
+    """Return a node's time of day as a fraction from 0 to 1, so that not all poll at once."""
+    digits = sha256(identity.encode("utf-8", "replace")).hexdigest()[:8]
+    return int(digits, 16) / 0x1_0000_0000
+
+
+def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
+    """Return the seconds until the next poll of the board; 0 means now."""
+    trial, membership = known.trial, known.membership
+    candidate = candidate_if_armed(trial)
+    if candidate and not has_fleet_answer_for_candidate(candidate, known.asked):
+        return 0.0
+    wanted = known.wanted or Unknown("it was not read")
+    this = OwnNodeFacts(
+        node="",
+        trial=trial,
+        claim=membership.claim,
+        wanted=wanted,
+        refused=known.refused,
+        packages=known.packages,
+        reserved=reservation_time_if_still_valid(known.reservation, now),
+    )
+    if membership.seen and (
+        has_own_entry_changed(known.last, this, now=now) or _needs_fresh_fleet_answer(known)
+    ):
+        return 0.0
+    pause = min(_applicable_poll_intervals(known, now), default=None) if membership.seen else None
+    if pause is None:
+        return _seconds_until_daily_poll(membership.looked_at, now, known.share)
+    age = seconds_between(membership.looked_at, now)
+    # A last poll far in the future was stamped by a clock that was ahead.
+    return 0.0 if age < -pause else min(pause, max(0.0, pause - age))
+
+
+def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
+    """Return whether a node has not asked about the reboot that it wants, or has just had."""
+    trial, last = known.trial, known.last
+    if trial.wants_reboot:
+        return known.asked is None or known.asked.return_turn is None
+    if trial.pinned and trial.judged and last and last.boot != trial.boot:
+        return True  # the board may still say that it is rebooting
+    is_server = last is not None and last.role == CONTROL_PLANE
+    return known.asked is None and (is_server or trial.phase is Phase.RECOVERED)
+
+
+def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
+    """Yield the longest pause after the last poll for each reason to poll."""
+    trial, claim, last = known.trial, known.membership.claim, known.last
+    spacing = _spacing(known)
+    if candidate_if_armed(trial):
+        has_failed = known.asked and known.asked.permission.answer is BoardAnswer.FAILED
+        yield max(spacing, RARELY if has_failed else SOON)
+    if trial.wants_reboot or known.packages.turn:
+        yield SOON
+    if claim or known.has_waiting_packages or (known.asked and known.asked.upgrade_wait):
+        yield max(spacing, RARELY)
+    yield from _poll_intervals_for_packages(known, now)
+    if known.asked and any(list_cluster_holds(trial, known.asked)):
+        yield max(spacing, SOON)
+    if last and last.has_quorum_turn:
+        yield _WITH_QUORUM_TURN
+    if last:
+        yield from _poll_intervals_for_reports(known, last, now)
+
+
+def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
+    turn, results = known.packages.turn, known.packages.results
+    if turn and turn.new and turn.at <= results.last_run:  # other nodes wait for its soak
+        yield max(SHORTEST, min(_IN_PACKAGE_SOAK, turn.sound_for))
+    if known.last and known.last.awaits_new_pods:  # a question and its answer fit into one soak
+        yield max(SHORTEST, min(SOON, known.last.soak / 6))
+    if results.watch and results.watch.versions:  # others may ask if an application has worked
+        yield max(_spacing(known), RARELY)
+        if known.has_failing_application and seconds_between(results.watch.since, now) < DAY:
+            yield SOON
+    changed_at = known.failures_changed_at
+    if results.watch and changed_at and abs(seconds_between(changed_at, now)) < MOVE_LASTS:
+        yield SOON  # the node before or after this one knows more about that application
+    for each in results.failures:  # other nodes may yet say that they have had the loss too
+        if each.losses or (each.in_doubt and seconds_between(each.at, now) < DAY):
+            yield SOON if seconds_between(each.at, now) < DAY / 4 else RARELY
+
+
+def _poll_intervals_for_reports(
+    known: LocalFleetState, last: PollState, now: Timestamp
+) -> Iterator[float]:
+    trial, claim = known.trial, known.membership.claim
+    for report in list_reports(last.entry):
+        is_watched = _is_watching(report, last, claim, now)
+        awaits_load = is_watched and isinstance(report, Proven) and report.lacks_usual_work
+        if is_watched and last.boot != trial.boot:
+            yield 0.0  # servers must not take the time of a hang for the age of its success
+        elif isinstance(report, Rebooting):  # others wait until it is withdrawn
+            yield SOON
+        elif isinstance(report, Soaking):
+            yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
+        elif awaits_load or _may_go_back(report, trial):
+            yield max(_spacing(known), _idle_poll_interval(report, last, now))
+        elif is_watched and known.has_failing_application:
+            yield SOON
+
+
+def _spacing(known: LocalFleetState) -> float:
+    return known.asked.spacing if known.asked and not known.has_failing_application else 0.0
+
+
+def do_others_wait_for_own_report(last: PollState | None) -> bool:
+    """Return whether other nodes may be waiting for this node's next report."""
+    return any(
+        report.is_under_way
+        or isinstance(report, Soaking | Upgrading)
+        or is_report_on_boot_without_trial(report)
+        or (isinstance(report, Failed) and report.unwell)
+        or (isinstance(report, Proven) and report.lacks_usual_work)
+        for report in list_reports(last.entry if last else None)
+    )
+
+
+def _may_go_back(report: Entry, trial: Trial) -> bool:
+    """Return whether a report is that of a fault in the soak of the known-good."""
+    good = short_fingerprint(trial.known_good.fingerprint) if trial.known_good else None
+    return report.boot_set == good and isinstance(report, Trying | Failed)
+
+
+def _is_watching(
+    report: Entry, last: PollState, claim: LastTakenTurn | None, now: Timestamp
+) -> bool:
+    if not (claim and isinstance(report, Proven)) or claim.candidate != report.candidate:
+        return False
+    return can_success_still_fail(report, BoardSettings(soak=last.soak), now)
+
+
+def _idle_poll_interval(report: Entry, last: PollState, now: Timestamp) -> float:
+    """Return a pause in which the next node's soak cannot end; `SOON` once the rollout rests."""
+    return min(SOON, max(SHORTEST, last.soak / 3, seconds_between(report.at, now) / 10))
+
+
+def _soak_poll_interval(
+    report: Soaking, last: PollState, trial: Trial, looked_at: Timestamp
+) -> float:
+    """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
+    if last.boot != trial.boot:
+        return 0.0
+    age = seconds_between(report.at, looked_at)
+    return min(SOON, max(SHORTEST, abs(last.soak - age) if report.boot else age))
+
+
+def _seconds_until_daily_poll(looked_at: Timestamp, now: Timestamp, share: float) -> float:
+    """Return the seconds until this node's daily poll, at least half a day after the last."""
+    age = seconds_between(looked_at, now)
+    if not looked_at or age < 0:  # never, or the clock was set back
+        return 0.0
+    midnight = Timestamp(f"{looked_at[:10]}T00:00:00Z")
+    passed = seconds_between(midnight, looked_at)
+    pause = DAY / 2 + (share * DAY - passed - DAY / 2) % DAY
+    return max(0.0, pause - age)
+
+
+# --- FleetLock ----------------------------------------------------------------------------------
+
+
+def seconds_until_slot_release(
+    known: LocalFleetState, *, boot: BootId, uptime: float, now: Timestamp
+) -> float | None:
+    """Return the seconds until this node may release its FleetLock slot; None if it already has.
+
+    It releases the slot once in each boot and after each request, because an answer may have been
+    lost.
+    """
+    asked_at = known.asked.at if known.asked else ""
+    has_given = known.last is not None and known.last.boot == boot
+    # A time in the future comes from a clock that was ahead, and proves no order of events.
+    if has_given and asked_at <= known.membership.looked_at <= now:
+        return None
+    trial, claim = known.trial, known.membership.claim
+    if reservation_time_if_still_valid(known.reservation, now) or trial.boot != boot:
+        return SOON
+    return SOON if why_keep_fleetlock_slot(trial, claim, now=now, uptime=uptime) else 0.0
+
+
+def why_keep_fleetlock_slot(
+    trial: Trial, claim: LastTakenTurn | None, *, now: Timestamp, uptime: float
+) -> str:
+    """Return why this node keeps its slot for now; empty if it releases it.
+
+    `claim` is the last candidate for which it had a slot. Without a claim it may still hold a
+    slot, if the server's answer was lost.
+    """
+    reasons = _reasons_to_keep_slot(trial, claim, now, uptime)
+    return why_crashes_pause_rollout(trial) or next(reasons, "")
+
+
+def _reasons_to_keep_slot(
+    trial: Trial, claim: LastTakenTurn | None, now: Timestamp, uptime: float
+) -> Iterator[str]:
+    for failed in (*trial.condemned, *open_inconclusive_failures(trial)):
+        is_explained = failed.control is KnownGoodComparison.OVER
+        is_open = first_inconclusive_failure(trial, failed.fingerprint) or not is_explained
+        if is_open and claim and failed.fingerprint == claim.fingerprint:
+            what = "did not pass" if failed.is_shared else "failed"
+            yield f"{failed.release} {what} here: {failed.why}"
+    is_over = bool(trial.condemned) and trial.condemned[-1].control is KnownGoodComparison.OVER
+    well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}
+    if trial.phase not in well:
+        yield f"the node is not well: its trial is in phase {trial.phase}"
+    if claim and trial.phase is Phase.ARMED and seconds_between(claim.at, now) < LEAVE_LASTS:
+        yield "the reboot that it is for may be under way"
+    if trial.running is None or not is_known_good(trial, trial.running):
+        yield "what runs is not the known-good"
+    if trial.outcome is not Outcome.SOUND:
+        yield "this boot has no sound verdict"
+    if uptime < _SOAK:
+        yield f"this boot is younger than {_SOAK / 60:.0f} minutes"

@@ -1,0 +1,1 @@
+"""Whether a node does its work in a soak, and what follows if it does not."""

@@ -1,0 +1,1 @@
+"""Mounts, trees of files, their hashes, and changes to them."""

@@ -1,0 +1,1 @@
+"""The kernel's eBPF programs, its modules and its compressed files."""

@@ -1,0 +1,1 @@
+"""What the kubelet, kured and kubectl have on this machine."""

@@ -1,0 +1,1 @@
+"""The package managers' databases and simulations."""

@@ -1,0 +1,1 @@
+"""Lays out text for a terminal."""

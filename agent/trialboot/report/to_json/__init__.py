@@ -1,0 +1,1 @@
+"""Turns the daemon's values into the state."""
