@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.bus.cluster_member import Member, member
-from trialboot.features.fleet.rules.overview.node_summary import SUMMARY
+from trialboot.features.fleet.rules.overview.node_summary import SUMMARY_ANNOTATION
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 AWAIT_VERDICT = "status --watch --short --exit-code"
@@ -45,12 +45,17 @@ def test_verdict_stays_due_through_a_restart_of_the_daemon() -> None:
 def test_summary_on_the_node_says_that_it_is_being_checked() -> None:
     with member() as node:
         annotations = node.server.nodes["a"]["metadata"]["annotations"]
-        assert "checking" not in annotations[SUMMARY]
+        assert "checking" not in annotations[SUMMARY_ANNOTATION]
         node.run_apt("apt-get upgrade", {"vim": "2"})
         node.wait(1)
-        assert '"checking":true' in node.server.nodes["a"]["metadata"]["annotations"][SUMMARY]
+        assert (
+            '"checking":true'
+            in node.server.nodes["a"]["metadata"]["annotations"][SUMMARY_ANNOTATION]
+        )
         node.wait(120)
-        assert "checking" not in node.server.nodes["a"]["metadata"]["annotations"][SUMMARY]
+        assert (
+            "checking" not in node.server.nodes["a"]["metadata"]["annotations"][SUMMARY_ANNOTATION]
+        )
 
 
 def test_script_gets_the_verdict_on_a_run_that_has_called_no_hook() -> None:

@@ -11,7 +11,7 @@ from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
 from trialboot.core.trial.state import Decision
 from trialboot.features.fleet.rules.polls.poll_state import PollState
-from trialboot.features.fleet.stored_board_answers import LOOKED
+from trialboot.features.fleet.stored_board_answers import POLL_STATE
 from trialboot.records import fleet_records
 
 pytestmark = pytest.mark.bus
@@ -24,7 +24,7 @@ def answers(permission, **more):
     asked = LastBoardAnswer(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
     files = {
         fleet_records.LAST_ANSWER: asked,
-        fleet_records.MEMBERSHIP: BoardMembership(seen=True, looked_at=LATER),
+        fleet_records.MEMBERSHIP: BoardMembership(seen=True, polled_at=LATER),
     }
     return {"files": {path: record(value) for path, value in {**files, **more}.items()}}
 
@@ -68,8 +68,8 @@ def test_go_alone_command_permits_reboot_without_fleet_approval(member: Machine)
 
 def test_fleet_permission_creates_reboot_required_file(member: Machine) -> None:
     go = Permission(answer=BoardAnswer.GO, why="this node tries it first")
-    calls = PollState(boot="boot-now", calls=True)
-    member.script(fleet=[answers(go, **{LOOKED: calls})])
+    calls = PollState(boot="boot-now", requests_reboot=True)
+    member.script(fleet=[answers(go, **{POLL_STATE: calls})])
     member.runs()
     wait_for("the flag", (member.root / "run/reboot-required").exists)
     assert member.state()["may_reboot"] == {

@@ -142,9 +142,9 @@ def list_obstacles(peer: Member, cluster: dict[str, Any]) -> dict[str, object]:
     assert board.unread == ()
     for report in board.reports:
         stored = report.to_stored_form()
-        if stored.unwell or not is_harmless(report):
+        if stored.is_unhealthy or not is_harmless(report):
             kind = f"{type(report).__name__} of {report.node}"
-            facts = ("", *stored.suspects, *["unwell"] * stored.unwell)
+            facts = ("", *stored.suspects, *["unwell"] * stored.is_unhealthy)
             found |= {f"{kind} {fact}": report.why for fact in facts}
     if found or board.entries:  # the fixture has asked the peer in a quiet cluster
         found |= ask(peer, cluster)

@@ -53,8 +53,10 @@ class AptSite(TrueSite):
         self.on_change.append(self._watch_surroundings)
         self.agenda.every(DAY, APT_TIMER, lambda: [*map(self._start_timer, self.hosts)])
 
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> UpgradingMember:
-        node = super().make_node(host, like, go_back)
+    def make_node(
+        self, host: Host, node_group: str, go_back: Callable[[], None]
+    ) -> UpgradingMember:
+        node = super().make_node(host, node_group, go_back)
         node.verify_after = partial(self._verify_after, host)
         self.installed[host] = dict.fromkeys(self.archive, OLD)
         return node

@@ -61,10 +61,12 @@ class BadPackageSite(AptSite):
         self._noticed: set[Host] = set()
         super().__init__(*arguments, **site)
 
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> UpgradingMember:
+    def make_node(
+        self, host: Host, node_group: str, go_back: Callable[[], None]
+    ) -> UpgradingMember:
         if self.random.random() >= self.bad.spares:
             self._exposed.add(host)
-        return super().make_node(host, like, go_back)
+        return super().make_node(host, node_group, go_back)
 
     def publish_fix(self) -> None:
         self.note("cluster", "the fix comes out")

@@ -111,9 +111,12 @@ class Rollout(Site):
         self._proven: dict[Host, float] = {}
         self._set_rules()
         for number in range(story.nodes):
-            like = f"cohort {number % story.node_groups}"
+            node_group = f"cohort {number % story.node_groups}"
             self.add_host(
-                self.updates[0], like, is_server=number < story.servers, has_load=story.has_load
+                self.updates[0],
+                node_group,
+                is_server=number < story.servers,
+                has_load=story.has_load,
             )
         self.on_boot = self._plan_crash
         self.on_change.append(self._watch)
@@ -140,7 +143,7 @@ class Rollout(Site):
             update.at + story.days * DAY,
             lambda: not story.fails_late and len(self._proven) == story.nodes,
         )
-        tried = Counter(host.node.like for host in update.trials)
+        tried = Counter(host.node.node_group for host in update.trials)
         return Result(
             tried=len(update.trials),
             most_tried=max(tried.values(), default=0),
@@ -178,9 +181,9 @@ class Rollout(Site):
 
     def _lie(self, name: str) -> None:
         """Report that the update was proven long ago."""
-        candidate = BoardUpdate(parts=self._update.parts[1:], like="cohort 0")
+        candidate = BoardUpdate(parts=self._update.parts[1:], node_group="cohort 0")
         self.api.ready[name] = True
-        self.api.write(name, Proven(node=name, at=LONG_AGO, candidate=candidate))
+        self.api.write(name, Proven(node=name, at=LONG_AGO, update=candidate))
 
 
 class Cluster(Rollout):
@@ -198,7 +201,7 @@ class Cluster(Rollout):
             for name, text in host.learned:
                 write(self._folder / host.name, f"{STATE}/{name}", text)
 
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> Node:
+    def make_node(self, host: Host, node_group: str, go_back: Callable[[], None]) -> Node:
         name, server = host.name, self._server
         server.add_node(name)
         if host.is_server:
@@ -208,7 +211,7 @@ class Cluster(Rollout):
             self._folder / name,
             name,
             self.agenda,
-            like=like,
+            node_group=node_group,
             server=(self._keys, server.url),
             read_board=lambda: self.api.write(
                 name, parse_board(server.board, "").entry_for_node(name)

@@ -52,11 +52,13 @@ class FirmwareWorld(World):
         self.package = package
         super().__init__(layout)
 
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> FirmwareMember:
+    def make_node(
+        self, host: Host, node_group: str, go_back: Callable[[], None]
+    ) -> FirmwareMember:
         node = FirmwareMember(
             host.name,
             self.agenda,
-            like=like,
+            node_group=node_group,
             reboot=go_back,
             api=self.api,
             is_server=host.is_server,

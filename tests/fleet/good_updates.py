@@ -199,8 +199,10 @@ class GoodUpdates:
             return frozenset({Cause(kinds.BAD_KERNEL)})
         if world.play_run and world.play_run.stopped_by:
             return frozenset({Cause(_PLAY_STOPS, world.play_run.stopped_by)})
-        unwell = (x for x in reports if isinstance(x, Failed | PackagesFailed) and x.unwell)
-        return self._causes.list_causes(unwell) or frozenset({Cause(kinds.UNEXPLAINED)})
+        is_unhealthy = (
+            x for x in reports if isinstance(x, Failed | PackagesFailed) and x.is_unhealthy
+        )
+        return self._causes.list_causes(is_unhealthy) or frozenset({Cause(kinds.UNEXPLAINED)})
 
     def count_new_disk(self) -> None:
         for rollout in self.list_open():
@@ -271,4 +273,4 @@ def name_versions(versions: Versions) -> list[str]:
 
 
 def is_about_kernel(report: Entry, kernel: int) -> bool:
-    return Update(kernel).parts[1] in report.candidate.parts
+    return Update(kernel).parts[1] in report.update.parts

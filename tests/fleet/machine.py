@@ -17,7 +17,7 @@ from tests.unit.core.trial.samples import target
 from trialboot.cluster.api import STRATEGIC, ApiClient
 from trialboot.config import read_config
 from trialboot.core.errors import ClusterError, HostError
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardUpdate,
@@ -61,13 +61,13 @@ class Machine(Node):
         name: str,
         agenda: Agenda,
         *,
-        like: str,
+        node_group: str,
         server: tuple[PKI, str],
         read_board: Callable[[], object],
         reboot: Callable[[], None],
     ) -> None:
         """`read_board` is called whenever the node may have written to the board."""
-        super().__init__(name, agenda, like, reboot)
+        super().__init__(name, agenda, node_group, reboot)
         self._read_board = read_board
         kubelet.install(root, *server, name=name)
         self.host = folder_host(root, now=agenda.now, monotonic=agenda.monotonic, run=_systemctl)
@@ -75,7 +75,7 @@ class Machine(Node):
         write(self.host.root, "/etc/machine-id", f"{name}\n")
         self._config = read_config(self.host)
         self.old, self.new = (target(f"{number}-{name}") for number in range(2))
-        self._candidate = BoardUpdate(parts=UPDATE, like=like)
+        self._candidate = BoardUpdate(parts=UPDATE, node_group=node_group)
         self.installs(self.old, ())
         self.starts(self.old)
 
@@ -100,7 +100,9 @@ class Machine(Node):
         """Describe a snapshot's update too. The node's kind stands for the image of its CNI."""
         if isinstance(event, SnapshotTaken):
             parts = self._parts[self.wanted.boot_set.fingerprint]
-            update = Update(parts=parts, dependencies=(f"cni agent {short_digest([self.like])}",))
+            update = Update(
+                parts=parts, dependencies=(f"cni agent {short_digest([self.node_group])}",)
+            )
             event = replace(event, wanted=replace(self.wanted, update=update))
         super()._advance(event)
 
@@ -118,7 +120,7 @@ class Machine(Node):
         self._looks.on_worker_ended()
 
     def may_reboot(self, *, reserve: bool = False) -> bool:
-        if not (candidate_if_armed(self.trial) or self.trial.wants_reboot):
+        if not (find_armed_update(self.trial) or self.trial.wants_reboot):
             return False
         self._looks.poll()
         if reserve and not self._looks.refusal:

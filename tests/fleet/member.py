@@ -22,7 +22,7 @@ from trialboot.core.kubernetes.remembered_pods import (
 )
 from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.armed_update import (
-    candidate_if_armed,
+    find_armed_update,
     wanted_update_as_named_on_board,
 )
 from trialboot.core.rollout.board import (
@@ -62,7 +62,7 @@ from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
 from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.rules.polls.poll_times import (
     RARELY,
-    SHORTEST,
+    SHORTEST_POLL_PAUSE,
     SOON,
     LocalFleetState,
     do_others_wait_for_own_report,
@@ -86,7 +86,7 @@ _AWAY: Final = Permission(answer=BoardAnswer.AWAY, why="the API server does not 
 
 
 def _is_pending(report: Entry) -> bool:
-    return report.said in {BoardReportKind.TRYING, BoardReportKind.NEXT} and not isinstance(
+    return report.kind in {BoardReportKind.TRYING, BoardReportKind.NEXT} and not isinstance(
         report, ApplicationComparisonReport
     )
 
@@ -99,13 +99,13 @@ class Member(Node):
         name: str,
         agenda: Agenda,
         *,
-        like: str,
+        node_group: str,
         reboot: Callable[[], None],
         api: Api,
         is_server: bool,
         observe: Callable[[], SoakObservation],
     ) -> None:
-        super().__init__(name, agenda, like, reboot)
+        super().__init__(name, agenda, node_group, reboot)
         self._api = api
         self._is_server = is_server
         self._observe = observe
@@ -132,7 +132,7 @@ class Member(Node):
 
     @property
     def watched_update(self) -> LastTakenTurn | None:
-        this = OwnNodeFacts(node=self.name, trial=self.trial, claim=self._membership.claim)
+        this = OwnNodeFacts(node=self.name, trial=self.trial, last_turn=self._membership.last_turn)
         return find_watched_update(self._api.board, this)
 
     def installs(self, wanted: BootSetWithEntry, parts: tuple[str, ...]) -> None:
@@ -162,7 +162,7 @@ class Member(Node):
     # --- what it answers ------------------------------------------------------------------------
 
     def may_reboot(self, *, reserve: bool = False) -> bool:
-        if not (candidate_if_armed(self.trial) or self.trial.wants_reboot):
+        if not (find_armed_update(self.trial) or self.trial.wants_reboot):
             return False
         kind, now = self._kind(), self._agenda.seconds
         if self._api.refused.get(kind, 0.0) > now:
@@ -182,7 +182,7 @@ class Member(Node):
         has_flag = self._has_flag or self.is_reboot_requested or is_due
         if has_flag or not self.may_reboot():
             return has_flag
-        return bool(self.trial.wants_reboot or (self._last and self._last.calls))
+        return bool(self.trial.wants_reboot or (self._last and self._last.requests_reboot))
 
     @property
     def wants_reboot_for_new_pods(self) -> bool:
@@ -207,9 +207,9 @@ class Member(Node):
     def wake(self) -> None:
         self._stirred = self._agenda.seconds
         if pause := self._skips_every:
-            at = self._membership.looked_at
+            at = self._membership.polled_at
             skipped = seconds_between(at, self._agenda.timestamp()) // pause * pause
-            self._membership = replace(self._membership, looked_at=add_seconds(at, skipped))
+            self._membership = replace(self._membership, polled_at=add_seconds(at, skipped))
         self._schedule()
 
     def learns(self, view: ClusterView | None) -> None:
@@ -283,7 +283,7 @@ class Member(Node):
         if self._polled[:1] != (self.trial,):
             return poll_times.seconds_until_next_poll(known, now=now)
         pause = min(poll_times._applicable_poll_intervals(known, now), default=DAY)
-        return max(0.0, pause - seconds_between(self._membership.looked_at, now))
+        return max(0.0, pause - seconds_between(self._membership.polled_at, now))
 
     def _on_timer(self, timer: int) -> None:
         if timer != self._timer:
@@ -292,15 +292,15 @@ class Member(Node):
         if self._has_news or (seen.failing and self._soak_left() > 0):
             self.poll()
         elif self._polled != (self.trial, seen, self._api.board.rules):
-            has_news = self._polled[1:2] != (seen,) or not candidate_if_armed(self.trial)
+            has_news = self._polled[1:2] != (seen,) or not find_armed_update(self.trial)
             if has_news or self._kind() not in self._api.unmoved:
                 self.poll()
         elif self._is_waiting_for_news():
-            self._membership = replace(self._membership, looked_at=self._agenda.timestamp())
+            self._membership = replace(self._membership, polled_at=self._agenda.timestamp())
             self._skips_every = self._seconds_until_poll()
         elif self._soak_left() > 0 or self.trial.phase not in AT_REST:
-            self._not_before = self._agenda.seconds + SHORTEST
-            self._membership = replace(self._membership, looked_at=self._agenda.timestamp())
+            self._not_before = self._agenda.seconds + SHORTEST_POLL_PAUSE
+            self._membership = replace(self._membership, polled_at=self._agenda.timestamp())
             self._schedule()
         else:
             self.poll()
@@ -322,7 +322,7 @@ class Member(Node):
 
         `is_asked` and `reserve` stand for the two requests that «may-reboot» leaves in /run.
         """
-        now, candidate = self._agenda.timestamp(), candidate_if_armed(self.trial)
+        now, candidate = self._agenda.timestamp(), find_armed_update(self.trial)
         fingerprint = candidate.boot_set.fingerprint if candidate else None
         asked = LastBoardAnswer(at=now, permission=_AWAY, fingerprint=fingerprint)
         if self._api.is_away():
@@ -332,19 +332,19 @@ class Member(Node):
             return asked
         self._must_reserve, self._is_asked = reserve, is_asked or reserve
         asked = self.asked = self._run_poll()
-        self._membership = replace(self._membership, seen=True, looked_at=now)
+        self._membership = replace(self._membership, seen=True, polled_at=now)
         self._agenda.record(self.name, "answer", asked)
         self._agenda.record(self.name, "stored", (self._membership, self._last, self._reservation))
         if asked.recall and not why_recall_impossible(self.trial, asked.recall):
             self._recall(make_recall_event(asked.recall, now))
             self._stirred = self._agenda.seconds
-        pause = SHORTEST if do_others_wait_for_own_report(self._last) else FIRST_PAUSE
+        pause = SHORTEST_POLL_PAUSE if do_others_wait_for_own_report(self._last) else FIRST_PAUSE
         self._not_before = self._agenda.seconds + pause
         self._schedule()
         return asked
 
     def _this_node(self, known: LocalFleetState) -> OwnNodeFacts:
-        wanted = (candidate_if_armed(self.trial) and known.wanted) or Unknown("nothing is armed")
+        wanted = (find_armed_update(self.trial) and known.wanted) or Unknown("nothing is armed")
         now = self._agenda.timestamp()
         return collect_own_node_facts(
             self.name, known, now, wanted=wanted, is_control_plane=self._is_server
@@ -363,19 +363,19 @@ class Member(Node):
         self._polled = (self.trial, self._seen, self._api.board.rules)
         if self._api.write(self.name, polled.result.entry):
             self._stirred = self._agenda.seconds
-        elif candidate_if_armed(self.trial) and (kind := self._kind()) != self.name:
+        elif find_armed_update(self.trial) and (kind := self._kind()) != self.name:
             self._api.unmoved.add(kind)
         self._has_news = False
         self._note_open_reports()
         return polled.result.asked
 
     def _store_poll(self, found: PollResult) -> None:
-        self._reservation, self._last = found.reservation, found.looked
+        self._reservation, self._last = found.reservation, found.poll_state
 
     def _note_open_reports(self) -> None:
-        api, claim = self._api, self._membership.claim
+        api, claim = self._api, self._membership.last_turn
         reports = api.board.reports_by(self.name)
-        last = next((one for one in reports if claim and one.candidate == claim.candidate), None)
+        last = next((one for one in reports if claim and one.update == claim.update), None)
         self._is_open = isinstance(last, Failed) or any(
             isinstance(one, Soaking) or _is_pending(one) or is_report_on_boot_without_trial(one)
             for one in reports
@@ -399,13 +399,11 @@ class Member(Node):
         return asked
 
     def _ask_for_trial(self) -> LastBoardAnswer | None:
-        known, armed, now = self._known(), candidate_if_armed(self.trial), self._agenda.timestamp()
+        known, armed, now = self._known(), find_armed_update(self.trial), self._agenda.timestamp()
         if not (armed and known.wanted and self._is_waiting()):
             return None
         self._api.count_days_with_update(self._agenda.seconds)
-        claim = LastTakenTurn(
-            fingerprint=armed.boot_set.fingerprint, candidate=known.wanted, at=now
-        )
+        claim = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, update=known.wanted, at=now)
         if self._is_server or self._api.is_away():
             permission, self._reservation = decide_shutdown_without_board(
                 known, armed, _AWAY.why, now, is_unreached=True
@@ -417,7 +415,7 @@ class Member(Node):
             if known.reservation and not permission.is_granted:
                 self._reservation = reserving.release_reservation(known.reservation)
         if permission.is_granted:
-            self._membership = replace(self._membership, claim=claim)
+            self._membership = replace(self._membership, last_turn=claim)
         return LastBoardAnswer(at=now, permission=permission, fingerprint=claim.fingerprint)
 
     # --- the product's `PollAccess` -------------------------------------------------------------

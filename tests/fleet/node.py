@@ -15,14 +15,14 @@ from trialboot.config import Config, Mode
 from trialboot.core.basic_host_facts import BootId, EntryId
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
-from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
+from trialboot.core.rollout.armed_update import find_armed_update_if_pinned, is_awaiting_permission
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.core.rollout.may_reboot import list_reboot_holds
 from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot
 from trialboot.core.rollout.turn_at_shutdown import (
     OneShotAction,
     ShutdownFacts,
-    decide_candidate_at_shutdown,
+    decide_trial_at_shutdown,
 )
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
@@ -52,10 +52,12 @@ class RebootingError(TrialbootError):
 class Node(ABC):
     """A node that is switched on. It is told what happens, and tells when it wants to reboot."""
 
-    def __init__(self, name: str, agenda: Agenda, like: str, reboot: Callable[[], None]) -> None:
+    def __init__(
+        self, name: str, agenda: Agenda, node_group: str, reboot: Callable[[], None]
+    ) -> None:
         """`reboot` is called when the node wants to go back."""
         self.name = name
-        self.like = like
+        self.node_group = node_group
         self._agenda = agenda
         self._wants_reboot = reboot
         self.decision = Decision(trial=Trial())
@@ -116,9 +118,9 @@ class Node(ABC):
     def goes_down(self) -> BootSetWithEntry:
         """Reboot in order: ask, then point the boot loader; return what boots then."""
         self.hangs()
-        answer, candidate = self._ask_at_shutdown(), armed_candidate_if_pinned(self.decision)
+        answer, candidate = self._ask_at_shutdown(), find_armed_update_if_pinned(self.decision)
         self._agenda.record(self.name, "answer at shutdown", answer)
-        turn = decide_candidate_at_shutdown(
+        turn = decide_trial_at_shutdown(
             ShutdownFacts(
                 armed=True,
                 asks=self.membership.seen,
@@ -265,7 +267,7 @@ class Node(ABC):
             sentence=NEXT_BOOT.sentence,
             protection=NEXT_BOOT.protection,
             parts=parts,
-            like=self.like if parts else "",
+            node_group=self.node_group if parts else "",
         )
 
     def _recall(self, event: Recalled) -> None:

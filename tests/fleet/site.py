@@ -119,13 +119,13 @@ class Site:
     # --- hosts and updates ----------------------------------------------------------------------
 
     def add_host(
-        self, image: Update, like: str, *, is_server: bool = False, has_load: bool = True
+        self, image: Update, node_group: str, *, is_server: bool = False, has_load: bool = True
     ) -> Host:
         self._count += 1
         name = f"worker-{self._count}"
         host = Host(name=name, is_server=is_server, runs=image, proven=image)
         go_back = partial(self.in_this_boot, host, 1, partial(self.reboot, host))
-        host.node = self.make_node(host, like, go_back)
+        host.node = self.make_node(host, node_group, go_back)
         host.node.read_pods = partial(self._read_pods, host)
         self.hosts.append(host)
         if has_load:
@@ -134,11 +134,11 @@ class Site:
         self.agenda.after(0, partial(self._come_up, host, self._unpack(host, image)))
         return host
 
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> Node:
+    def make_node(self, host: Host, node_group: str, go_back: Callable[[], None]) -> Node:
         return Member(
             host.name,
             self.agenda,
-            like=like,
+            node_group=node_group,
             reboot=go_back,
             api=self.api,
             is_server=host.is_server,
@@ -154,7 +154,7 @@ class Site:
         self.servers = [server for server in self.servers if server is not host]
         self._publish_nodes(host)
         self.changed(host)
-        new = self.add_host(image, host.node.like, is_server=host.is_server, has_load=False)
+        new = self.add_host(image, host.node.node_group, is_server=host.is_server, has_load=False)
         new.pool = host.pool
         self.scheduler.move_to_replacement(host, new)
         self.agenda.after(HOUR, partial(self.install, new))

@@ -87,7 +87,11 @@ class Tally:
     def check_turn(self, host: Host, plan: Versions) -> None:
         for version in name_versions(plan) if self._world.is_healthy(host) else ():
             for failure in self.good.list_package_failures(version):
-                if failure.node != host.name and failure.unwell and self._holds(failure.node):
+                if (
+                    failure.node != host.name
+                    and failure.is_unhealthy
+                    and self._holds(failure.node)
+                ):
                     how = f"{host.name} installs {version}, which fails on {failure.node}"
                     self.score.break_law("held", how)
 

@@ -15,7 +15,10 @@ from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 from trialboot.core.trial.state_machine.second_trial import UNWELL_PAUSE
 from trialboot.features.fleet.rules.board.evidence_on_update import NEXT_LASTS
 from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
-from trialboot.features.fleet.rules.trials.failures_that_stop_update import PAUSE, RETRY_LASTS
+from trialboot.features.fleet.rules.trials.failures_that_stop_update import (
+    RETRY_LASTS,
+    SECOND_TRIAL_PAUSE,
+)
 from trialboot.features.fleet.rules.trials.server_majority import YIELD_LASTS
 
 WAITS = (PACKAGING.parent / "docs/operations/why-it-waits.md").read_text()
@@ -56,7 +59,7 @@ def test_each_wait_has_an_end():
         ("`doubt`", [POLICY.pause_seconds, UNWELL_PAUSE]),
         ("is still in its soak", [BoardSettings().soak]),
         ("a second time", [RETRY_LASTS]),
-        ("was inconclusive", [PAUSE]),
+        ("was inconclusive", [SECOND_TRIAL_PAUSE]),
         ("is to be rebooted first", [NEXT_LASTS]),
         ("has missed the last update", [YIELD_LASTS]),
         ("kured's lock", [parse_duration(kured_values()["lockTtl"])]),

@@ -80,7 +80,7 @@ def test_shipped_budget_keeps_up_on_twelve_nodes(rebooter, days):
 
 def test_pool_whose_driver_builds_too_long_does_not_stop_the_other():
     year = Year(0, Rebooter.KURED)
-    slow, other = (year.add_host(year.updates[0], like) for like in ("gpu", "plain"))
+    slow, other = (year.add_host(year.updates[0], node_group) for node_group in ("gpu", "plain"))
     year.on_trial = lambda host: year.afflict(host, Fault.BUILD, 21 * MINUTE * (host is slow))
     year.agenda.run_for(HOUR)
     update = Update(1)

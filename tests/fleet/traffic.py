@@ -16,7 +16,7 @@ from tests.fleet.hosts import Host
 from tests.fleet.member import Member
 from tests.fleet.node import Node
 from tests.fleet.rebooters import Rebooter
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board_answer_age import has_permission_expired, sentinel_poll_interval
 from trialboot.features.fleet.board_client import LARGE
 from trialboot.features.fleet.rules.polls.poll_spacing import decide_poll_spacing
@@ -43,7 +43,7 @@ class _Meter:
     def poll(self, why: str) -> None:
         """Count a poll, and set the timer for the next."""
         site, node = self._site, self._node
-        waits, nodes = bool(candidate_if_armed(node.trial)), len(site.hosts)
+        waits, nodes = bool(find_armed_update(node.trial)), len(site.hosts)
         received = VERSION_BYTES * site.is_large + table_bytes(nodes) * waits
         if self._version != site.writes or not site.is_large:
             received += board_bytes(len(site.api.board.entries))
@@ -62,7 +62,7 @@ class _Meter:
         asked = node.asked
         node.asked = asked and replace(asked, spacing=self._spacing)
         pause, node.asked = node.poll_interval, asked
-        if site.has_kured and candidate_if_armed(node.trial):  # at most this often
+        if site.has_kured and find_armed_update(node.trial):  # at most this often
             pause = min(
                 pause, sentinel_poll_interval(spacing=self._spacing, waited=0, is_yes=True)
             )
@@ -88,15 +88,15 @@ class Traffic(Rollout):
     def is_large(self) -> bool:
         return ENTRY_TEXT * len(self.api.board.entries) > LARGE
 
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> Node:
-        node = super().make_node(host, like, go_back)
+    def make_node(self, host: Host, node_group: str, go_back: Callable[[], None]) -> Node:
+        node = super().make_node(host, node_group, go_back)
         assert isinstance(node, Member)
         meter = self._meters[host.name] = _Meter(self, node)
         node.may_reboot = meter.may_reboot  # type: ignore[method-assign]
         return node
 
     def _count_first_poll(self, host: Host | None) -> None:
-        if host and host.name not in self._armed and candidate_if_armed(host.node.trial):
+        if host and host.name not in self._armed and find_armed_update(host.node.trial):
             self._armed.add(host.name)
             self._meters[host.name].poll("other polls")
 

@@ -65,11 +65,11 @@ class TrueSite(Site):
             self.add_host(self.updates[0], "kind", is_server=number < servers)
         self.agenda.run_for(HOUR)
 
-    def make_node(self, host: Host, like: str, go_back: Callable[[], None]) -> CommandMember:
+    def make_node(self, host: Host, node_group: str, go_back: Callable[[], None]) -> CommandMember:
         node = self.node_class(
             host.name,
             self.agenda,
-            like=like,
+            node_group=node_group,
             reboot=go_back,
             api=_ApiSeenFrom(host, self.api),
             is_server=host.is_server,

@@ -140,8 +140,10 @@ class World(Site):
         first = layout.nodes - layout.zone
         for number in range(layout.nodes):
             is_apart = layout.is_zone_a_kind and number >= first
-            like = "zone" if is_apart else f"kind {number % layout.kinds}"
-            self.add_host(self.updates[0], like, is_server=number < layout.servers, has_load=False)
+            node_group = "zone" if is_apart else f"kind {number % layout.kinds}"
+            self.add_host(
+                self.updates[0], node_group, is_server=number < layout.servers, has_load=False
+            )
         self.deploy_applications()
         self.storage = Storage(self, self.draw_volumes()) if layout.has_storage else None
         self._zone = set(self.hosts[first:])

@@ -88,8 +88,8 @@ class Year(Site):
         self._arrived: dict[Update, float] = {}
         self._silent_since: dict[Host, float] = {}
         for number in range(nodes):
-            like = "gpu" if nodes >= 12 and number % 4 == 3 else "plain"
-            self.add_host(self.updates[0], like, is_server=number < servers)
+            node_group = "gpu" if nodes >= 12 and number % 4 == 3 else "plain"
+            self.add_host(self.updates[0], node_group, is_server=number < servers)
         self.on_trial = self._on_trial
         self.on_change.append(self._watch_progress)
         self.agenda.run_for(HOUR)
@@ -119,7 +119,7 @@ class Year(Site):
             )
             for update, is_stopped in zip(self.updates[1:], stopped, strict=True)
         ]
-        report.pools = len({host.node.like for host in self.hosts})
+        report.pools = len({host.node.node_group for host in self.hosts})
         report.overlaps = self.overlaps
         report.left_behind = [
             host.name for host in self.hosts if host.proven is not last or not host.is_in_service

@@ -113,14 +113,14 @@ class History:
         host = Host(
             name,
             self._agenda,
-            like="",
+            node_group="",
             reboot=lambda: None,
             api=self.api,
             is_server=False,
             observe=SoakObservation,
         )
         self.api.ready[name] = True
-        host.image = host.like = self._updates.image
+        host.image = host.node_group = self._updates.image
         host.starts(host.unpacks(self._updates.files))
         self._poll(host)
         host.is_judged(verdicts.SOUND)
@@ -135,7 +135,7 @@ class History:
             updates.draw(is_bad=is_bad)
             self.log.append(f"{', '.join(updates.done)}: {updates.files.installed}")
             for host in self.hosts:
-                host.image = host.like = updates.image
+                host.image = host.node_group = updates.image
                 host.packages = (
                     Package(name="linux-firmware", architecture="all", version=str(number)),
                 )

@@ -84,7 +84,8 @@ class FilesMember(Member):
 
     def _identify(self, *boots_and_rows) -> BoardUpdate:
         return BoardUpdate(
-            parts=identify_changed_parts(*boots_and_rows, self.packages), like=self.like
+            parts=identify_changed_parts(*boots_and_rows, self.packages),
+            node_group=self.node_group,
         )
 
     def _apply(self, plan) -> Files:

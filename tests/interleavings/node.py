@@ -249,7 +249,7 @@ def _find_no_board(host: Host) -> None:
         fingerprint=candidate and candidate.boot_set.fingerprint,
     )
     fleet_records.LAST_ANSWER.save(host, answer)
-    fleet_records.MEMBERSHIP.save(host, BoardMembership(looked_at=host.timestamp()))
+    fleet_records.MEMBERSHIP.save(host, BoardMembership(polled_at=host.timestamp()))
 
 
 def _deliver_notices(host: Host) -> None:

@@ -15,14 +15,19 @@ from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from tests.unit.features.fleet.board_requests import entry
 from trialboot.cluster.api import ApiClient, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.rollout.board_entries import PACKAGES, UPGRADE, PackagesFailed, Upgrading
+from trialboot.core.rollout.board_entries import (
+    PACKAGES_FAILED,
+    UPGRADE,
+    PackagesFailed,
+    Upgrading,
+)
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import (
     read_board,
     supports_admission_policies,
     write_entry,
 )
-from trialboot.features.fleet.rules.board.board_format import MAX_BYTES, serialize_entry
+from trialboot.features.fleet.rules.board.board_format import MAX_ENTRY_BYTES, serialize_entry
 from trialboot.host.host import utc_now
 from trialboot.records import node_object_records
 from trialboot.workers import node
@@ -126,17 +131,19 @@ DATA = {OWN: "mine", OTHER: "theirs", "gate": "asks"}
 DATA |= {f"node.{said}": serialize_entry(entry(said)) for said in BoardReportKind}
 DATA |= {
     "note.sound": DATA["node.sound"],
-    "node.unwell": serialize_entry(replace(entry(BoardReportKind.SOUND), unwell=True)),
+    "node.unwell": serialize_entry(replace(entry(BoardReportKind.SOUND), is_unhealthy=True)),
     "node.earlier": serialize_entry(
         replace(entry(BoardReportKind.SOUND), earlier=(entry(BoardReportKind.WORSE),))
     ),
-    "node.upgrading": serialize_entry(Upgrading(node="", at=entry().at, candidate=UPGRADE)),
-    "node.repaired": serialize_entry(PackagesFailed(node="", at=entry().at, candidate=PACKAGES)),
+    "node.upgrading": serialize_entry(Upgrading(node="", at=entry().at, update=UPGRADE)),
+    "node.repaired": serialize_entry(
+        PackagesFailed(node="", at=entry().at, update=PACKAGES_FAILED)
+    ),
 }
 PROTECTED = ("trying", "worse", "refused", "unwell", "earlier", "upgrading", "repaired")
 WRITES = "a node writes only its own entry"
 REMOVES = "a node removes only its own entry, or a success"
-LONG = f"an entry has {MAX_BYTES} characters at most"
+LONG = f"an entry has {MAX_ENTRY_BYTES} characters at most"
 FROZEN = "a node adds no binary data, and makes nothing immutable"
 METADATA = "a node leaves the metadata as they are"
 
@@ -155,8 +162,8 @@ def board(kube):
     [
         ({"data": {OWN: "new"}}, None),
         ({"data": {OWN: None}}, None),
-        ({"data": {OWN: "x" * MAX_BYTES}}, None),
-        ({"data": {OWN: "x" * (MAX_BYTES + 1)}}, LONG),
+        ({"data": {OWN: "x" * MAX_ENTRY_BYTES}}, None),
+        ({"data": {OWN: "x" * (MAX_ENTRY_BYTES + 1)}}, LONG),
         ({"data": {OTHER: "new"}}, WRITES),
         ({"data": {"node.node-c": "new"}}, WRITES),
         ({"data": {"gate": "open"}}, WRITES),

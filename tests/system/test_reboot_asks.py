@@ -57,7 +57,7 @@ def arm(machine):
     records.save(
         host,
         next_and_past_boot_records.NEXT_BOOT,
-        replace(NEXT_BOOT, parts=("kernel",), like="ice"),
+        replace(NEXT_BOOT, parts=("kernel",), node_group="ice"),
     )
     trial_records.save_decision(host, Decision(trial=trials.WAITING))
 

@@ -20,7 +20,7 @@ from tests.system.packages import Installed
 from tests.system.switch import SERVER, Switch
 from tests.unit.features.fleet.kubectl.laptop import Laptop
 from trialboot.core.daemon_paths import APT_CONFIG
-from trialboot.core.rollout.board_entries import PACKAGES, PackagesFailed
+from trialboot.core.rollout.board_entries import PACKAGES_FAILED, PackagesFailed
 from trialboot.features.fleet.rules.board.board_format import serialize_entry
 
 SERVICE: Final = "apt-daily-upgrade.service"
@@ -57,7 +57,7 @@ class Night:
         failure = PackagesFailed(
             node="b",
             at="2026-01-01T00:00:00Z",
-            candidate=PACKAGES,
+            update=PACKAGES_FAILED,
             why="no routes",
             suspects=(version,),
             complete=complete,

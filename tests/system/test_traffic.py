@@ -26,7 +26,7 @@ pytestmark = pytest.mark.long
 RELEASE = "6.12.48+deb13-amd64"
 UPDATE = BoardUpdate(
     parts=(f"kernel {RELEASE} #1 SMP PREEMPT_DYNAMIC Debian 6.12.48-1 (2025-09-20)",),
-    like="3f9c0b1d22ae.505c6d608bf4",
+    node_group="3f9c0b1d22ae.505c6d608bf4",
 )
 
 
@@ -57,7 +57,7 @@ def success(number):
     digits = sha256(name(number).encode()).hexdigest()
     at = add_seconds("2025-10-01T00:00:00Z", int(digits[-4:], 16))
     return serialize_entry(
-        Proven(node="", at=at, candidate=UPDATE, boot_set=digits[:12], boot=digits[12:24])
+        Proven(node="", at=at, update=UPDATE, boot_set=digits[:12], boot=digits[12:24])
     )
 
 

@@ -1,12 +1,14 @@
 """The house keeps its floors, and its plan on paper is the one that was built."""
 
 import ast
+import io
 import os
 import pkgutil
 import re
 import subprocess
 import sys
-from collections import Counter
+import tokenize
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from functools import cache
 from importlib.util import find_spec
@@ -219,3 +221,47 @@ def test_status_does_not_load_the_rules(module: str) -> None:
     """Their classes would double its time."""
     assert find_spec(f"trialboot.{module}")
     assert f"trialboot.{module}" not in modules_of("trialboot.cli.status").split()
+
+
+ROLLOUT = [
+    path
+    for folder in ("core/rollout", "features/fleet/rules")
+    for path in sorted((AGENT / "trialboot" / folder).rglob("*.py"))
+]
+
+
+def list_constants(module: Path) -> Iterator[tuple[str, str]]:
+    for node in ast.parse(module.read_text(encoding="utf-8")).body:
+        if isinstance(node, ast.AnnAssign) and ast.unparse(node.target).isupper():
+            yield ast.unparse(node.target), ast.unparse(node.value)
+
+
+def test_no_constant_of_the_rollout_shares_its_name_with_another_value() -> None:
+    values = defaultdict(set)
+    for module in MODULES:
+        for name, value in list_constants(module):
+            if module in ROLLOUT or not name.startswith("_"):
+                values[name.lstrip("_")].add(value)
+    names = {name.lstrip("_") for module in ROLLOUT for name, _ in list_constants(module)}
+    assert sorted(name for name in names if len(values[name]) > 1) == []
+
+
+def test_rollout_has_the_old_words_only_as_stored_keys() -> None:
+    old = {
+        "said",
+        "like",
+        "unwell",
+        "doubts",
+        "doubted",
+        "volunteers",
+        "serves",
+        "claim",
+        "claims",
+    }
+    found = {
+        (module.name, token.string)
+        for module in ROLLOUT
+        for token in tokenize.generate_tokens(io.StringIO(module.read_text("utf-8")).readline)
+        if token.type == tokenize.NAME and old.intersection(token.string.lower().split("_"))
+    }
+    assert found == set()

@@ -52,10 +52,10 @@ def test_state_file_of_an_older_daemon_is_masked_when_it_is_read(tmp_path: Path)
 
 @pytest.mark.parametrize("text", PLANTED)
 def test_board_and_annotation_have_no_secret(text: str) -> None:
-    change = BoardUpdate(parts=(f"argument {text}",), like="")
+    change = BoardUpdate(parts=(f"argument {text}",), node_group="")
     row = {"is": "worse", "parts": change.parts, "why": text, "unless": change.parts}
     board = parse_board({entry_key("a"): json.dumps(row)}, "1")
     assert_masked(str(board))  # an older node wrote it
-    entry = replace(board.entries[0], candidate=change, why=text, unless=change.parts)
+    entry = replace(board.entries[0], update=change, why=text, unless=change.parts)
     assert_masked(serialize_entry(entry))
     assert_masked(format_summary_annotation(NodeSummary(failure=text)))

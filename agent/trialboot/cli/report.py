@@ -45,7 +45,7 @@ def report_command(host: Host, *, boot: str = "", output: str = "", bundle: bool
     trial = find_trial_for_boot_index(history, place)
     inconclusive_ones = open_inconclusive_failures(trial_records.read_trial(host))
     page = render_trial_page(
-        trial, node, host.timestamp(), read_package_runs(host), observed, doubts=inconclusive_ones
+        trial, node, host.timestamp(), read_package_runs(host), observed, caveats=inconclusive_ones
     )
     if not output:
         write_and_flush(sys.stdout, page)

@@ -10,9 +10,9 @@ from trialboot.config import Config
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.rollout.armed_update import (
-    candidate_if_armed,
+    find_armed_update,
     find_fleet_refusal,
-    has_fleet_answer_for_candidate,
+    has_board_answer_for_update,
 )
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
@@ -23,7 +23,7 @@ from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.scheduler import DaemonContext, Worker
 from trialboot.features.fleet.rules.polls.poll_times import (
     RARELY,
-    SHORTEST,
+    SHORTEST_POLL_PAUSE,
     SOON,
     LocalFleetState,
     do_others_wait_for_own_report,
@@ -32,7 +32,7 @@ from trialboot.features.fleet.rules.polls.poll_times import (
 )
 from trialboot.features.fleet.rules.trials.recall import make_recall_event, why_recall_impossible
 from trialboot.features.fleet.rules.turns.turn_reservation import (
-    has_reboot_skipped_candidate,
+    has_reboot_skipped_update,
     is_second_trial_armed,
 )
 from trialboot.features.fleet.stored_board_answers import (
@@ -115,7 +115,7 @@ class FleetPollScheduler:
         is_short = result == "done" and (
             self._is_for_news or do_others_wait_for_own_report(self._read_local_state().last)
         )
-        pause, self._is_for_news = SHORTEST if is_short else self._pause, False
+        pause, self._is_for_news = SHORTEST_POLL_PAUSE if is_short else self._pause, False
         self._not_before = self._host.monotonic() + pause
         if result != "done":
             longest = (
@@ -132,7 +132,7 @@ class FleetPollScheduler:
         """Return whether a poll that is not due is of use. It may find a board that is new."""
         trial = self._present()[0].trial
         if self.is_member:  # its entry depends on what runs
-            return trial.boot == self._boot or candidate_if_armed(trial) is not None
+            return trial.boot == self._boot or find_armed_update(trial) is not None
         return (
             self.needs_fleetlock_slot
             if self._current_config.fleet.lock
@@ -166,11 +166,11 @@ class FleetPollScheduler:
     def _seconds_until_poll_or_raise(self) -> float | None:
         known, now = self._read_local_state(), self._host.timestamp()
         if self._current_config.fleet.lock:
-            candidate = candidate_if_armed(known.trial)
+            armed = find_armed_update(known.trial)
             if (
-                candidate
+                armed
                 and self.needs_fleetlock_slot
-                and not has_fleet_answer_for_candidate(candidate, known.asked)
+                and not has_board_answer_for_update(armed, known.asked)
             ):
                 return 0.0
             uptime = self._host.uptime()
@@ -214,7 +214,7 @@ class FleetPollScheduler:
         trial, host = self._present()[0].trial, self._host
         if not self._current_config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
             return False
-        return has_reboot_skipped_candidate(trial, host.timestamp(), host.uptime())
+        return has_reboot_skipped_update(trial, host.timestamp(), host.uptime())
 
     @property
     def is_member(self) -> bool:
@@ -226,16 +226,20 @@ class FleetPollScheduler:
     def _update_reboot_required_flag(self) -> None:
         """Raise the reboot-required flag while it is this node's turn and nobody else does."""
         last, trial = self._read_local_state().last, self._present()[0].trial
-        calls = last is not None and last.calls and last.boot == self._boot
+        requests_reboot = last is not None and last.requests_reboot and last.boot == self._boot
         returns = trial.wants_reboot and trial.boot == self._boot and not self.refusal
         # Without a board it asks in one boot only, so that a lost one-shot causes no loop.
         repeats = not self.is_member and trial.boot == self._boot and is_second_trial_armed(trial)
         try:
             if repeats:
-                repeats = not has_reboot_skipped_candidate(
+                repeats = not has_reboot_skipped_update(
                     trial, self._host.timestamp(), self._host.uptime()
                 )
-            if repeats or returns or (calls and candidate_if_armed(trial) and self.is_member):
+            if (
+                repeats
+                or returns
+                or (requests_reboot and find_armed_update(trial) and self.is_member)
+            ):
                 reboot_required_file.set_reboot_required(self._host)
             elif is_reboot_due_for_new_pods(trial, self.last_answer):
                 reboot_required_file.set_reboot_required(

@@ -99,7 +99,7 @@ class NodeReconciler:
 
     def update_labels_if_outdated(self, trial: Trial, next_boot: NextBoot | None) -> None:
         """Start the worker if the Node's labels or summary may be outdated."""
-        change = next_boot and (next_boot.parts, next_boot.like)
+        change = next_boot and (next_boot.parts, next_boot.node_group)
         facts = RebootFacts(at=NEVER, mode="armed", trial=trial, next_boot=next_boot)
         holds = list_reboot_holds(facts) if trial.candidate else ()
         present = (replace(trial, judged=None, passed=(), story=()), change, holds)

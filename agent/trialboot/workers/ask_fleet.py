@@ -23,7 +23,7 @@ from trialboot.core.errors import (
     StoreError,
     TrialbootError,
 )
-from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.armed_update import find_armed_update_if_pinned
 from trialboot.core.rollout.board import (
     Board,
     LastBoardAnswer,
@@ -43,7 +43,7 @@ from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
 from trialboot.features.fleet.read_other_nodes import read_node_facts
-from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
 from trialboot.features.fleet.rules.polls.board_poll import build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     apply_go_alone,
@@ -60,7 +60,7 @@ from trialboot.features.fleet.rules.turns.turn_reservation import (
 )
 from trialboot.features.fleet.stored_board_answers import (
     RESERVATION,
-    read_change_for_armed_candidate,
+    read_armed_update_as_named_on_board,
     read_if_node_is_control_plane,
     read_local_fleet_state,
     read_reservation,
@@ -126,7 +126,7 @@ def _prepare_trial(host: Host) -> None:
     Then cordon the node, if this reboot tries the candidate.
     """
     decision = trial_records.read_decision(host)
-    armed = armed_candidate_if_pinned(decision) if isinstance(decision, Decision) else None
+    armed = find_armed_update_if_pinned(decision) if isinstance(decision, Decision) else None
     if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
         return
     if decision.trial.hold:
@@ -168,27 +168,27 @@ def _try_cordon_node(host: Host, desired: DesiredNodeState) -> None:
 
 
 def _request_permission(host: Host, trial: Trial, armed: BootSetWithEntry) -> LastBoardAnswer:
-    config, candidate = read_config(host), read_change_for_armed_candidate(host, armed)
+    config, update = read_config(host), read_armed_update_as_named_on_board(host, armed)
     asked = LastBoardAnswer(
         at=host.timestamp(),
         permission=_OFF,
         fingerprint=armed.boot_set.fingerprint,
-        candidate=None if isinstance(candidate, Unknown) else candidate,
+        update=None if isinstance(update, Unknown) else update,
     )
     if not needs_fleet_permission(host):
         return asked
-    if isinstance(candidate, Unknown):
-        return replace(asked, permission=Permission(answer=BoardAnswer.WAIT, why=candidate.why))
+    if isinstance(update, Unknown):
+        return replace(asked, permission=Permission(answer=BoardAnswer.WAIT, why=update.why))
     if config.fleet.lock:
         return replace(
             asked,
             permission=apply_go_alone(trial, _request_fleetlock_slot(host, config, trial)),
         )
-    claim = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
+    turn = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, update=update, at=asked.at)
     known = read_local_fleet_state(host, trial, None)
     reservation = known.reservation
     try:
-        asked = _request_turn_on_board(host, config, asked, claim, known)
+        asked = _request_turn_on_board(host, config, asked, turn, known)
     except (ClusterError, HostError) as error:
         permission, missed = decide_shutdown_without_board(
             known, armed, str(error), asked.at, is_unreached=isinstance(error, _UnreachedError)
@@ -222,7 +222,7 @@ def _request_turn_on_board(
     host: Host,
     config: Config,
     asked: LastBoardAnswer,
-    claim: LastTakenTurn,
+    turn: LastTakenTurn,
     known: LocalFleetState,
 ) -> LastBoardAnswer:
     """Decide by the board; if the answer is yes, first record this node's trial on it."""
@@ -232,14 +232,14 @@ def _request_turn_on_board(
             resolve_node_name(api, config.node.name or None),
             known,
             asked.at,
-            wanted=claim.candidate,
+            wanted=turn.update,
             is_control_plane=read_if_node_is_control_plane(host),
             late=config.fleet.late_seconds,
             second_trial=config.boot.second_trial,
         )
 
         def decide(board: Board) -> Entry | None:
-            permission, entry = decide_shutdown(board, this, replace(claim, at=api.server_time()))
+            permission, entry = decide_shutdown(board, this, replace(turn, at=api.server_time()))
             answers.append(permission)
             return entry
 
@@ -254,7 +254,7 @@ def _request_turn_on_board(
     return replace(
         asked,
         permission=answers[-1],
-        entries=reports_for_change_parts(settled, claim.candidate.parts),
+        entries=list_reports_on_parts(settled, turn.update.parts),
     )
 
 
@@ -269,11 +269,11 @@ def _store_answer_for_later_boots(
     membership = fleet_records.load_fleet_membership(host)
     if asked.permission.answer is BoardAnswer.OFF:
         membership = replace(membership, seen=False)
-    if asked.permission.is_granted and asked.candidate:
-        claim = LastTakenTurn(
-            fingerprint=armed.boot_set.fingerprint, candidate=asked.candidate, at=asked.at
+    if asked.permission.is_granted and asked.update:
+        turn = LastTakenTurn(
+            fingerprint=armed.boot_set.fingerprint, update=asked.update, at=asked.at
         )
-        membership = replace(membership, claim=claim)
+        membership = replace(membership, last_turn=turn)
     try:
         if asked.permission.is_granted:
             waiting = OneShotAwaitingTurn(

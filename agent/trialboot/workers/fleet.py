@@ -14,7 +14,7 @@ from trialboot.cluster.update_node_object import resolve_node_name
 from trialboot.config import Config, read_config
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
-from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
+from trialboot.core.rollout.armed_update import find_armed_update, has_board_answer_for_update
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
 from trialboot.core.rollout.packages.package_results import UpgradeTurn
 from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
@@ -43,16 +43,16 @@ from trialboot.features.fleet.rules.polls.poll_times import why_keep_fleetlock_s
 from trialboot.features.fleet.rules.trials.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
-    has_reboot_skipped_candidate,
+    has_reboot_skipped_update,
     reservation_time_if_still_valid,
     update_reservation,
     why_stop_requesting_reboots,
 )
 from trialboot.features.fleet.soak import create_event_for_failing_soak
 from trialboot.features.fleet.stored_board_answers import (
-    LOOKED,
+    POLL_STATE,
     RESERVATION,
-    read_change_for_armed_candidate,
+    read_armed_update_as_named_on_board,
     read_if_node_is_control_plane,
     read_last_fleet_answer,
     read_local_fleet_state,
@@ -89,7 +89,7 @@ class _PollOutcome:
     """The result of one poll. Without a board it only records that there is none."""
 
     asked: LastBoardAnswer
-    looked: PollState
+    poll_state: PollState
     has_policies: bool | None = None
     firmware: tuple[FirmwareFailure, ...] = ()
     stops: UpgradeStops | None = None
@@ -116,13 +116,13 @@ def work(host: Host) -> None:
 def _poll_board(host: Host, config: Config) -> None:
     """Poll the board. Once seen, it counts as present until the API server says otherwise."""
     trial, before = _read_trial(host), fleet_records.load_fleet_membership(host)
-    candidate, seen = candidate_if_armed(trial), before.seen
+    armed, seen = find_armed_update(trial), before.seen
     without = LastBoardAnswer(
         at=host.timestamp(),
         permission=_NO_BOARD,
-        fingerprint=candidate.boot_set.fingerprint if candidate else None,
+        fingerprint=armed.boot_set.fingerprint if armed else None,
     )
-    result = _PollOutcome(asked=without, looked=PollState(boot=host.boot_id()))
+    result = _PollOutcome(asked=without, poll_state=PollState(boot=host.boot_id()))
     try:
         with ApiClient(host, config.node.kubeconfig or None) as api:
             board = read_board_unless_unchanged(host, api)
@@ -141,7 +141,7 @@ def _poll_board(host: Host, config: Config) -> None:
         save_upgrade_stops(host, result.stops if may_be_armed(host) else None)
     finally:
         _store_fleet_answer(host, result.asked)
-    LOOKED.save(host, result.looked)
+    POLL_STATE.save(host, result.poll_state)
     store_package_waits(host, result.node, result.board, result.asked)
     save_fleet_firmware_failures(host, result.firmware)
     _update_fleet_membership_record(
@@ -156,7 +156,7 @@ def _act_on_board(
     board_bytes = api.received
     this, held = _read_local_node_state(host, config, api, trial), read_reservation(host, trial)
     access = HostPollAccess(host, api, this.node, board_bytes)
-    polled = run_poll(access, board, this, held, empty.looked.boot)
+    polled = run_poll(access, board, this, held, empty.poll_state.boot)
     if polled is None:
         return None
     result, settled = polled.result, polled.after
@@ -164,12 +164,12 @@ def _act_on_board(
     _store_upgrade_turn(host, this.packages.turn, result.upgrade_turn)
     # This query is not urgent, and a waiting node sends enough requests already.
     policies = fleet_records.load_fleet_membership(host).has_policies
-    if policies is not True and candidate_if_armed(trial) is None:
+    if policies is not True and find_armed_update(trial) is None:
         policies = _query_admission_policy_support(api)
     create_event_for_failing_soak(api, this, result.asked)
     return _PollOutcome(
         asked=replace(result.asked, at=empty.asked.at),
-        looked=result.looked,
+        poll_state=result.poll_state,
         has_policies=policies,
         firmware=list_firmware_failures(polled.before, this.node, api.server_time()),
         stops=find_upgrade_stops(settled),
@@ -190,12 +190,14 @@ def _without_answer(host: Host, asked: LastBoardAnswer, error: ClusterError) -> 
 def _read_local_node_state(
     host: Host, config: Config, api: ApiClient, trial: Trial
 ) -> OwnNodeFacts:
-    armed, next_boot = candidate_if_armed(trial), next_and_past_boot_records.NEXT_BOOT.load(host)
+    armed, next_boot = find_armed_update(trial), next_and_past_boot_records.NEXT_BOOT.load(host)
     node = resolve_node_name(api, config.node.name or None)
     is_control_plane = read_if_node_is_control_plane(host)
     if is_control_plane is None or _has_new_reason_to_reboot(host, trial):
         is_control_plane = has_control_plane_role(api, node)
-    wanted = read_change_for_armed_candidate(host, armed) if armed else Unknown("nothing is armed")
+    wanted = (
+        read_armed_update_as_named_on_board(host, armed) if armed else Unknown("nothing is armed")
+    )
     this = collect_own_node_facts(
         node,
         read_local_fleet_state(
@@ -218,8 +220,8 @@ def _read_local_node_state(
 
 def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
     """Return whether the role must be read again: a Node may get its labels long after a boot."""
-    candidate, asked = candidate_if_armed(trial), read_last_fleet_answer(host)
-    is_new = candidate is not None and not has_fleet_answer_for_candidate(candidate, asked)
+    armed, asked = find_armed_update(trial), read_last_fleet_answer(host)
+    is_new = armed is not None and not has_board_answer_for_update(armed, asked)
     return is_new or bool(trial.wants_reboot) or host.exists(REBOOT_INTENT)
 
 
@@ -263,7 +265,7 @@ def _update_fleet_membership_record(
     after = replace(
         now,
         seen=seen,
-        looked_at=at or now.looked_at,
+        polled_at=at or now.polled_at,
         has_policies=now.has_policies if policies is None else policies,
     )
     if after != now:
@@ -283,24 +285,22 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
     A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
     """
     trial, now = _read_trial(host), host.timestamp()
-    candidate, before = candidate_if_armed(trial), read_reservation(host, trial)
+    armed, before = find_armed_update(trial), read_reservation(host, trial)
     reserved = reservation_time_if_still_valid(before, now)
-    if candidate is None or not has_reboot_skipped_candidate(trial, now, host.uptime()):
+    if armed is None or not has_reboot_skipped_update(trial, now, host.uptime()):
         _store_reservation(host, before, update_reservation(before, trial, reserved))
         return bool(reserved)
     permission = _HAS_SLOT if reserved else _NOT_ASKED
     if why := why_stop_requesting_reboots(before):
         permission = Permission(answer=BoardAnswer.WAIT, why=why)
     elif consume_reservation_request(host):
-        LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
+        POLL_STATE.remove(host)  # the slot is given back later, even if the answer is lost
         permission = fleetlock_client.request_slot_for_this_host(
             host, config.fleet.lock, config.fleet.group
         )
         reserved = now if permission.is_granted else NEVER
     _store_reservation(host, before, update_reservation(before, trial, reserved))
-    asked = LastBoardAnswer(
-        at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint
-    )
+    asked = LastBoardAnswer(at=now, permission=permission, fingerprint=armed.boot_set.fingerprint)
     _store_fleet_answer(
         host,
         replace(
@@ -312,14 +312,14 @@ def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
 
 def _release_slot_if_allowed(host: Host, config: Config) -> None:
     """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
-    trial, claim = _read_trial(host), fleet_records.load_fleet_membership(host).claim
-    if why_keep_fleetlock_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
+    trial, last_turn = _read_trial(host), fleet_records.load_fleet_membership(host).last_turn
+    if why_keep_fleetlock_slot(trial, last_turn, now=host.timestamp(), uptime=host.uptime()):
         return
     node = fleetlock_client.read_fleetlock_node_id(host)
     if isinstance(node, Unknown):
         raise HostError(f"no slot is given back: {node.why}")
     fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
-    LOOKED.save(host, PollState(boot=host.boot_id()))
+    POLL_STATE.save(host, PollState(boot=host.boot_id()))
     _update_fleet_membership_record(
         host, seen=fleet_records.load_fleet_membership(host).seen, at=host.timestamp()
     )

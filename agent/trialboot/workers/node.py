@@ -261,7 +261,7 @@ def _read_node_summary(
         next_boot if isinstance(next_boot, NextBoot) else None,
         late=config.fleet.late_seconds,
         has_lock=bool(config.fleet.lock),
-        in_vain=why_stop_requesting_reboots(read_reservation(host, trial)),
+        why_no_more_reboots=why_stop_requesting_reboots(read_reservation(host, trial)),
         behind=duration_and_counter_records.load_pending_update(host),
         asked=read_last_fleet_answer(host),
         packages=load_package_facts(host, trial),

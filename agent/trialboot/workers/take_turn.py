@@ -17,13 +17,13 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError, TrialbootError
 from trialboot.core.menus.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_one_shot_entry_id
 from trialboot.core.rollout import boot_loader_at_shutdown
-from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.armed_update import find_armed_update_if_pinned
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.one_shot_permission import make_deferred_one_shot
 from trialboot.core.rollout.turn_at_shutdown import (
     OneShotAction,
     ShutdownFacts,
-    decide_candidate_at_shutdown,
+    decide_trial_at_shutdown,
 )
 from trialboot.core.trial.execution.known_good_pinning import (
     decision_if_known_good_is_default,
@@ -113,10 +113,10 @@ def _update_candidate_one_shot(
     host: Host, loader: Loader, menu: Menu, decision: Decision, answer: LastBoardAnswer | None
 ) -> Menu:
     """Set the one-shot if this reboot tries the candidate; return the resulting menu."""
-    candidate = armed_candidate_if_pinned(decision)
+    candidate = find_armed_update_if_pinned(decision)
     if candidate is None:
         return menu
-    turn = decide_candidate_at_shutdown(
+    turn = decide_trial_at_shutdown(
         ShutdownFacts(
             armed=is_armed(host),
             asks=needs_fleet_permission(host),
@@ -171,7 +171,7 @@ def _candidate_entry_fingerprint(
     host: Host, menu: Menu, candidate: BootSetWithEntry, answer: LastBoardAnswer | None
 ) -> Fingerprint | Unknown:
     """Return the fingerprint of what the candidate's entry loads; Unknown without permission."""
-    entry = boot_loader_at_shutdown.candidate_entry_if_permitted(menu, candidate, answer)
+    entry = boot_loader_at_shutdown.find_boot_entry_if_permitted(menu, candidate, answer)
     found = entry if isinstance(entry, Unknown) else _read_boot_set(host, entry)
     return found if isinstance(found, Unknown) else found.fingerprint
 

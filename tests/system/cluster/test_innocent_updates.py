@@ -28,7 +28,7 @@ from tests.system.cluster.upgrade_nights import (
     wait_until_turns_end,
 )
 from tests.system.switch import GATEWAY, SERVER
-from trialboot.core.rollout.board_entries import PACKAGES
+from trialboot.core.rollout.board_entries import PACKAGES_FAILED
 
 pytestmark = pytest.mark.long
 
@@ -94,7 +94,7 @@ def break_billing(cluster: Cluster) -> None:
 
 
 def has_failure_of_packages(cluster: Cluster) -> bool:
-    return any(PACKAGES.parts[0] in str(cluster.said(name)) for name in ALL)
+    return any(PACKAGES_FAILED.parts[0] in str(cluster.said(name)) for name in ALL)
 
 
 def test_good_packages_arrive_in_one_night(cluster: Cluster, kured: Kured) -> None:

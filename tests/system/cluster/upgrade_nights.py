@@ -10,7 +10,7 @@ from tests.system.cluster import debian_updates as updates
 from tests.system.cluster import running
 from tests.system.cluster.running import QUICK, STEADY, TRYING, Cluster
 from trialboot.core.checks.application_health import START_SECONDS
-from trialboot.core.rollout.board_entries import PACKAGES, UPGRADE
+from trialboot.core.rollout.board_entries import PACKAGES_FAILED, UPGRADE
 
 ALL = (*TRYING, STEADY)
 FIRST, OTHERS = ALL[0], ALL[1:]
@@ -75,7 +75,7 @@ def retry_failed_nodes(cluster: Cluster) -> None:
         verify_now(cluster, name)
     cluster.wait(
         "no package has failed",
-        lambda: not any(PACKAGES.parts[0] in str(cluster.said(name)) for name in ALL),
+        lambda: not any(PACKAGES_FAILED.parts[0] in str(cluster.said(name)) for name in ALL),
         timeout=PATIENCE,
     )
 

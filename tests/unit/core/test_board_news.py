@@ -6,8 +6,8 @@ import pytest
 
 from trialboot.core.board_news import BoardNews, FailedVersions
 from trialboot.core.rollout.board_entries import (
-    ANY,
-    PACKAGES,
+    ANY_UPDATE,
+    PACKAGES_FAILED,
     REBOOT,
     Broken,
     Entry,
@@ -24,7 +24,7 @@ AT = "2026-01-01T00:00:00Z"
 
 
 def says(kind: type[Entry], node: str = "w1", **more: object) -> Entry:
-    return kind(node=node, at=AT, candidate=REBOOT, **more)
+    return kind(node=node, at=AT, update=REBOOT, **more)
 
 
 @pytest.mark.parametrize(
@@ -33,9 +33,9 @@ def says(kind: type[Entry], node: str = "w1", **more: object) -> Entry:
         *(([says(kind)], BoardNews(checking=("w1",))) for kind in (Trying, Rebooting, Upgrading)),
         ([says(Broken), says(Rebooting)], BoardNews(broken=("w1",))),
         ([says(Failed, shared=True)], BoardNews(broken=("w1",))),
-        ([says(Failed, shared=True, serves=True), says(Failed), says(Proven)], BoardNews()),
+        ([says(Failed, shared=True, is_in_service=True), says(Failed), says(Proven)], BoardNews()),
         ([says(Broken, "me"), says(Broken, "deleted")], BoardNews()),
-        ([Trying(node="unreadable", at="", candidate=ANY)], BoardNews()),
+        ([Trying(node="unreadable", at="", update=ANY_UPDATE)], BoardNews()),
     ],
 )
 def test_other_nodes_are_named_while_broken_or_without_a_result(reports, news) -> None:
@@ -43,8 +43,8 @@ def test_other_nodes_are_named_while_broken_or_without_a_result(reports, news) -
 
 
 def test_failures_of_other_nodes_count_even_if_the_node_is_deleted() -> None:
-    own = PackagesFailed(node="me", at=AT, candidate=PACKAGES, why="w", suspects=("runc@2",))
-    failures = [own, replace(own, node="deleted", doubts=1)]
+    own = PackagesFailed(node="me", at=AT, update=PACKAGES_FAILED, why="w", suspects=("runc@2",))
+    failures = [own, replace(own, node="deleted", inconclusive_count=1)]
     assert collect_board_news("me", failures, failures, {"deleted"}).failures == (
         FailedVersions(node="deleted", at=AT, why="w", versions=("runc@2",), in_doubt=True),
     )

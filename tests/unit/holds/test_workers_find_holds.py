@@ -13,7 +13,7 @@ from trialboot.core.errors import ClusterAwayError
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
-from trialboot.features.fleet.rules.overview.node_summary import SUMMARY, parse_summary
+from trialboot.features.fleet.rules.overview.node_summary import SUMMARY_ANNOTATION, parse_summary
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.records import node_object_records
 from trialboot.records.request_records import REBOOT_INTENT
@@ -94,5 +94,5 @@ def test_node_object_shows_the_hold_that_the_poll_has_found(host, server):
     desired = make_node_update_action(WAITING, AT, "BootProven", "words").desired
     node_object_records.save_desired_state(host, desired)
     node.work(host)
-    summary = parse_summary(server.nodes["node-a"]["metadata"]["annotations"][SUMMARY])
+    summary = parse_summary(server.nodes["node-a"]["metadata"]["annotations"][SUMMARY_ANNOTATION])
     assert "the last good replica" in summary.held

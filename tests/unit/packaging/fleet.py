@@ -141,15 +141,15 @@ def package_run(state_of_run: PackageRunState) -> dict[str, Any]:
 
 def waits_for_fleet(answer: BoardAnswer, *, trying_since: str = "") -> dict[str, Any]:
     """Give an armed node that has this answer; another one may have been trying it at noon."""
-    candidate = BoardUpdate(parts=(f"kernel {NEW}",), like="")
+    candidate = BoardUpdate(parts=(f"kernel {NEW}",), node_group="")
     tries = make_entry(
-        node="worker-1", said=BoardReportKind.TRYING, at=trying_since, candidate=candidate
+        node="worker-1", kind=BoardReportKind.TRYING, at=trying_since, update=candidate
     )
     asked = LastBoardAnswer(
         at=NOON,
         permission=Permission(answer=answer, why="w"),
         fingerprint=FAILED.fingerprint,
-        candidate=candidate,
+        update=candidate,
         entries=(tries,) if trying_since else (),
     )
     return node(Phase.ARMED, asked=asked, is_member=True, no_permission="w")

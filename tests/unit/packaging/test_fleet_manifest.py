@@ -10,13 +10,17 @@ import pytest
 import yaml
 
 from trialboot.cluster import longhorn
-from trialboot.features.fleet.board_client import NAME, NAMESPACE
-from trialboot.features.fleet.rules.board.board_format import MAX_BYTES, entry_key
+from trialboot.features.fleet.rules.board.board_format import (
+    BOARD_NAME,
+    MAX_ENTRY_BYTES,
+    NAMESPACE,
+    entry_key,
+)
 from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
 RIGHTS: Final = {
-    NAME: {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list"]},
+    BOARD_NAME: {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list"]},
     "trialboot-disruption-budgets": {
         "apiGroups": ["policy"],
         "resources": ["poddisruptionbudgets"],
@@ -34,7 +38,7 @@ def every_object() -> list[Any]:
     return list(yaml.safe_load_all(MANIFEST.read_text(encoding="utf-8")))
 
 
-def objects(name: str = NAME) -> dict[str, Any]:
+def objects(name: str = BOARD_NAME) -> dict[str, Any]:
     """Give the namespace and the objects of one name by their kind, of which there is one each."""
     found = [each for each in every_object() if each["metadata"]["name"] in {name, NAMESPACE}]
     assert len({each["kind"] for each in found}) == len(found)
@@ -44,7 +48,7 @@ def objects(name: str = NAME) -> dict[str, Any]:
 def test_board_configmap_name_and_namespace_match_the_code() -> None:
     found = objects()
     board = found["ConfigMap"]["metadata"]
-    assert (board["namespace"], board["name"]) == (NAMESPACE, NAME)
+    assert (board["namespace"], board["name"]) == (NAMESPACE, BOARD_NAME)
     assert found["Namespace"]["metadata"]["name"] == NAMESPACE
     # What stands here would be written again with each `kubectl apply`, over the operator's word.
     assert found["ConfigMap"].keys() == {"apiVersion", "kind", "metadata"}
@@ -65,7 +69,7 @@ def test_nodes_may_only_get_and_patch_the_rollout_board() -> None:
         {
             "apiGroups": [""],
             "resources": ["configmaps"],
-            "resourceNames": [NAME],
+            "resourceNames": [BOARD_NAME],
             "verbs": ["get", "patch"],
         }
     ]
@@ -82,8 +86,8 @@ def test_admission_policy_matches_board_entry_key_and_size_limit() -> None:
     own = next(each["expression"] for each in policy["variables"] if each["name"] == "own")
     assert own.startswith(f"'{entry_key('')}' + ")
     longest = next(rule for rule in policy["validations"] if "characters" in rule["message"])
-    assert str(MAX_BYTES) in longest["expression"]
-    assert str(MAX_BYTES) in longest["message"]
+    assert str(MAX_ENTRY_BYTES) in longest["expression"]
+    assert str(MAX_ENTRY_BYTES) in longest["message"]
 
 
 def test_manifest_has_no_objects_but_the_board_and_the_known_rights() -> None:

@@ -396,12 +396,14 @@ def _board() -> Iterator[str]:
 
 def _node_summary() -> Iterator[str]:
     yield from (
-        node_summary.PHASE,
-        node_summary.KNOWN_GOOD,
-        node_summary.WAITING,
-        node_summary.RETRY,
+        node_summary.PHASE_LABEL,
+        node_summary.KNOWN_GOOD_LABEL,
+        node_summary.WAITING_LABEL,
+        node_summary.RETRY_ANNOTATION,
     )
-    yield from (f"{node_summary.SUMMARY}: {row}" for row in _fields_of(node_summary.NodeSummary))
+    yield from (
+        f"{node_summary.SUMMARY_ANNOTATION}: {row}" for row in _fields_of(node_summary.NodeSummary)
+    )
 
 
 def _alerts() -> Iterator[str]:

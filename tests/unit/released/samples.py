@@ -27,7 +27,7 @@ from trialboot.core.kubernetes.drain_blockers import Drain, DrainBlocker
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.rollout.board_entries import (
-    CONTROL,
+    COMPARISON,
     ApplicationComparisonReport,
     Proven,
     RebootRequested,
@@ -79,11 +79,13 @@ REHEARSALS: Final = {
     "not known": replace(_TAKEN, unknown="u"),
 }
 ENTRIES: Final = (
-    replace(FAILED, shared=True, doubts=1, retries=True, local=True, unwell=True),
-    FAILED.as_kind(Stalled, boot="b", relapsed=True, doubted=AT),
+    replace(
+        FAILED, shared=True, inconclusive_count=1, retries=True, local=True, is_unhealthy=True
+    ),
+    FAILED.as_kind(Stalled, boot="b", relapsed=True, inconclusive_at=AT),
     FAILED.as_kind(Stalled, boot="b", since=AT, failing=("a",), blamed=("a",)),
-    FAILED.as_kind(ApplicationComparisonReport, candidate=CONTROL, worked=("a",), broken=("b",)),
-    FAILED.as_kind(RebootRequested, volunteers=True, control_plane=True),
+    FAILED.as_kind(ApplicationComparisonReport, update=COMPARISON, worked=("a",), broken=("b",)),
+    FAILED.as_kind(RebootRequested, is_offer=True, control_plane=True),
     FAILED.as_kind(Proven, idle=True, rechecked=True, days=1),
     FAILED.as_kind(RehearsalFailed),
 )

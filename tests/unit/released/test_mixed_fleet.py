@@ -19,7 +19,7 @@ from tests.unit.features.fleet.rules.package_polls import NOW, PROOF, failed, up
 from tests.unit.features.fleet.rules.samples import NEW, altered, at, board, says
 from tests.vm.released import RELEASES
 from trialboot.core.rollout.board_entries import (
-    CONTROL,
+    COMPARISON,
     ApplicationComparisonReport,
     Entry,
     Failed,
@@ -131,7 +131,9 @@ def test_a_node_of_today_keeps_off_what_failed_on_an_older_one(older: Path) -> N
 def test_an_older_node_keeps_off_an_inconclusive_failure_of_a_control_plane_node(
     older: Path,
 ) -> None:
-    inconclusive = altered(says("new", BoardReportKind.WORSE), doubts=1, retries=True, shared=True)
+    inconclusive = altered(
+        says("new", BoardReportKind.WORSE), inconclusive_count=1, retries=True, shared=True
+    )
     entry = joined(new_control_plane_turn("new", Trial(), at(5)), inconclusive)
     assert asks(older, entry)[:2] == [[], "wait" if knows_second_trials(older) else "failed"]
 
@@ -142,10 +144,10 @@ def test_an_older_node_holds_back_for_faults_that_the_known_good_shares(older: P
 
 
 def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older: Path) -> None:
-    second = replace(says("new", BoardReportKind.SOUND), boot="b", doubted=at(0))
+    second = replace(says("new", BoardReportKind.SOUND), boot="b", inconclusive_at=at(0))
     reports = (
         second.as_kind(Stalled, why="pods crash", relapsed=True, days=1),
-        second.as_kind(Failed, unwell=True),
+        second.as_kind(Failed, is_unhealthy=True),
         second,
     )
     answers = [asks(older, each)[:2] for each in reports]
@@ -155,7 +157,7 @@ def test_an_older_node_reads_the_reports_of_a_bad_soak_and_a_second_trial(older:
 def test_an_older_node_ignores_questions_and_answers_about_applications(older: Path) -> None:
     asking = replace(says("a", BoardReportKind.SOUND), since=at(0), failing=("d",))
     answer = ApplicationComparisonReport(
-        node="b", at=at(599), candidate=CONTROL, worked=("d",), broken=("e",)
+        node="b", at=at(599), update=COMPARISON, worked=("d",), broken=("e",)
     )
     assert asks(older, asking, answer)[:2] == [[], "go"]
 
@@ -250,13 +252,15 @@ def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, ver
         pytest.skip(why)
     RELEASES[version].unpack(tmp_path, "agent", "tests/unit")
     notes = replace(PROOF, node="new", wanted=("abc123",), failing=("d",), worked=("e",))
-    crash = replace(failed("new"), unwell=True, serves=True, applications=True, failing=("d",))
+    crash = replace(
+        failed("new"), is_unhealthy=True, is_in_service=True, applications=True, failing=("d",)
+    )
     entries = {
         "proof": notes,
         "soak": joined(upgrading("new"), notes),
         "crash": joined(crash, notes),
         "blamed crash": joined(replace(crash, blamed=("d",)), notes),
-        "recovery": replace(failed("new", doubts=1), failing=("d",)),
+        "recovery": replace(failed("new", inconclusive_count=1), failing=("d",)),
     }
     boards = {name: {"budget": "1", "node.new": entry_text(x)} for name, x in entries.items() if x}
     waits = subprocess.check_output(

@@ -11,7 +11,7 @@ LAST_ANSWER = LastBoardAnswer(
     at=at(7),
     permission=Permission(answer=BoardAnswer.FAILED, why="it failed on worker-9: no network"),
     fingerprint="f" * 64,
-    candidate=NEW,
+    update=NEW,
     entries=(
         says("worker-1", BoardReportKind.SOUND),
         says("worker-2", BoardReportKind.TRYING),

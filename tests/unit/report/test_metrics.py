@@ -259,9 +259,9 @@ def test_metrics_page_parses_for_any_state(trial: Trial, seen: NextBoot) -> None
 
 
 def asked(answer: board.BoardAnswer, *, trying_since: str = "") -> dict[str, Any]:
-    candidate = board.BoardUpdate(parts=("kernel 2",), like="")
+    candidate = board.BoardUpdate(parts=("kernel 2",), node_group="")
     tries = make_entry(
-        node="worker-1", said=BoardReportKind.TRYING, at=trying_since, candidate=candidate
+        node="worker-1", kind=BoardReportKind.TRYING, at=trying_since, update=candidate
     )
     last = board.LastBoardAnswer(
         at="2026-01-01T02:00:00Z",

@@ -32,7 +32,7 @@ from trialboot.core.errors import (
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.armed_update import (
-    candidate_if_armed,
+    find_armed_update,
     find_fleet_refusal,
     wanted_update_as_named_on_board,
 )
@@ -291,7 +291,7 @@ class Life(Node):
         said: BoardReportKind,
         *,
         why: str = "",
-        like: str = "",
+        node_group: str = "",
         shared: bool = False,
     ) -> None:
         """Learn what another node says of the candidate that waits here."""
@@ -299,9 +299,9 @@ class Life(Node):
         assert self.next_boot
         candidate = wanted_update_as_named_on_board(self.next_boot)
         assert candidate
-        candidate = replace(candidate, like=like or candidate.like)
+        candidate = replace(candidate, node_group=node_group or candidate.node_group)
         entry = make_entry(
-            node=node, said=said, at=self.host.timestamp(), candidate=candidate, why=why
+            node=node, kind=said, at=self.host.timestamp(), update=candidate, why=why
         )
         entry = altered(entry, shared=shared)
         self.board = replace(self.board, entries=(*self.board.entries, entry))
@@ -314,10 +314,10 @@ class Life(Node):
             return None
         trial, now = self.decision.trial, self.host.timestamp()
         wanted = (
-            wanted_update_as_named_on_board(self.next_boot) if candidate_if_armed(trial) else None
+            wanted_update_as_named_on_board(self.next_boot) if find_armed_update(trial) else None
         )
         known = wanted or Unknown("nothing is armed")
-        member = OwnNodeFacts(node="worker-7", trial=trial, claim=None, wanted=known)
+        member = OwnNodeFacts(node="worker-7", trial=trial, last_turn=None, wanted=known)
         parts = wanted.parts if wanted else ()
         decided = decide_entry_and_permission(self.board, member, now=now)
         return LastBoardAnswer(
@@ -325,7 +325,7 @@ class Life(Node):
             permission=decided.permission,
             reboot_waits=decided.reboot_waits,
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
-            candidate=wanted,
+            update=wanted,
             entries=tuple(
                 entry for entry in self.board.entries if is_entry_about_any_part(entry, parts)
             ),

@@ -290,7 +290,7 @@ def armed_after_it_failed_elsewhere(root: Path) -> Life:
         BoardReportKind.WORSE,
         why="cilium-agent: the kernel refused a programs programs",
     )
-    node.hears("gpu-12", BoardReportKind.SOUND, like="3f9c0b1d22ae")
+    node.hears("gpu-12", BoardReportKind.SOUND, node_group="3f9c0b1d22ae")
     return node
 
 

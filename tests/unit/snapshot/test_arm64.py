@@ -39,7 +39,7 @@ def test_nodes_of_different_architecture_are_not_grouped_together_in_fleet(
         each.install_kernel(NEW)
         each.menu(NEW)
     assert look(host).parts == look(other).parts
-    assert look(host).like != look(other).like
+    assert look(host).node_group != look(other).node_group
 
 
 def test_changed_device_tree_changes_boot_set_fingerprint(host: Debian) -> None:

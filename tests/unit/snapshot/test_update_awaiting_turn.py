@@ -82,14 +82,14 @@ def test_config_key_fleet_like_changes_group_of_node_but_not_its_candidate(host,
     host.write("/etc/trialboot/trialboot.toml", '[fleet]\nlike = "gpu"\n')
     labelled = wanted_update_as_named_on_board(look(host, trial))
     assert labelled.parts == candidate.parts
-    assert labelled.like != candidate.like
+    assert labelled.node_group != candidate.node_group
 
 
 def test_node_with_cni_but_no_baseline_belongs_to_no_group_in_fleet(host, trial):
     host.write("/etc/cni/net.d/05-cilium.conflist", '{"plugins": [{"type": "cilium-cni"}]}')
     candidate = wanted_update_as_named_on_board(look(host, trial))
     assert candidate.parts
-    assert candidate.like == ""
+    assert candidate.node_group == ""
 
 
 @pytest.mark.parametrize(

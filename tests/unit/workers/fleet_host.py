@@ -29,7 +29,7 @@ from trialboot.workers import pin
 
 REBOOT = "  412 reboot.target start waiting\n"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")
-GO = Permission(answer=BoardAnswer.GO, why="this node tries it first", claims=True)
+GO = Permission(answer=BoardAnswer.GO, why="this node tries it first", must_report_turn=True)
 WAIT = Permission(answer=BoardAnswer.WAIT, why="worker-1 tries it first")
 
 

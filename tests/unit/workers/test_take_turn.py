@@ -206,9 +206,9 @@ def test_power_cut_during_shutdown_never_loses_the_candidate(tmp_path, seen, per
             fleet_records.WAITING,
             OneShotAwaitingTurn(entry=EntryId(SIMPLE), fingerprint=fingerprint),
         )
-        candidate = BoardUpdate(parts=("kernel",), like="")
-        claim = LastTakenTurn(fingerprint=fingerprint, candidate=candidate, at="t")
-    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True, claim=claim))
+        candidate = BoardUpdate(parts=("kernel",), node_group="")
+        claim = LastTakenTurn(fingerprint=fingerprint, update=candidate, at="t")
+    records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True, last_turn=claim))
     node.is_told(permission)
     for cut in range(40):
         if not _is_cut(node, cut):

@@ -457,7 +457,7 @@ def test_non_utf8_string_is_stored_losslessly(host: Host) -> None:
 
 CLAIM = LastTakenTurn(
     fingerprint=Fingerprint("f"),
-    candidate=BoardUpdate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae"),
+    update=BoardUpdate(parts=("kernel 6.12.1 #1 SMP",), node_group="3f9c0b1d22ae"),
     at="2026-01-01T00:00:00Z",
 )
 WAITING = OneShotAwaitingTurn(entry=EntryId("new"), fingerprint=Fingerprint("f"))
@@ -465,7 +465,7 @@ WAITING = OneShotAwaitingTurn(entry=EntryId("new"), fingerprint=Fingerprint("f")
 
 def test_fleet_membership_round_trips(host: Host) -> None:
     assert fleet_records.load_fleet_membership(host) == BoardMembership()
-    membership = BoardMembership(seen=True, looked_at="t", claim=CLAIM)
+    membership = BoardMembership(seen=True, polled_at="t", last_turn=CLAIM)
     records.save(host, fleet_records.MEMBERSHIP, membership)
     assert fleet_records.load_fleet_membership(host) == membership
 
@@ -473,14 +473,14 @@ def test_fleet_membership_round_trips(host: Host) -> None:
 def test_unreadable_membership_is_read_from_copy_or_node_is_assumed_a_fleet_member(
     host: Host,
 ) -> None:
-    records.save(host, fleet_records.MEMBERSHIP, BoardMembership(claim=CLAIM))
+    records.save(host, fleet_records.MEMBERSHIP, BoardMembership(last_turn=CLAIM))
     place = host.path(fleet_records.MEMBERSHIP)
     place.unlink()
-    assert fleet_records.load_fleet_membership(host) == BoardMembership(claim=CLAIM), (
+    assert fleet_records.load_fleet_membership(host) == BoardMembership(last_turn=CLAIM), (
         "its copy is there"
     )
     place.write_text("half")
-    assert fleet_records.load_fleet_membership(host) == BoardMembership(claim=CLAIM), (
+    assert fleet_records.load_fleet_membership(host) == BoardMembership(last_turn=CLAIM), (
         "its copy can be read"
     )
     host.path(f"{daemon_paths.STATE}/copies/fleet.json").write_text("half")

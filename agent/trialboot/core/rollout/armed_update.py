@@ -16,9 +16,9 @@ from trialboot.core.update.part import PartKind, parse_part, select_parts
 from trialboot.core.update.update import FailureDependency
 
 
-def armed_candidate_if_pinned(decision: Decision) -> BootSetWithEntry | None:
+def find_armed_update_if_pinned(decision: Decision) -> BootSetWithEntry | None:
     """Return the armed candidate; None if none is, or if the known-good is not pinned."""
-    return candidate_if_armed(decision.trial) if decision.trial.pinned else None
+    return find_armed_update(decision.trial) if decision.trial.pinned else None
 
 
 def wanted_update_as_named_on_board(next_boot: NextBoot) -> BoardUpdate | None:
@@ -30,7 +30,7 @@ def wanted_update_as_named_on_board(next_boot: NextBoot) -> BoardUpdate | None:
     is_merged = any(parse_part(part).merged for part in parts)
     return BoardUpdate(
         parts=parts,
-        like=next_boot.like,
+        node_group=next_boot.node_group,
         cni=FailureDependency.CNI.select(update.dependencies) if update else (),
         unmerged=tuple(x for x in update.parts if x not in parts) if update and is_merged else (),
         loads_firmware=bool(select_parts(parts, PartKind.FIRMWARE)),
@@ -51,19 +51,19 @@ def is_awaiting_permission(
     failed. The same holds if the record is damaged, because it is deleted when the boot loader
     gets the one-shot.
     """
-    candidate = candidate_if_armed(trial)
-    if candidate is None:
+    armed = find_armed_update(trial)
+    if armed is None:
         return False
-    fingerprint, claim = candidate.boot_set.fingerprint, membership.claim
+    fingerprint, last_turn = armed.boot_set.fingerprint, membership.last_turn
     if isinstance(waiting, Unknown) or (waiting and waiting.fingerprint == fingerprint):
         return True
     inconclusive = first_inconclusive_failure(trial, fingerprint)
-    if claim and inconclusive and claim.at < inconclusive.at:
-        claim = None  # the first trial has used that permission
-    return asks and (claim is None or claim.fingerprint != fingerprint)
+    if last_turn and inconclusive and last_turn.at < inconclusive.at:
+        last_turn = None  # the first trial has used that permission
+    return asks and (last_turn is None or last_turn.fingerprint != fingerprint)
 
 
-def candidate_if_armed(trial: Trial) -> BootSetWithEntry | None:
+def find_armed_update(trial: Trial) -> BootSetWithEntry | None:
     """Return the candidate that waits for a reboot; None if none does."""
     return trial.candidate if trial.phase is Phase.ARMED else None
 
@@ -79,16 +79,14 @@ def find_fleet_refusal(trial: Trial, asked: LastBoardAnswer | None, *, seen: boo
         if turn is None:
             return "the board has not been asked yet whose turn it is to reboot"
         return turn.refusal
-    candidate = candidate_if_armed(trial)
-    if candidate is None or not seen or is_exempt_from_permission(trial):
+    armed = find_armed_update(trial)
+    if armed is None or not seen or is_exempt_from_permission(trial):
         return ""
-    if asked is None or not has_fleet_answer_for_candidate(candidate, asked):
+    if asked is None or not has_board_answer_for_update(armed, asked):
         return "the board has not been asked yet whether it may be tried"
     return asked.permission.refusal
 
 
-def has_fleet_answer_for_candidate(
-    candidate: BootSetWithEntry, asked: LastBoardAnswer | None
-) -> bool:
+def has_board_answer_for_update(armed: BootSetWithEntry, asked: LastBoardAnswer | None) -> bool:
     """Return whether the last answer is about this candidate."""
-    return asked is not None and asked.fingerprint == candidate.boot_set.fingerprint
+    return asked is not None and asked.fingerprint == armed.boot_set.fingerprint

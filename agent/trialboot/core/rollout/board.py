@@ -134,11 +134,12 @@ class Permission:
     """The answer, with its reason in one sentence."""
 
     STORED_AS: ClassVar[str] = "Leave"
+    STORED_KEYS: ClassVar[dict[str, str]] = {"must_report_turn": "claims"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_queued", "is_for_broken_nodes", "until"})
 
     answer: BoardAnswer
     why: str
-    claims: bool = False
+    must_report_turn: bool = False
     """This node must write its own `trying` entry before it may proceed."""
     is_queued: bool = field(default=False, compare=False)
     """The node only waits for a free turn."""
@@ -166,9 +167,10 @@ class LastTakenTurn:
     """The last candidate for which this node had permission. It must report the result."""
 
     STORED_AS: ClassVar[str] = "Claim"
+    STORED_KEYS: ClassVar[dict[str, str]] = {"update": "candidate"}
 
     fingerprint: Fingerprint
-    candidate: BoardUpdate
+    update: BoardUpdate
     at: Timestamp
 
 
@@ -177,11 +179,12 @@ class BoardMembership:
     """What a node remembers of its fleet across reboots."""
 
     STORED_AS: ClassVar[str] = "Membership"
+    STORED_KEYS: ClassVar[dict[str, str]] = {"polled_at": "looked_at", "last_turn": "claim"}
 
     seen: bool = False
     """The board existed at the last poll. From then on, a missing answer counts as a refusal."""
-    looked_at: Timestamp = NEVER
-    claim: LastTakenTurn | None = None
+    polled_at: Timestamp = NEVER
+    last_turn: LastTakenTurn | None = None
     has_policies: bool | None = None
     """Whether the API server can stop a node from writing others' entries; None if not asked."""
 
@@ -252,7 +255,7 @@ class LastBoardAnswer:
     """The last answer, for people and metrics."""
 
     STORED_AS: ClassVar[str] = "Asked"
-    STORED_KEYS: ClassVar[dict[str, str]] = {"permission": "leave"}
+    STORED_KEYS: ClassVar[dict[str, str]] = {"permission": "leave", "update": "candidate"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {
             "soak",
@@ -287,7 +290,7 @@ class LastBoardAnswer:
     permission: Permission
     fingerprint: Fingerprint | None = None
     """The candidate for which permission was requested; None if nothing waits."""
-    candidate: BoardUpdate | None = None
+    update: BoardUpdate | None = None
     entries: tuple[Entry, ...] = ()
     """The fleet's reports on this candidate."""
     soak: float = 0.0

@@ -13,17 +13,17 @@ from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.update.update_on_board import BoardUpdate
 
-ANY: Final = BoardUpdate(parts=(), like="")
+ANY_UPDATE: Final = BoardUpdate(parts=(), node_group="")
 """The candidate of an entry that names no parts. It matches any candidate of any node."""
-QUORUM: Final = BoardUpdate(parts=("reboot of a control plane node",), like="")
+QUORUM: Final = BoardUpdate(parts=("reboot of a control plane node",), node_group="")
 RETURN: Final = "return to "
 """Reports on reboots that try nothing have the candidate `QUORUM`, or a part that begins so."""
-CONTROL: Final = BoardUpdate(parts=("control group",), like="")
+COMPARISON: Final = BoardUpdate(parts=("control group",), node_group="")
 """The candidate of an `ApplicationComparisonReport`, which concerns no update of its author."""
-REBOOT: Final = BoardUpdate(parts=("reboot without an update",), like="")
+REBOOT: Final = BoardUpdate(parts=("reboot without an update",), node_group="")
 """The candidate of `Rebooting` and `Broken`."""
-UPGRADE: Final = BoardUpdate(parts=("upgrade of packages",), like="")
-PACKAGES: Final = BoardUpdate(parts=("failure of packages",), like="")
+UPGRADE: Final = BoardUpdate(parts=("upgrade of packages",), node_group="")
+PACKAGES_FAILED: Final = BoardUpdate(parts=("failure of packages",), node_group="")
 """The candidates of `Upgrading` and `PackagesFailed`."""
 _Kind = TypeVar("_Kind", bound="Entry | StoredEntry")
 
@@ -33,6 +33,15 @@ class StoredEntry:
     """The flat form of a report. The kinds below say what each field means."""
 
     STORED_AS: ClassVar[str] = "Entry"
+    STORED_KEYS: ClassVar[dict[str, str]] = {
+        "kind": "said",
+        "update": "candidate",
+        "is_offer": "volunteers",
+        "inconclusive_count": "doubts",
+        "inconclusive_at": "doubted",
+        "is_unhealthy": "unwell",
+        "is_in_service": "serves",
+    }
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"shared", "soaking", "boot", "volunteers", "control_plane", "doubts", "retries"}
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
@@ -42,26 +51,26 @@ class StoredEntry:
     )
 
     node: str
-    said: BoardReportKind
+    kind: BoardReportKind
     at: Timestamp
-    candidate: BoardUpdate
+    update: BoardUpdate
     why: str = ""
     boot_set: str = ""
     unless: tuple[str, ...] = ()
     shared: bool = False
     soaking: bool = False
     boot: str = ""
-    volunteers: bool = False
+    is_offer: bool = False
     control_plane: bool = False
-    doubts: int = 0
+    inconclusive_count: int = 0
     retries: bool = False
     local: bool = False
     idle: bool = False
     rechecked: bool = False
     vacant: bool = False
     days: int = 0
-    doubted: Timestamp = NEVER
-    unwell: bool = False
+    inconclusive_at: Timestamp = NEVER
+    is_unhealthy: bool = False
     relapsed: bool = False
     depends_on: tuple[str, ...] = ()
     contents: tuple[str, ...] = ()
@@ -72,7 +81,7 @@ class StoredEntry:
     """Only records of 0.7.0 to 0.9.0 have it."""
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
-    serves: bool = False
+    is_in_service: bool = False
     suspects: tuple[str, ...] = ()
     complete: bool = False
     applications: bool = False
@@ -91,13 +100,13 @@ class Entry:
     """What all kinds of reports have. A node's first report carries its earlier ones."""
 
     STORED_FORM: ClassVar[type] = StoredEntry
-    said: ClassVar[BoardReportKind]
+    kind: ClassVar[BoardReportKind]
     is_under_way: ClassVar[bool] = False
     """The node is being rebooted or judged, and has no result yet."""
 
     node: str
     at: Timestamp
-    candidate: BoardUpdate
+    update: BoardUpdate
     why: str = ""
     boot_set: str = ""
     """The first digits of the candidate's fingerprint, which is specific to that node."""
@@ -112,7 +121,7 @@ class Entry:
     @property
     def is_blank(self) -> bool:
         """Whether it is a trial without a time and a change, as an unreadable entry is taken."""
-        return self.is_under_way and not (self.at or self.candidate.parts)
+        return self.is_under_way and not (self.at or self.update.parts)
 
     def as_kind(self, kind: type[_Kind], **changes: Any) -> _Kind:
         """Return a report of another kind, with the values that both kinds have."""
@@ -132,9 +141,9 @@ class Entry:
 class RebootRequested(Entry):
     """The node has asked for the reboot that tries the change."""
 
-    said = BoardReportKind.NEXT
+    kind = BoardReportKind.NEXT
 
-    volunteers: bool = False
+    is_offer: bool = False
     """It has not asked, but is a worker that is ready to go before the control plane."""
     control_plane: bool = False
 
@@ -143,12 +152,12 @@ class RebootRequested(Entry):
 class Trying(Entry):
     """The node has permission, and no result. `why` is a fault whose cause is not known yet."""
 
-    said = BoardReportKind.TRYING
+    kind = BoardReportKind.TRYING
     is_under_way = True
 
-    doubts: int = 0
+    inconclusive_count: int = 0
     """1 in a second trial."""
-    doubted: Timestamp = NEVER
+    inconclusive_at: Timestamp = NEVER
     """When the node's first trial failed inconclusively. Releases up to 0.5.0 omit it."""
 
 
@@ -156,7 +165,7 @@ class Trying(Entry):
 class Undecided(Entry):
     """The known-good has the trial's fault too, and the node will not repeat the trial."""
 
-    said = BoardReportKind.TRYING
+    kind = BoardReportKind.TRYING
     shared: ClassVar[bool] = True
 
 
@@ -164,13 +173,13 @@ class Undecided(Entry):
 class Passed(Entry):
     """What all reports on a change that has passed its trial have. The soak starts `at`."""
 
-    said = BoardReportKind.SOUND
+    kind = BoardReportKind.SOUND
 
     boot: str = ""
     """A digest of the boot in which the soak runs; empty while it has not begun."""
     days: int = 0
     """The whole days for which the node has seen the change work, since its last reset."""
-    doubted: Timestamp = NEVER
+    inconclusive_at: Timestamp = NEVER
     """As in `Trying`."""
     since: Timestamp = NEVER
     """Since when the update has run without a reset; empty if that is `at`."""
@@ -178,7 +187,7 @@ class Passed(Entry):
     """The digests of the applications that fail here. Nodes without the update report on them."""
     blamed: tuple[str, ...] = ()
     """Those of them that count against the update."""
-    unwell: bool = False
+    is_unhealthy: bool = False
     """Applications that have worked fail here, or its last verdict is worse."""
 
 
@@ -231,16 +240,16 @@ class Rejected(Entry):
 class RehearsalFailed(Rejected):
     """A rehearsal has refused the change."""
 
-    said = BoardReportKind.REFUSED
+    kind = BoardReportKind.REFUSED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failed(Rejected):
     """The change has failed on the node."""
 
-    said = BoardReportKind.WORSE
+    kind = BoardReportKind.WORSE
 
-    doubts: int = 0
+    inconclusive_count: int = 0
     """How often it failed without proof; 0 with proof. Releases up to 0.4.0 ignore this."""
     retries: bool = False
     """After one inconclusive failure: this node will run the second trial itself."""
@@ -248,9 +257,9 @@ class Failed(Rejected):
     """The failure is about a DaemonSet or a resource, which other node groups may lack."""
     shared: bool = False
     """The node's known-good had the same fault."""
-    serves: bool = False
+    is_in_service: bool = False
     """For `shared`: the node is back in service. Releases up to 0.7.0 do not say that."""
-    unwell: bool = False
+    is_unhealthy: bool = False
     """The node is not back from the change yet."""
     blamed: tuple[str, ...] = ()
     """As in `Passed`, if the soak has failed."""
@@ -265,13 +274,13 @@ class Failed(Rejected):
 class ControlPlaneTurn(Entry):
     """The node holds the control plane's turn."""
 
-    said = BoardReportKind.TRYING
+    kind = BoardReportKind.TRYING
     is_under_way = True
     control_plane: ClassVar[bool] = True
 
     boot: str = ""
     """A digest of the boot in which it took the turn."""
-    serves: bool = False
+    is_in_service: bool = False
     """It is back, and works, but has a loss that nobody has accepted. That holds no upgrade."""
 
 
@@ -279,9 +288,9 @@ class ControlPlaneTurn(Entry):
 class RollbackRequested(Entry):
     """The node has asked for a reboot into its previous known-good."""
 
-    said = BoardReportKind.NEXT
+    kind = BoardReportKind.NEXT
 
-    unwell: bool = False
+    is_unhealthy: bool = False
     """It does not do its work until then."""
 
 
@@ -289,7 +298,7 @@ class RollbackRequested(Entry):
 class RollbackFinished(Entry):
     """The node is sound after that reboot."""
 
-    said = BoardReportKind.SOUND
+    kind = BoardReportKind.SOUND
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -299,8 +308,8 @@ class ApplicationComparisonReport(Entry):
     Releases up to 0.6.0 read it as an offer to try an update that no node has, and so ignore it.
     """
 
-    said = BoardReportKind.NEXT
-    volunteers: ClassVar[bool] = True
+    kind = BoardReportKind.NEXT
+    is_offer: ClassVar[bool] = True
 
     worked: tuple[str, ...] = ()
     broken: tuple[str, ...] = ()
@@ -335,8 +344,8 @@ class Rebooting(Entry):
     Releases up to 0.7.0 ignore it, as they do an `ApplicationComparisonReport`.
     """
 
-    said = BoardReportKind.NEXT
-    volunteers: ClassVar[bool] = True
+    kind = BoardReportKind.NEXT
+    is_offer: ClassVar[bool] = True
 
     boot: str = ""
     """A digest of the boot that it has ended."""
@@ -349,16 +358,16 @@ class Broken(Entry):
     Releases up to 0.7.0 read it as an unhealthy node, which counts against their budget too.
     """
 
-    said = BoardReportKind.WORSE
-    unwell: ClassVar[bool] = True
+    kind = BoardReportKind.WORSE
+    is_unhealthy: ClassVar[bool] = True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PackageReport(Entry):
     """What the reports on packages have. Releases up to 0.8.0 ignore them, like `Rebooting`."""
 
-    said = BoardReportKind.NEXT
-    volunteers: ClassVar[bool] = True
+    kind = BoardReportKind.NEXT
+    is_offer: ClassVar[bool] = True
 
     suspects: tuple[str, ...] = ()
     """Versions of source packages, as `NAME@VERSION`."""
@@ -375,11 +384,11 @@ class Upgrading(PackageReport):
 class PackagesFailed(PackageReport):
     """The node has lost something that it had before it got these versions."""
 
-    doubts: int = 0
+    inconclusive_count: int = 0
     """1 if it has recovered with the same versions."""
-    unwell: bool = False
+    is_unhealthy: bool = False
     """It still has the loss, so no repair has narrowed the suspects."""
-    serves: bool = False
+    is_in_service: bool = False
     """Its work goes on."""
     applications: bool = False
     """What it has lost are applications."""
@@ -399,7 +408,7 @@ def list_reports(entry: Entry | None) -> tuple[Entry, ...]:
 
 
 def _find_kind(stored: StoredEntry) -> type[Entry]:
-    is_return = any(part.startswith(RETURN) for part in stored.candidate.parts)
+    is_return = any(part.startswith(RETURN) for part in stored.update.parts)
     kinds: dict[BoardReportKind, type[Entry]] = {
         BoardReportKind.NEXT: RollbackRequested if is_return else RebootRequested,
         BoardReportKind.TRYING: Undecided if stored.shared else Trying,
@@ -409,20 +418,20 @@ def _find_kind(stored: StoredEntry) -> type[Entry]:
     }
     if stored.soaking:
         return Stalled if stored.boot and stored.why else Soaking
-    if stored.candidate == REBOOT:
-        return Broken if stored.said is BoardReportKind.WORSE else Rebooting
-    by_candidate: dict[BoardUpdate, type[Entry]] = {
-        CONTROL: ApplicationComparisonReport,
+    if stored.update == REBOOT:
+        return Broken if stored.kind is BoardReportKind.WORSE else Rebooting
+    by_update: dict[BoardUpdate, type[Entry]] = {
+        COMPARISON: ApplicationComparisonReport,
         QUORUM: ControlPlaneTurn,
         UPGRADE: Upgrading,
-        PACKAGES: PackagesFailed,
+        PACKAGES_FAILED: PackagesFailed,
     }
-    return by_candidate.get(stored.candidate) or kinds[stored.said]
+    return by_update.get(stored.update) or kinds[stored.kind]
 
 
 def _copy_fields(source: object, kind: type[_Kind], changes: dict[str, Any]) -> _Kind:
     make: Any = kind
-    names = field_names_by_stored_key(make)
+    names = field_names_by_stored_key(make).values()
     values = {name: getattr(source, name) for name in names if hasattr(source, name)}
     copy: _Kind = make(**(values | changes))
     return copy

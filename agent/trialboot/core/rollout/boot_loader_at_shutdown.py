@@ -12,7 +12,7 @@ from trialboot.core.menus.menu import (
     resolve_one_shot_entry_id,
     without_one_shot,
 )
-from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.armed_update import find_armed_update_if_pinned
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
@@ -31,7 +31,7 @@ from trialboot.core.trial.state_types import BootSetWithEntry
 
 def is_unreadable_loader_an_error(decision: Decision, *, asks: bool, waits: bool) -> bool:
     """Return whether an unreadable boot loader is an error: a candidate needs permission."""
-    return armed_candidate_if_pinned(decision) is not None and (asks or waits)
+    return find_armed_update_if_pinned(decision) is not None and (asks or waits)
 
 
 def why_default_may_boot_something_else(menu: Menu, good: BootSet | None) -> str:
@@ -68,13 +68,13 @@ def does_probation_one_shot_load_known_good(trial: Trial, loads: BootSet | Unkno
     return guard is not None and loads == guard.boot_set
 
 
-def candidate_entry_if_permitted(
-    menu: Menu, candidate: BootSetWithEntry, answer: LastBoardAnswer | None
+def find_boot_entry_if_permitted(
+    menu: Menu, armed: BootSetWithEntry, answer: LastBoardAnswer | None
 ) -> MenuEntry | Unknown:
     """Return the candidate's entry if this reboot has permission; only then is it hashed."""
-    entry = _find_entry(menu, candidate.entry)
+    entry = _find_entry(menu, armed.entry)
     if entry is None:
-        return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
+        return Unknown(f"the boot menu has no entry «{armed.entry}» any more")
     return entry if answer and answer.permission.is_granted else Unknown("not looked at")
 
 

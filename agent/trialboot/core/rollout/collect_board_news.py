@@ -19,13 +19,19 @@ def collect_board_news(
 ) -> BoardNews:
     """Return the news for a node. A failure counts even if its node is `gone`."""
     others = [x for x in reports if x.node != node and x.node not in gone and not x.is_blank]
-    stranded = {x.node for x in others if isinstance(x, Failed) and x.shared and not x.serves}
+    stranded = {
+        x.node for x in others if isinstance(x, Failed) and x.shared and not x.is_in_service
+    }
     broken = stranded | {x.node for x in others if isinstance(x, Broken)}
     checking = {x.node for x in others if isinstance(x, Trying | Rebooting | Upgrading)}
     return BoardNews(
         failures=tuple(
             FailedVersions(
-                node=x.node, at=x.at, why=x.why, versions=x.suspects, in_doubt=bool(x.doubts)
+                node=x.node,
+                at=x.at,
+                why=x.why,
+                versions=x.suspects,
+                in_doubt=bool(x.inconclusive_count),
             )
             for x in failures
             if x.node != node

@@ -197,7 +197,7 @@ def _next_boot_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:
         trial, next_boot, no_permission=facts.no_permission, is_current=not facts.outdated
     )
     if held_back and not isinstance(next_boot.next_entry, Unknown):
-        is_waived = facts.without_change and _is_change_on_hold_or_failed(trial, next_boot)
+        is_waived = facts.without_change and _is_update_on_hold_or_failed(trial, next_boot)
         # In the other phases, `_phase_obstacles` has a reason.
         if trial.phase in AT_REST and not (is_waived or _may_reboot_for_fix(trial)):
             yield held_back
@@ -220,7 +220,7 @@ def _next_boot_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:
         )
 
 
-def _is_change_on_hold_or_failed(trial: Trial, next_boot: NextBoot) -> bool:
+def _is_update_on_hold_or_failed(trial: Trial, next_boot: NextBoot) -> bool:
     """Return whether a change that is held back is known, not refused, and not armed."""
     wanted = next_boot.wanted
     if trial.phase is Phase.ARMED or isinstance(wanted, Unknown):

@@ -56,9 +56,9 @@ def defer_one_shot_until_turn(trial: Trial, *, asks: bool) -> OneShotAwaitingTur
     return make_deferred_one_shot(trial.candidate) if trial.candidate and asks else None
 
 
-def make_deferred_one_shot(candidate: BootSetWithEntry) -> OneShotAwaitingTurn:
+def make_deferred_one_shot(armed: BootSetWithEntry) -> OneShotAwaitingTurn:
     """Return the record that a candidate waits for a reboot with permission."""
-    return OneShotAwaitingTurn(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
+    return OneShotAwaitingTurn(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
 
 
 def should_keep_deferred_one_shot(trial: Trial) -> bool:

@@ -25,7 +25,7 @@ class RebootHold(NamedTuple):
 
 
 _UNSAFE, _HELD_BACK, _TURN = RebootRefusal.OTHER, RebootRefusal.HELD_BACK, RebootRefusal.TURN
-_GATE: Final = "`gate: open`"
+_OPEN_GATE: Final = "`gate: open`"
 # fmt: off
 REBOOT_HOLDS: Final = (
     RebootHold("busy", _UNSAFE,
@@ -56,11 +56,11 @@ REBOOT_HOLDS: Final = (
         "This node would not try its update.", "what `trialboot next` advises",
         "TrialbootNodeBehind", "`may_reboot.without_change`, for a hold or failure"),
     RebootHold("rollout", _HELD_BACK, (Kind.FLEET,), "The board does not let it try its update.",
-        "its turn", "TrialbootFleetWaits", f"{_GATE}, `trialboot go-alone`"),
+        "its turn", "TrialbootFleetWaits", f"{_OPEN_GATE}, `trialboot go-alone`"),
     RebootHold("rollback_turn", _TURN, (Kind.TURN,), "Other nodes roll back first.",
-        "its turn", "TrialbootRollbackOverdue", _GATE),
+        "its turn", "TrialbootRollbackOverdue", _OPEN_GATE),
     RebootHold("broken_nodes", _TURN, (Kind.BROKEN_NODES,), "Broken nodes fill the budget.",
-        "their repair or deletion", "TrialbootRebootsHeld", _GATE),
+        "their repair or deletion", "TrialbootRebootsHeld", _OPEN_GATE),
     RebootHold("control_plane", _TURN, (Kind.CONTROL_PLANE,), "Another server is away.",
         "its sound verdict, or its deletion", "TrialbootNotBack, TrialbootGone", "nothing"),
     RebootHold("board_away", _TURN, (Kind.BOARD_AWAY,), "The board cannot be reached.",
@@ -68,13 +68,13 @@ REBOOT_HOLDS: Final = (
     RebootHold("storage", _TURN, (Kind.STORAGE,),
         "A Longhorn volume needs this node's replica, or reading the volumes fails.",
         "the other replica's return or rebuild, or an answer",
-        "TrialbootRebootWaitsForStorage", _GATE),
+        "TrialbootRebootWaitsForStorage", _OPEN_GATE),
     RebootHold("packages", _TURN, (Kind.PACKAGES,),
         "Its new packages await a verdict or have failed elsewhere, the rollout is paused, or the "
         "budget is full.",
         "the verdict, another version, `resume`, or its turn",
         "TrialbootPackageStopped, TrialbootPackageWaits",
-        f"{_GATE}, `trialboot retry` where they failed"),
+        f"{_OPEN_GATE}, `trialboot retry` where they failed"),
     RebootHold("drain_blocked", RebootRefusal.NONE, (Kind.DRAIN_BLOCKED,),
         "kured's drain was blocked.", "an hour, or the blocker's end",
         "TrialbootRollbackOverdue, TrialbootNodeBehind", "a reboot by hand"),

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.rollout.armed_update import armed_candidate_if_pinned
+from trialboot.core.rollout.armed_update import find_armed_update_if_pinned
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import PIN_ACTIONS
@@ -62,31 +62,31 @@ class ShutdownDecision:
     words: str = ""
 
 
-def is_one_shot_for_candidate(trial: Trial, once: EntryId) -> bool:
+def is_one_shot_for_update(trial: Trial, once: EntryId) -> bool:
     """Return whether a one-shot is for the armed candidate, or the one that it replaced."""
     armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
     return any(target is not None and target.entry == once for target in armed)
 
 
-def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
+def decide_trial_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
     """Decide what this reboot does with the candidate, given the fleet, a hold and other work."""
-    candidate, once = armed_candidate_if_pinned(now.decision), now.once
+    armed, once = find_armed_update_if_pinned(now.decision), now.once
     needed = now.needed_by if now.armed is True and now.learned else ""
     # A hold disarms the candidate at the next snapshot, but this reboot may come first.
     held = "the operator holds it" if now.decision.trial.hold else ""
     has_say = bool(now.asks or held)
     # A candidate that neither waits nor has a one-shot was booted: the trial must see that.
-    if candidate is None or not (now.waits or needed or (has_say and once is not None)):
+    if armed is None or not (now.waits or needed or (has_say and once is not None)):
         return ShutdownDecision(OneShotAction.STAY)
-    new = candidate.boot_set.release
+    new = armed.boot_set.release
     if isinstance(once, Unknown):
         words = f"what the next boot is cannot be read: {once.why}"
         return ShutdownDecision(OneShotAction.STAY, words)
-    if once is not None and not is_one_shot_for_candidate(now.decision.trial, once):
+    if once is not None and not is_one_shot_for_update(now.decision.trial, once):
         words = f"the next boot is «{once}», as somebody has set it, and {new} waits"
         return ShutdownDecision(OneShotAction.STAY, words)
     why = f"{needed} needs this boot" if needed else held
-    why = why or _why_candidate_must_wait(now, candidate)
+    why = why or _why_update_must_wait(now, armed)
     if now.answer and not why:
         words = f"this reboot tries {new}: {now.answer.permission.why}"
         return ShutdownDecision(OneShotAction.TAKE, words)
@@ -100,7 +100,7 @@ def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
     return ShutdownDecision(move, words)
 
 
-def _why_candidate_must_wait(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
+def _why_update_must_wait(now: ShutdownFacts, armed: BootSetWithEntry) -> str:
     """Return why this reboot must not try the candidate, or an empty string."""
     if isinstance(now.armed, Unknown):
         return now.armed.why
@@ -109,22 +109,22 @@ def _why_candidate_must_wait(now: ShutdownFacts, candidate: BootSetWithEntry) ->
     if any(isinstance(action, PIN_ACTIONS) for action in now.decision.todo):
         return "the boot loader is not set as decided yet"
     return (
-        _why_not_permitted(now, candidate)
+        _why_not_permitted(now, armed)
         or now.against_default
-        or _why_candidate_files_may_differ(now, candidate)
+        or _why_update_files_may_differ(now, armed)
     )
 
 
-def _why_not_permitted(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
+def _why_not_permitted(now: ShutdownFacts, armed: BootSetWithEntry) -> str:
     if now.answer is None:
         return "nobody has given permission for it"
-    if now.answer.fingerprint != candidate.boot_set.fingerprint:
+    if now.answer.fingerprint != armed.boot_set.fingerprint:
         return "permission was asked for another one"
     return "" if now.answer.permission.is_granted else now.answer.permission.why
 
 
-def _why_candidate_files_may_differ(now: ShutdownFacts, candidate: BootSetWithEntry) -> str:
+def _why_update_files_may_differ(now: ShutdownFacts, armed: BootSetWithEntry) -> str:
     if isinstance(now.loads, Unknown):
         return f"whether its files are still the same is not known: {now.loads.why}"
-    is_same = now.loads == candidate.boot_set.fingerprint
+    is_same = now.loads == armed.boot_set.fingerprint
     return "" if is_same else "its files have changed since it was armed"

@@ -124,7 +124,9 @@ def _choose(
         needed=frozenset(name_changed_firmware.identify_firmware_files_by_hash(own, needed)),
     )
     if facts.elsewhere and (change := facts.identify(base, own, rows)):
-        installed = replace(installed, on_board=frozenset(change.parts), node_group=change.like)
+        installed = replace(
+            installed, on_board=frozenset(change.parts), node_group=change.node_group
+        )
     elsewhere = expand_recalls_to_firmware_failures(
         facts.elsewhere, sorted(used | installed.on_board)
     )

@@ -58,9 +58,9 @@ class DesiredNodeState:
 
 def would_half_of_nodes_stay_in_service(in_service: Mapping[str, bool], node: str) -> bool:
     """Return whether at least half of these nodes stay in service without one of them."""
-    return 2 * sum(serves for name, serves in in_service.items() if name != node) >= len(
-        in_service
-    )
+    return 2 * sum(
+        is_in_service for name, is_in_service in in_service.items() if name != node
+    ) >= len(in_service)
 
 
 def merge_with_previous_desired_state(

@@ -25,6 +25,7 @@ class NextBoot:
     """The boot side of a snapshot, small enough for the memory of the daemon."""
 
     STORED_AS: ClassVar[str] = "Outlook"
+    STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {
             "boot_shortfall",
@@ -85,7 +86,7 @@ class NextBoot:
     """What could not be read and might reveal more changes, one sentence each."""
     parts: tuple[str, ...] = ()
     """What `wanted` changes, as named in the fleet; empty if nothing, or if that is not known."""
-    like: str = ""
+    node_group: str = ""
     """The node group of this node: see `core.update.update_on_board.BoardUpdate`."""
     cni: str = ""
     """The name and version of the CNI that last worked; empty if that is not known."""

@@ -12,11 +12,12 @@ class BoardUpdate:
     """A changed boot set, named by values that are equal on all nodes with the same packages."""
 
     STORED_AS: ClassVar[str] = "Candidate"
+    STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cni", "unmerged", "loads_firmware"})
 
     parts: tuple[str, ...]
     """What it changes on this node, sorted: `kernel 6.12.1 #1 SMP ...`, `firmware PATH HASH`."""
-    like: str
+    node_group: str
     """The node group: nodes with the same value have the same hardware, CNI and operator's label.
 
     Empty for a node that does not know its node group yet. The id of processor, disk controllers
@@ -42,4 +43,4 @@ class BoardUpdate:
     @property
     def network_group(self) -> str:
         """The node group without that hardware."""
-        return self.like.partition(".")[0]
+        return self.node_group.partition(".")[0]

@@ -25,7 +25,7 @@ from trialboot.core.formats.json_tables import dict_or_empty
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.features.fleet.rules.board.board_format import (
-    NAME,
+    BOARD_NAME,
     NAMESPACE,
     entry_key,
     is_same_on_board,
@@ -42,8 +42,8 @@ SPREAD: Final = 8.0
 """Seconds over which nodes spread their retries after a conflict, since many may write at once."""
 
 _POLICIES_SINCE: Final = (1, 30)
-_PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{NAME}"
-_BOARD: Final = f"the board (ConfigMap {NAME} in {NAMESPACE})"
+_BOARD_PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{BOARD_NAME}"
+_BOARD: Final = f"the board (ConfigMap {BOARD_NAME} in {NAMESPACE})"
 _RBAC_DENIAL: Final = ' resource "configmaps" in API group '
 """Only RBAC's «cannot» message contains this. Other refusals come from an admission policy."""
 
@@ -59,13 +59,13 @@ def read_board(api: ApiClient) -> Board | None:
 
 def read_board_and_raw_answer(api: ApiClient) -> tuple[Board | None, bytes]:
     """Return what `read_board` does, and the answer for `parse_cached_board`."""
-    answer = api.request("GET", _PATH)
+    answer = api.request("GET", _BOARD_PATH)
     return _parse_board_response("read", answer), answer.raw
 
 
 def read_board_version(api: ApiClient) -> str:
     """Return the board's version without its entries; empty if the server does not tell it."""
-    return _version_of_table(api.request("GET", f"{_PATH}?{AS_TABLE}"))
+    return _version_of_table(api.request("GET", f"{_BOARD_PATH}?{AS_TABLE}"))
 
 
 def parse_cached_board(raw: bytes, version: str) -> Board | None:
@@ -149,7 +149,7 @@ def _patch_board_if_unchanged(
 ) -> Board:
     """Write entries. A large board is not sent back, because only these can have changed."""
     patch = {"metadata": {"resourceVersion": board.version}, "data": dict(data)}
-    path = f"{_PATH}?{AS_TABLE}" if board.size > LARGE else _PATH
+    path = f"{_BOARD_PATH}?{AS_TABLE}" if board.size > LARGE else _BOARD_PATH
     answer = api.request("PATCH", path, patch, MERGE)
     if not (version := _version_of_table(answer)):
         return _raise_if_board_deleted(_parse_board_response("write", answer))
@@ -180,7 +180,7 @@ def _is_board_not_found(answer: ApiResponse) -> bool:
     permission.
     """
     reason, name = answer.body.get("reason"), dict_or_empty(answer.body.get("details")).get("name")
-    return answer.status == http.client.NOT_FOUND and reason == "NotFound" and name == NAME
+    return answer.status == http.client.NOT_FOUND and reason == "NotFound" and name == BOARD_NAME
 
 
 def _parse_board_response(verb: str, answer: ApiResponse) -> Board | None:

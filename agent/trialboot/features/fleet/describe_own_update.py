@@ -18,7 +18,7 @@ from trialboot.readers.cpu_disk_and_cgroups import read_processor_model
 from trialboot.records.baseline_records import BASELINES
 
 
-def read_candidate_parts_and_node_group(
+def read_update_parts_and_node_group(
     host: Host,
     taken: Snapshot,
     before: BootSetDetails | Unknown,
@@ -45,8 +45,8 @@ def read_candidate_parts_and_node_group(
     newest, has_cni = baselines[0] if baselines else None, read_cni_configuration(host) is not None
     # Up to 0.2.0 no node named its architecture: x86-64 nodes still have to find each other.
     machine = "" if host.architecture is X86_64 else host.machine
-    like = compute_node_group_id(
+    node_group = compute_node_group_id(
         taken.equipment.interfaces, newest, label, machine, has_cni=has_cni
     )
     hardware = compute_hardware_id(read_processor_model(host), before.modules.drivers)
-    return BoardUpdate(parts=parts, like=like and f"{like}.{hardware}")
+    return BoardUpdate(parts=parts, node_group=node_group and f"{node_group}.{hardware}")

@@ -15,7 +15,7 @@ from trialboot.core.rollout.board import Permission
 from trialboot.core.settings.address_settings import FleetLockServer, parse_lock_server
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.fleetlock import (
-    HEADERS,
+    FLEETLOCK_HEADERS,
     build_request_body,
     derive_zincati_node_id,
     parse_permission,
@@ -25,7 +25,7 @@ from trialboot.host.host import Host
 
 _TIMEOUT: Final = 5.0
 """The timeout of each wait on the socket: connect, TLS and answer. It also delays the reboot."""
-_MAX_BYTES: Final = 4096
+_LONGEST_ANSWER: Final = 4096
 """The maximum size of an answer. A longer one is not a FleetLock answer."""
 
 
@@ -67,9 +67,11 @@ def _send_post_request(url: str, path: str, group: str, node: str) -> tuple[int,
     """Return the status and the beginning of the answer."""
     server = parse_lock_server(url)
     with closing(_create_connection(server)) as connection:
-        connection.request("POST", server.path + path, build_request_body(group, node), HEADERS)
+        connection.request(
+            "POST", server.path + path, build_request_body(group, node), FLEETLOCK_HEADERS
+        )
         response = connection.getresponse()
-        return response.status, response.read(_MAX_BYTES)
+        return response.status, response.read(_LONGEST_ANSWER)
 
 
 def _create_connection(server: FleetLockServer) -> http.client.HTTPConnection:

@@ -59,7 +59,9 @@ def render_reports_table(fleet: FleetJson) -> list[Block]:
     rest = dict(fleet["counts"])
     for entry in listed:
         rest[entry["says"]] -= 1
-    more = ", ".join(f"{count} {_WORDS[said].word}" for said, count in rest.items() if count)
+    more = ", ".join(
+        f"{count} {_WORDS[reported].word}" for reported, count in rest.items() if count
+    )
     rows = [_render_report_row(entry, fleet) for entry in listed]
     return [Table(rows, ("NODE", "REPORT", "SINCE", ""), most=10), more and f"  … and {more}"]
 

@@ -23,23 +23,23 @@ from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.records.fleet_records import CLUSTER_SIZE, PRUNING_REFUSED
 
-COPY: Final = f"{RUN}/board-copy"
+BOARD_COPY: Final = f"{RUN}/board-copy"
 """The API server's last answer for a large board."""
 
 
 def read_board_unless_unchanged(host: Host, api: ApiClient) -> Board | None:
     """Return what `read_board` would, from the copy if the board still has its version."""
     with suppress(HostError):
-        text = host.read_text(COPY)
+        text = host.read_text(BOARD_COPY)
         if copy := parse_cached_board(text.encode(), read_board_version(api)):
             return copy
     board, raw = read_board_and_raw_answer(api)
     with suppress(OSError):
         if board and board.size > LARGE:
             host.path(RUN).mkdir(parents=True, exist_ok=True)
-            write_durably(host.path(COPY), raw, mode=0o600)
+            write_durably(host.path(BOARD_COPY), raw, mode=0o600)
         else:
-            host.path(COPY).unlink(missing_ok=True)
+            host.path(BOARD_COPY).unlink(missing_ok=True)
     return board
 
 

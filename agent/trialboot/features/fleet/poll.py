@@ -30,7 +30,7 @@ from trialboot.features.fleet.rules.polls.poll_spacing import decide_poll_spacin
 from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
-    has_reboot_skipped_candidate,
+    has_reboot_skipped_update,
 )
 
 
@@ -97,9 +97,9 @@ def run_poll(
     board = access.add_node_facts(board, this)
     this = access.add_volumes(board, this)
     now = access.read_server_time()
-    was_missed = has_reboot_skipped_candidate(this.trial, now, access.read_uptime())
+    was_missed = has_reboot_skipped_update(this.trial, now, access.read_uptime())
     if must_request_reboot(this, held, was_missed=was_missed):
-        this = replace(this, must_call=not access.is_reboot_requested_by_others())
+        this = replace(this, needs_reboot_request=not access.is_reboot_requested_by_others())
     must_reserve = must_reserve_turn(
         board, this, held, was_missed=was_missed, is_armed=access.is_armed(), now=now
     )
@@ -122,7 +122,7 @@ def run_poll(
         must_reserve=must_reserve,
         was_missed=was_missed,
         news=collect_board_news(this.node, settled.reports, failures, board.nodes.gone),
-        has_given_up=bool(this.in_vain),
+        has_given_up=bool(this.why_no_more_reboots),
         lacks_budget=settled.rules.budget is None,
         spacing=decide_poll_spacing(settled, this, now, nodes=nodes, received=received),
     )

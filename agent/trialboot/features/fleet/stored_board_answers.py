@@ -25,7 +25,7 @@ from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.waiting_package_records import load_waiting_packages
 from trialboot.records.workload_records import load_known_workloads
 
-LOOKED: Final = Record(f"{daemon_paths.STATE}/looked.json", PollState)
+POLL_STATE: Final = Record(f"{daemon_paths.STATE}/looked.json", PollState)
 """The result of the last poll of the board."""
 RESERVATION: Final = Record(f"{daemon_paths.STATE}/reservation.json", TurnReservation)
 """This node's turn, taken before a shutdown."""
@@ -35,7 +35,7 @@ def read_local_fleet_state(
     host: Host, trial: Trial, next_boot: NextBoot | None
 ) -> LocalFleetState:
     """Return the state that determines when this node polls the board next."""
-    last, work = LOOKED.load(host), load_known_workloads(host)
+    last, work = POLL_STATE.load(host), load_known_workloads(host)
     return LocalFleetState(
         trial=trial,
         wanted=wanted_update_as_named_on_board(next_boot) if next_boot else None,
@@ -60,14 +60,14 @@ def read_reservation(host: Host, trial: Trial) -> TurnReservation | None:
 
 def read_if_node_is_control_plane(host: Host) -> bool | None:
     """Return whether a poll in this boot found this node in the control plane; None: not read."""
-    last = LOOKED.load(host)
+    last = POLL_STATE.load(host)
     is_current = isinstance(last, PollState) and last.boot == host.boot_id()
     return last.is_control_plane if isinstance(last, PollState) and is_current else None
 
 
 def was_control_plane(host: Host) -> bool:
     """Return whether the last poll, in any boot, found this node in the control plane."""
-    last = LOOKED.load(host)
+    last = POLL_STATE.load(host)
     return isinstance(last, PollState) and bool(last.is_control_plane)
 
 
@@ -77,15 +77,17 @@ def read_last_fleet_answer(host: Host) -> LastBoardAnswer | None:
     return asked if isinstance(asked, LastBoardAnswer) else None
 
 
-def read_change_for_armed_candidate(host: Host, armed: BootSetWithEntry) -> BoardUpdate | Unknown:
+def read_armed_update_as_named_on_board(
+    host: Host, armed: BootSetWithEntry
+) -> BoardUpdate | Unknown:
     """Return what the armed candidate changes, if the last snapshot was about the same one."""
     next_boot = next_and_past_boot_records.NEXT_BOOT.load(host)
     if not isinstance(next_boot, NextBoot):
         return next_boot or Unknown("what it changes was not read in this boot")
     wanted = next_boot.wanted
     is_same = isinstance(wanted, BootSetWithEntry) and wanted.boot_set == armed.boot_set
-    candidate = wanted_update_as_named_on_board(next_boot) if is_same else None
-    return candidate or Unknown("what it changes was not read since it was armed")
+    update = wanted_update_as_named_on_board(next_boot) if is_same else None
+    return update or Unknown("what it changes was not read since it was armed")
 
 
 def _read_machine_or_boot_id(host: Host) -> str:

@@ -47,7 +47,7 @@ def render_trial_page(
     runs: Journal = (),
     observed: Sequence[ObservedBoot] = (),
     *,
-    doubts: Sequence[Failure] = (),
+    caveats: Sequence[Failure] = (),
 ) -> str:
     """Return the page. `node` is the name of the host, and `at` the current time.
 
@@ -55,7 +55,7 @@ def render_trial_page(
     """
     boot, reason = trial.boot, format_reason_for_boot_outcome(trial.boot)
     headline, differences = format_trial_headline(trial, node), trial.differences
-    if any((one.fingerprint, one.at) == (boot.fingerprint, boot.condemned_at) for one in doubts):
+    if any((one.fingerprint, one.at) == (boot.fingerprint, boot.condemned_at) for one in caveats):
         headline = headline.replace(" failed,", " was inconclusive,", 1)
         headline += " The update gets a second trial."
     for each in observed:

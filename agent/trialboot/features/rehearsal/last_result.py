@@ -87,5 +87,5 @@ def _find_node_that_passed_trial(host: Host, candidate: BoardUpdate | None) -> s
     """Return a node like this one that has proven the same change; empty if none is known."""
     asked = read_last_fleet_answer(host)
     entries = asked.entries if asked and candidate else ()
-    sound = (entry for entry in entries if entry.said is BoardReportKind.SOUND)
-    return next((entry.node for entry in sound if entry.candidate == candidate), "")
+    sound = (entry for entry in entries if entry.kind is BoardReportKind.SOUND)
+    return next((entry.node for entry in sound if entry.update == candidate), "")

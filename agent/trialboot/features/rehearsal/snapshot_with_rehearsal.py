@@ -4,7 +4,7 @@ from functools import partial
 
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.describe_own_update import read_candidate_parts_and_node_group
+from trialboot.features.fleet.describe_own_update import read_update_parts_and_node_group
 from trialboot.features.rehearsal.last_result import add_rehearsal_result_to_changes
 from trialboot.host.file_systems.hashes import Links
 from trialboot.host.host import Host
@@ -13,7 +13,7 @@ from trialboot.writers import hash_cache
 
 read_next_boot = partial(
     next_boot.read_next_boot,
-    identify=read_candidate_parts_and_node_group,
+    identify=read_update_parts_and_node_group,
     add_rehearsal=add_rehearsal_result_to_changes,
 )
 

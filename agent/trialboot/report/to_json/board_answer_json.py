@@ -42,17 +42,17 @@ def fleet_answer_to_json(
         return None
     is_answered, asked = asked is not None, asked or _NOT_ASKED
     entries = sorted(asked.entries, key=_board_entry_sort_key)
-    counts = Counter(entry.said for entry in entries)
-    candidate, turn = asked.candidate, asked.return_turn
+    counts = Counter(entry.kind for entry in entries)
+    update, turn = asked.update, asked.return_turn
     return {
         "at": asked.at if is_answered else None,
         "answer": str(asked.permission.answer) if is_answered else None,
         "why": asked.permission.why,
         "waits_until": asked.permission.until or None,
         "fingerprint": asked.fingerprint,
-        "changes": list(candidate.parts) if candidate else [],
-        "like": candidate.like if candidate else "",
-        "counts": {str(said): counts[said] for said in _WORST_FIRST},
+        "changes": list(update.parts) if update else [],
+        "like": update.node_group if update else "",
+        "counts": {str(reported): counts[reported] for reported in _WORST_FIRST},
         "trying_since": _start_of_wait_for_other_nodes(asked),
         "entries": [_board_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
         "mistakes": list(asked.mistakes),
@@ -81,23 +81,23 @@ def fleet_answer_to_json(
 
 
 def _board_entry_sort_key(entry: Entry) -> tuple[int, bool, str]:
-    return _WORST_FIRST.index(entry.said), not isinstance(entry, Soaking), entry.node
+    return _WORST_FIRST.index(entry.kind), not isinstance(entry, Soaking), entry.node
 
 
 def _board_entry_to_json(report: Entry, asked: LastBoardAnswer) -> BoardEntryJson:
     entry = report.to_stored_form()
     return {
         "node": entry.node,
-        "says": str(entry.said),
+        "says": str(entry.kind),
         "at": entry.at,
         "why": entry.why,
         "shared": entry.shared,
         "soaking": entry.soaking,
-        "in_doubt": entry.said is BoardReportKind.WORSE and entry.doubts == 1,
+        "in_doubt": entry.kind is BoardReportKind.WORSE and entry.inconclusive_count == 1,
         "idle": entry.idle,
         "silent": is_soak_confirmation_overdue(report, asked.soak, asked.at),
-        "changes": list(entry.candidate.parts),
-        "like": entry.candidate.like,
+        "changes": list(entry.update.parts),
+        "like": entry.update.node_group,
     }
 
 

@@ -17,5 +17,5 @@ def test_permission_from_before_an_inconclusive_failure_is_spent(
 ) -> None:
     inconclusive = replace(trials.condemned(trials.NEW), at=at(15), in_doubt=True)
     trial = replace(trials.WAITING, forgiven=(inconclusive,))
-    membership = BoardMembership(claim=replace(CLAIM, at=at(minute)) if minute else None)
+    membership = BoardMembership(last_turn=replace(CLAIM, at=at(minute)) if minute else None)
     assert is_awaiting_permission(trial, None, membership, asks=True) is waits

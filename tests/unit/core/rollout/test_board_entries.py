@@ -7,7 +7,7 @@ import pytest
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.rollout.board_entries import (
-    CONTROL,
+    COMPARISON,
     QUORUM,
     ApplicationComparisonReport,
     ControlPlaneTurn,
@@ -24,17 +24,21 @@ from trialboot.core.rollout.board_entries import (
     Undecided,
 )
 
-ABOUT = {"node": "a", "at": at(0), "candidate": NEW}
-BACK = ABOUT | {"candidate": replace(NEW, parts=("return to 6.1",))}
+ABOUT = {"node": "a", "at": at(0), "update": NEW}
+BACK = ABOUT | {"update": replace(NEW, parts=("return to 6.1",))}
 REPORTS = (
     *(
         kind(**ABOUT)
         for kind in (RebootRequested, Trying, Undecided, Soaking, Proven, RehearsalFailed)
     ),
     Stalled(**ABOUT, boot="b", why="w"),
-    Failed(**ABOUT, doubts=1, earlier=(RollbackRequested(**BACK), RollbackFinished(**BACK))),
-    ControlPlaneTurn(**ABOUT | {"candidate": QUORUM}),
-    ApplicationComparisonReport(**ABOUT | {"candidate": CONTROL}, worked=("a",), broken=("b",)),
+    Failed(
+        **ABOUT,
+        inconclusive_count=1,
+        earlier=(RollbackRequested(**BACK), RollbackFinished(**BACK)),
+    ),
+    ControlPlaneTurn(**ABOUT | {"update": QUORUM}),
+    ApplicationComparisonReport(**ABOUT | {"update": COMPARISON}, worked=("a",), broken=("b",)),
 )
 
 

@@ -112,7 +112,7 @@ def test_guard_is_intact_only_if_its_entry_still_loads_known_good(trial, loads, 
     ],
 )
 def test_candidate_entry_is_returned_only_with_fleet_permission(menu, answer, entry):
-    assert boot_loader_at_shutdown.candidate_entry_if_permitted(menu, CANDIDATE, answer) == entry
+    assert boot_loader_at_shutdown.find_boot_entry_if_permitted(menu, CANDIDATE, answer) == entry
 
 
 @pytest.mark.parametrize(

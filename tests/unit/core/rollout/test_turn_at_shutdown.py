@@ -21,7 +21,7 @@ from trialboot.core.rollout.turn_at_shutdown import (
     OneShotAction,
     ShutdownDecision,
     ShutdownFacts,
-    decide_candidate_at_shutdown,
+    decide_trial_at_shutdown,
 )
 from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import NEVER
@@ -51,15 +51,15 @@ def test_candidate_one_shot_is_set_if_fleet_permits():
     taken = ShutdownDecision(
         OneShotAction.TAKE, "this reboot tries 6.1-new: this node tries it first"
     )
-    assert decide_candidate_at_shutdown(NOW) == taken
-    assert decide_candidate_at_shutdown(replace(NOW, once=OTHER.id)) == taken, (
+    assert decide_trial_at_shutdown(NOW) == taken
+    assert decide_trial_at_shutdown(replace(NOW, once=OTHER.id)) == taken, (
         "armed before there was a fleet"
     )
-    assert decide_candidate_at_shutdown(replace(NOW, asks=False)) == taken, (
+    assert decide_trial_at_shutdown(replace(NOW, asks=False)) == taken, (
         "and now there is none any more"
     )
     assert (
-        decide_candidate_at_shutdown(replace(NOW, decision=Decision(trial=TRIAL, todo=(TOLD,))))
+        decide_trial_at_shutdown(replace(NOW, decision=Decision(trial=TRIAL, todo=(TOLD,))))
         == taken
     )
 
@@ -69,14 +69,14 @@ def test_trial_is_postponed_when_offline_update_needs_next_boot() -> None:
     words = f"{IDLE}an offline update needs this boot"
     waits = ShutdownDecision(OneShotAction.TAKE_BACK, words)
     needed = replace(NOW, needed_by="an offline update")
-    assert decide_candidate_at_shutdown(needed) == waits
+    assert decide_trial_at_shutdown(needed) == waits
     alone = replace(needed, asks=False, waits=False, answer=None, once=OTHER.id)
     told = words.replace("this reboot boots", "the next boot is")
-    assert decide_candidate_at_shutdown(alone) == ShutdownDecision(OneShotAction.TAKE_BACK, told)
-    assert decide_candidate_at_shutdown(replace(alone, once=None)) == ShutdownDecision(
+    assert decide_trial_at_shutdown(alone) == ShutdownDecision(OneShotAction.TAKE_BACK, told)
+    assert decide_trial_at_shutdown(replace(alone, once=None)) == ShutdownDecision(
         OneShotAction.TAKE_BACK, told
     ), "taken from us"
-    somebodys = decide_candidate_at_shutdown(replace(alone, once=EntryId("theirs")))
+    somebodys = decide_trial_at_shutdown(replace(alone, once=EntryId("theirs")))
     assert somebodys.move is OneShotAction.STAY
 
 
@@ -84,18 +84,18 @@ def test_one_shot_is_cleared_if_operator_sets_hold_just_before_reboot() -> None:
     held = Decision(trial=replace(TRIAL, hold=Hold(at=NEVER, why="freeze")))
     now = replace(NOW, decision=held, asks=False, waits=False, answer=None, once=OTHER.id)
     words = f"{IDLE}the operator holds it".replace("this reboot boots", "the next boot is")
-    assert decide_candidate_at_shutdown(now) == ShutdownDecision(OneShotAction.TAKE_BACK, words)
-    assert decide_candidate_at_shutdown(replace(now, once=None)) == ShutdownDecision(
+    assert decide_trial_at_shutdown(now) == ShutdownDecision(OneShotAction.TAKE_BACK, words)
+    assert decide_trial_at_shutdown(replace(now, once=None)) == ShutdownDecision(
         OneShotAction.STAY
     ), "it was booted already"
 
 
 def test_one_shot_is_left_alone_if_current_boot_is_unknown_or_host_is_disarmed() -> None:
     alone = replace(NOW, asks=False, waits=False, once=None, needed_by="an offline update")
-    assert decide_candidate_at_shutdown(replace(alone, learned=False)) == ShutdownDecision(
+    assert decide_trial_at_shutdown(replace(alone, learned=False)) == ShutdownDecision(
         OneShotAction.STAY
     )
-    assert decide_candidate_at_shutdown(replace(alone, armed=False)) == ShutdownDecision(
+    assert decide_trial_at_shutdown(replace(alone, armed=False)) == ShutdownDecision(
         OneShotAction.STAY
     )
 
@@ -123,8 +123,8 @@ def test_one_shot_is_left_alone_if_current_boot_is_unknown_or_host_is_disarmed()
 )
 def test_next_boot_is_known_good_if_any_precondition_for_trial_is_unmet(change, why):
     now = replace(NOW, **change)
-    assert decide_candidate_at_shutdown(now) == ShutdownDecision(OneShotAction.STAY, IDLE + why)
-    assert decide_candidate_at_shutdown(replace(now, once=OTHER.id)) == ShutdownDecision(
+    assert decide_trial_at_shutdown(now) == ShutdownDecision(OneShotAction.STAY, IDLE + why)
+    assert decide_trial_at_shutdown(replace(now, once=OTHER.id)) == ShutdownDecision(
         OneShotAction.TAKE_BACK, IDLE + why
     )
 
@@ -133,21 +133,21 @@ def test_candidate_waits_when_fleet_gave_no_answer():
     words = (
         "the next boot is the known-good 6.1-old, and 6.1-new waits: nobody has given permission"
     )
-    turn = decide_candidate_at_shutdown(replace(NOW, answer=None))
+    turn = decide_trial_at_shutdown(replace(NOW, answer=None))
     assert turn == ShutdownDecision(OneShotAction.STAY, f"{words} for it")
 
 
 def test_candidate_waits_when_loader_default_is_not_known_good():
     why = "the boot loader's default, «x», is not the known-good"
-    turn = decide_candidate_at_shutdown(replace(NOW, against_default=why))
+    turn = decide_trial_at_shutdown(replace(NOW, against_default=why))
     assert turn == ShutdownDecision(OneShotAction.STAY, f"6.1-new waits: {why}")
 
 
 def test_foreign_or_unreadable_one_shot_is_left_unchanged():
-    turn = decide_candidate_at_shutdown(replace(NOW, once=EntryId("old")))
+    turn = decide_trial_at_shutdown(replace(NOW, once=EntryId("old")))
     words = "the next boot is «old», as somebody has set it, and 6.1-new waits"
     assert turn == ShutdownDecision(OneShotAction.STAY, words)
-    unread = decide_candidate_at_shutdown(replace(NOW, once=Unknown("grubenv: EIO")))
+    unread = decide_trial_at_shutdown(replace(NOW, once=Unknown("grubenv: EIO")))
     assert unread == ShutdownDecision(
         OneShotAction.STAY, "what the next boot is cannot be read: grubenv: EIO"
     )
@@ -164,9 +164,7 @@ def test_foreign_or_unreadable_one_shot_is_left_unchanged():
     ],
 )
 def test_shutdown_leaves_one_shot_alone_if_no_candidate_is_waiting(change):
-    assert decide_candidate_at_shutdown(replace(NOW, **change)) == ShutdownDecision(
-        OneShotAction.STAY
-    )
+    assert decide_trial_at_shutdown(replace(NOW, **change)) == ShutdownDecision(OneShotAction.STAY)
 
 
 # --- does it still wait? ------------------------------------------------------------------------
@@ -175,9 +173,9 @@ WAITING = OneShotAwaitingTurn(entry=OTHER.id, fingerprint=NEW.fingerprint)
 
 
 def claimed(fingerprint):
-    candidate = BoardUpdate(parts=("kernel",), like="")
+    candidate = BoardUpdate(parts=("kernel",), node_group="")
     return BoardMembership(
-        seen=True, claim=LastTakenTurn(fingerprint=fingerprint, candidate=candidate, at="t")
+        seen=True, last_turn=LastTakenTurn(fingerprint=fingerprint, update=candidate, at="t")
     )
 
 

@@ -9,7 +9,7 @@ from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.model_menu import NAMES, menu_of
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
 from trialboot.core.basic_host_facts import EntryId
-from trialboot.core.rollout.armed_update import armed_candidate_if_pinned, is_awaiting_permission
+from trialboot.core.rollout.armed_update import find_armed_update_if_pinned, is_awaiting_permission
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardUpdate,
@@ -30,8 +30,8 @@ from trialboot.core.rollout.one_shot_permission import (
 from trialboot.core.rollout.turn_at_shutdown import (
     OneShotAction,
     ShutdownFacts,
-    decide_candidate_at_shutdown,
-    is_one_shot_for_candidate,
+    decide_trial_at_shutdown,
+    is_one_shot_for_update,
 )
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
@@ -52,7 +52,7 @@ GO = Permission(answer=BoardAnswer.GO, why="its turn")
 WAIT = Permission(answer=BoardAnswer.WAIT, why="another one tries it first")
 CLAIMS = {
     name: LastTakenTurn(
-        fingerprint=kept.fingerprint, candidate=BoardUpdate(parts=(name,), like=""), at=AT
+        fingerprint=kept.fingerprint, update=BoardUpdate(parts=(name,), node_group=""), at=AT
     )
     for name, kept in SETS.items()
 }
@@ -122,7 +122,7 @@ class FleetModel(Model):
 
     def _ask_and_take(self, world: World, told: str, *, permission: bool) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
-        candidate = armed_candidate_if_pinned(decision)
+        candidate = find_armed_update_if_pinned(decision)
         found: list[Step] = []
         answer = None
         if candidate and world.armed and self.waits(world):
@@ -138,8 +138,8 @@ class FleetModel(Model):
                 found.append((f"{told}; what waits is on disk, then power cut", self.start(world)))
                 world = world._replace(claim=candidate.boot_set.kernel)
                 found.append((f"{told}; claimed, then power cut", self.start(world)))
-        turn = decide_candidate_at_shutdown(self._going_down(world, decision, candidate, answer))
-        ours = world.once is None or is_one_shot_for_candidate(decision.trial, world.once)
+        turn = decide_trial_at_shutdown(self._going_down(world, decision, candidate, answer))
+        ours = world.once is None or is_one_shot_for_update(decision.trial, world.once)
         self.demand(ours or turn.move is OneShotAction.STAY, "somebody's one-shot is overwritten")
         if candidate and turn.move is OneShotAction.TAKE:
             found += self._take(world, told, candidate)
@@ -195,7 +195,7 @@ class FleetModel(Model):
     def _down(self, world: World, answer: LastBoardAnswer | None) -> World:
         """Start again after a reboot without permission, or one that had nothing to ask."""
         asked = answer is not None and answer.permission.is_granted
-        ours = world.once is not None and is_one_shot_for_candidate(self.trial(world), world.once)
+        ours = world.once is not None and is_one_shot_for_update(self.trial(world), world.once)
         held = not (world.seen and ours) or asked or world.loader is Ability.NOTHING
         self.demand(held or world.stray, "a candidate is booted by a reboot without permission")
         return self.start(world)
@@ -208,7 +208,7 @@ class FleetModel(Model):
             fingerprint = SETS[world.waiting].fingerprint
             waiting = OneShotAwaitingTurn(entry=EntryId(world.waiting), fingerprint=fingerprint)
         claim = CLAIMS[world.claim] if world.claim else None
-        membership = BoardMembership(seen=world.seen, claim=claim)
+        membership = BoardMembership(seen=world.seen, last_turn=claim)
         return is_awaiting_permission(self.trial(world), waiting, membership, asks=world.seen)
 
     def is_pending(self, world: World) -> bool:
@@ -255,7 +255,7 @@ class FleetModel(Model):
 
     def _is_tried(self, world: World) -> bool:
         """Tell whether the candidate's one-shot is gone after the next start, however it goes."""
-        ours = world.once is not None and is_one_shot_for_candidate(self.trial(world), world.once)
+        ours = world.once is not None and is_one_shot_for_update(self.trial(world), world.once)
         return world.tried or ours
 
     # --- what must never be ---------------------------------------------------------------------

@@ -51,7 +51,7 @@ def derive(good, own, trial=FRESH, elsewhere=(), previous=None, obstacle=None): 
         loaded=good.loaded,
         elsewhere=elsewhere,
         read_previous=lambda: previous and with_copies(previous),
-        identify=lambda *_: BoardUpdate(parts=(), like=""),
+        identify=lambda *_: BoardUpdate(parts=(), node_group=""),
         hash_initrds=lambda plan, _: obstacle or apply(plan).detail.boot_set.initrd,
     )
     wanted = derive_wanted_boot(trial, facts)

@@ -358,7 +358,7 @@ REBOOTED: Final = {
             "now.answer.permission.why -> ''"
         ),
         "a one-shot from before the fleet stays in the loader": (
-            "turn_at_shutdown.decide_candidate_at_shutdown: "
+            "turn_at_shutdown.decide_trial_at_shutdown: "
             "OneShotAction.TAKE_BACK if once is not None or "
             "needed else OneShotAction.STAY -> OneShotAction.STAY"
         ),
@@ -371,15 +371,15 @@ REBOOTED: Final = {
             "fingerprint) -> asks"
         ),
         "what is only half decided is tried": (
-            "turn_at_shutdown._why_candidate_must_wait: any((isinstance(action, "
+            "turn_at_shutdown._why_update_must_wait: any((isinstance(action, "
             "PIN_ACTIONS) for action in "
             "now.decision.todo)) -> False"
         ),
     },
     Family.OTHERS: {
         "somebody's one-shot is overwritten": (
-            "turn_at_shutdown.decide_candidate_at_shutdown: once is not None and (not "
-            "is_one_shot_for_candidate(now.decision.trial, once)) -> False"
+            "turn_at_shutdown.decide_trial_at_shutdown: once is not None and (not "
+            "is_one_shot_for_update(now.decision.trial, once)) -> False"
         ),
     },
 }
@@ -399,7 +399,7 @@ def test_explorer_catches_permission_reused_for_other_boot_set() -> None:
     """It takes boot sets that share a menu entry, which no family has."""
     explorer = Explorer(model=FleetModel())
     name = (
-        "turn_at_shutdown._why_candidate_files_may_differ: '' if "
+        "turn_at_shutdown._why_update_files_may_differ: '' if "
         "is_same else 'its files have changed "
         "since it was armed' -> ''"
     )

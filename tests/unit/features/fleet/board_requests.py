@@ -8,13 +8,13 @@ from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import read_board
 
-KERNEL = BoardUpdate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae")
+KERNEL = BoardUpdate(parts=("kernel 6.12.1 #1 SMP",), node_group="3f9c0b1d22ae")
 
 
 def entry(
     said: BoardReportKind = BoardReportKind.TRYING, node: str = "node-a", why: str = ""
 ) -> Entry:
-    return make_entry(node=node, said=said, at="2026-12-18T18:31:10Z", candidate=KERNEL, why=why)
+    return make_entry(node=node, kind=said, at="2026-12-18T18:31:10Z", update=KERNEL, why=why)
 
 
 def read(api: ApiClient) -> Board:

@@ -32,7 +32,7 @@ def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
     records.save(
         host,
         next_and_past_boot_records.NEXT_BOOT,
-        replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like),
+        replace(NEXT_BOOT, parts=NEW.parts, node_group=NEW.node_group),
     )
     return host
 

@@ -96,10 +96,10 @@ def test_first_node_announces_its_trial_then_gets_permission_and_is_cordoned(dow
     asked = down.asks()
     assert asked.permission.answer is BoardAnswer.GO
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
-    assert (said(server).said, said(server).candidate) == (BoardReportKind.TRYING, NEW)
+    assert (said(server).kind, said(server).update) == (BoardReportKind.TRYING, NEW)
     assert sent(server) == ["GET", "PATCH"]
-    claim = fleet_records.load_fleet_membership(down.host).claim
-    assert (claim.fingerprint, claim.candidate) == (asked.fingerprint, NEW)
+    claim = fleet_records.load_fleet_membership(down.host).last_turn
+    assert (claim.fingerprint, claim.update) == (asked.fingerprint, NEW)
     assert isinstance(
         records.load(down.host, fleet_records.WAITING, OneShotAwaitingTurn), OneShotAwaitingTurn
     )
@@ -111,7 +111,7 @@ def test_earlier_failure_of_this_node_stays_on_board(down, server):
     failed = replace(says("node-a", BoardReportKind.WORSE, 0, "kernel 1"), why="no route")
     server.add_board({MINE: serialize_entry(failed)})
     assert down.asks().permission.is_granted
-    assert [each.said for each in said(server).all_reports] == [
+    assert [each.kind for each in said(server).all_reports] == [
         BoardReportKind.TRYING,
         BoardReportKind.WORSE,
     ]
@@ -126,7 +126,7 @@ def test_second_node_waits_and_reports_only_its_reboot(down, server):
     assert "worker-1" in asked.permission.why
     assert [entry.node for entry in asked.entries] == ["worker-1"]
     assert isinstance(said(server), Rebooting)
-    assert fleet_records.load_fleet_membership(down.host).claim is None
+    assert fleet_records.load_fleet_membership(down.host).last_turn is None
     assert is_candidate_waiting(down.host, ARMED)
     assert not is_cordoned(server), "it boots the known-good"
 
@@ -147,15 +147,15 @@ def test_go_alone_exemption_overrides_denial_and_trial_is_still_announced(alone,
     assert asked.permission.answer is BoardAnswer.GO
     assert "by the operator's decision, although" in asked.permission.why
     assert "worker-1" in asked.permission.why
-    assert said(server).said is BoardReportKind.TRYING
-    assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
+    assert said(server).kind is BoardReportKind.TRYING
+    assert fleet_records.load_fleet_membership(alone.host).last_turn.update == NEW
 
 
 def test_go_alone_exemption_grants_permission_even_if_api_server_is_down(alone, server):
     server.refuse_connections()
     asked = alone.asks()
     assert asked.permission.answer is BoardAnswer.GO
-    assert fleet_records.load_fleet_membership(alone.host).claim.candidate == NEW
+    assert fleet_records.load_fleet_membership(alone.host).last_turn.update == NEW
 
 
 def test_go_alone_exemption_grants_no_permission_if_next_boot_is_missing(alone):

@@ -17,7 +17,7 @@ LAST_ANSWER = LastBoardAnswer(
     at="2026-01-01T11:56:00Z",
     permission=Permission(answer=BoardAnswer.WAIT, why=FIRST),
     fingerprint=NEW.boot_set.fingerprint,
-    candidate=KERNEL,
+    update=KERNEL,
 )
 
 

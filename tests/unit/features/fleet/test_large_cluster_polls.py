@@ -12,7 +12,7 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, this_node
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.board_client import write_entry
-from trialboot.features.fleet.large_cluster_polls import COPY, read_board_unless_unchanged
+from trialboot.features.fleet.large_cluster_polls import BOARD_COPY, read_board_unless_unchanged
 from trialboot.features.fleet.rules.board.board_format import serialize_entry
 from trialboot.features.fleet.rules.entries.deleted_node_entries import MAX_AT_ONCE
 from trialboot.features.fleet.soak import create_event_for_failing_soak
@@ -45,7 +45,7 @@ def test_large_board_is_transferred_only_when_it_has_changed(server, host, api):
     written = write_entry(api, board, "node-a", entry())
     assert api.received - before < board.size / 10
     assert read_board_unless_unchanged(host, api) == written != board
-    host.path(COPY).write_text("{")
+    host.path(BOARD_COPY).write_text("{")
     assert read_board_unless_unchanged(host, api) == written
     server.remove_board()
     assert read_board_unless_unchanged(host, api) is None

@@ -204,7 +204,7 @@ def test_caller_that_does_not_use_the_list_gets_a_no(apt, monkeypatch, config, o
 
 
 def fill_budget(node):
-    turn = Upgrading(node="c", at=node.host.timestamp(), candidate=UPGRADE)
+    turn = Upgrading(node="c", at=node.host.timestamp(), update=UPGRADE)
     node.server.add_node("c")
     node.server.change_board({"budget": "1", "node.c": serialize_entry(turn)})
 
@@ -302,7 +302,7 @@ def test_retry_is_offered_from_the_night_in_which_a_suspect_has_a_newer_version(
 
 
 def test_reboot_that_waits_for_a_stopped_version_is_listed_with_its_step(apt):
-    apt.server.change_board(stop(unwell=True, serves=True))
+    apt.server.change_board(stop(is_unhealthy=True, is_in_service=True))
     apt.install("1", "2")
     apt.judge(SOUND)
     began = apt.host.timestamp()

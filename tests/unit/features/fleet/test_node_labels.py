@@ -12,7 +12,11 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
-from trialboot.features.fleet.rules.overview.node_summary import RETRY, SUMMARY, parse_summary
+from trialboot.features.fleet.rules.overview.node_summary import (
+    RETRY_ANNOTATION,
+    SUMMARY_ANNOTATION,
+    parse_summary,
+)
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import node_object_records, trial_records
@@ -69,7 +73,7 @@ def test_api_server_accepts_label_for_any_kernel_release(
 ) -> None:
     deliver(host, flat_replace(BLESSED, known_good=replace(BLESSED.known_good, release=release)))
     assert metadata(server)["labels"]["trialboot.io/known-good"].startswith(release[:3])
-    assert parse_summary(metadata(server)["annotations"][SUMMARY]).known_good == release
+    assert parse_summary(metadata(server)["annotations"][SUMMARY_ANNOTATION]).known_good == release
 
 
 def test_unchanged_summary_causes_only_one_get_request(host: Host, server: ApiServer) -> None:
@@ -134,11 +138,13 @@ def test_retry_annotation_takes_effect_only_while_its_token_matches_the_failure(
     host: Host, server: ApiServer
 ) -> None:
     deliver(host, RECOVERED)
-    token = parse_summary(metadata(server)["annotations"][SUMMARY]).token
-    server.change("node-a", {"metadata": {"annotations": {RETRY: token}}}, "kubectl-patch")
+    token = parse_summary(metadata(server)["annotations"][SUMMARY_ANNOTATION]).token
+    server.change(
+        "node-a", {"metadata": {"annotations": {RETRY_ANNOTATION: token}}}, "kubectl-patch"
+    )
     node.work(host)
     assert host.exists(RETRY_REQUEST)
     records.remove(host, RETRY_REQUEST)
     deliver(host, replace(RECOVERED, forgiven_at=AT))  # it has failed once more
     assert not host.exists(RETRY_REQUEST)
-    assert RETRY not in metadata(server)["annotations"]
+    assert RETRY_ANNOTATION not in metadata(server)["annotations"]

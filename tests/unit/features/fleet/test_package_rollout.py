@@ -188,7 +188,11 @@ def test_crashing_pod_stops_the_versions_and_a_downgrade_makes_that_lasting(node
     for seconds in (60, 600, 7 * 86400):
         first.live(seconds)
     (failure,) = first.list_reports(PackagesFailed)
-    assert (failure.suspects, failure.unwell, failure.doubts) == (("systemd@2",), False, 0)
+    assert (failure.suspects, failure.is_unhealthy, failure.inconclusive_count) == (
+        ("systemd@2",),
+        False,
+        0,
+    )
     second.plan = "systemd 2\n"
     assert second.answer[:2] == (3, True)
     second.plan = "systemd 3\ntzdata 2\n"

@@ -31,7 +31,7 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.polls.poll_state import PollState
-from trialboot.features.fleet.stored_board_answers import LOOKED, read_last_fleet_answer
+from trialboot.features.fleet.stored_board_answers import POLL_STATE, read_last_fleet_answer
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import fleet_records, next_and_past_boot_records
@@ -49,12 +49,12 @@ def host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
 
 def had_leave(host: Host) -> None:
     claim = LastTakenTurn(
-        fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at="2026-01-01T00:10:00Z"
+        fingerprint=trials.NEW.boot_set.fingerprint, update=NEW, at="2026-01-01T00:10:00Z"
     )
     records.save(
         host,
         fleet_records.MEMBERSHIP,
-        replace(fleet_records.load_fleet_membership(host), seen=True, claim=claim),
+        replace(fleet_records.load_fleet_membership(host), seen=True, last_turn=claim),
     )
 
 
@@ -73,13 +73,13 @@ def sent(server: ApiServer) -> list[str]:
 
 def said(server: ApiServer) -> BoardReportKind | None:
     entry = parse_board(server.board, "").entry_for_node("node-a")
-    return entry.said if entry else None
+    return entry.kind if entry else None
 
 
 def has_called(host: Host, server: ApiServer) -> bool:
     """Return whether the node requests its reboot. An offer to go first is no request."""
     entry = parse_board(server.board, "").entry_for_node("node-a")
-    return looked(host).calls or (entry is not None and not entry.volunteers)
+    return looked(host).requests_reboot or (entry is not None and not entry.is_offer)
 
 
 # --- is there a board? --------------------------------------------------------------------------
@@ -99,7 +99,7 @@ def test_node_needs_no_permission_if_board_rbac_was_never_applied(
     assert asked(host).permission.answer is BoardAnswer.OFF
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
     membership = fleet_records.load_fleet_membership(host)
-    assert (membership.seen, membership.looked_at) == (False, asked(host).at)
+    assert (membership.seen, membership.polled_at) == (False, asked(host).at)
     assert read_fleet_refusal(host, WAITING) == ""
 
 
@@ -147,12 +147,12 @@ def test_unreachable_api_server_denies_permission_once_board_was_seen(
     assert read_fleet_refusal(host, WAITING) == ""
     server.accept_connections()
     poll_worker.work(host)
-    looked_at = fleet_records.load_fleet_membership(host).looked_at
+    polled_at = fleet_records.load_fleet_membership(host).polled_at
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
     assert "did not answer" in read_fleet_refusal(host, WAITING)
-    assert fleet_records.load_fleet_membership(host).looked_at == looked_at
+    assert fleet_records.load_fleet_membership(host).polled_at == polled_at
 
 
 def test_lost_read_access_denies_permission_and_raises_error(
@@ -180,7 +180,7 @@ def test_disabling_node_integration_ends_membership_without_requests(
 def test_corrupt_membership_record_is_moved_aside(host: Host) -> None:
     write(host.root, fleet_records.MEMBERSHIP, "half")
     poll_worker.work(host)
-    assert fleet_records.load_fleet_membership(host).looked_at == asked(host).at
+    assert fleet_records.load_fleet_membership(host).polled_at == asked(host).at
     assert len(list(host.path(daemon_paths.STATE).glob("fleet.json.unreadable-*"))) == 1
 
 
@@ -191,8 +191,8 @@ def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: Ap
     server.fail_next(403, path="/version")
     poll_worker.work(host)
     membership = fleet_records.load_fleet_membership(host)
-    assert (membership.looked_at, membership.has_policies) == (asked(host).at, None)
-    assert isinstance(records.load(host, LOOKED, PollState), PollState)
+    assert (membership.polled_at, membership.has_policies) == (asked(host).at, None)
+    assert isinstance(records.load(host, POLL_STATE, PollState), PollState)
 
 
 # --- the answer, and the entry ------------------------------------------------------------------
@@ -210,7 +210,7 @@ def test_waiting_node_learns_whom_it_waits_for_and_stores_only_related_board_ent
     poll_worker.work(host)
     assert sent(server) == ["GET", "GET"]
     assert read_fleet_refusal(host, WAITING).startswith("worker-1 is not reporting")
-    assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
+    assert (asked(host).update, asked(host).entries) == (NEW, (first,))
 
 
 def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
@@ -268,7 +268,7 @@ def test_membership_ends_if_board_is_deleted_during_write_retry(
 
 
 def looked(host: Host) -> PollState:
-    found = records.load(host, LOOKED, PollState)
+    found = records.load(host, POLL_STATE, PollState)
     assert isinstance(found, PollState)
     return found
 
@@ -277,7 +277,7 @@ def test_reboot_is_requested_if_candidate_was_armed_in_earlier_boot(
     host: Host, server: ApiServer
 ) -> None:
     poll_worker.work(host)
-    assert (said(server), looked(host).calls) == (BoardReportKind.NEXT, True)
+    assert (said(server), looked(host).requests_reboot) == (BoardReportKind.NEXT, True)
 
 
 def test_no_reboot_is_requested_if_reboot_required_flag_exists(
@@ -342,7 +342,7 @@ def test_fleetlock_slot_is_released_after_sound_boot_without_using_board(
         configure(host, f'[fleet]\nlock = "{lock.url}"')
         lock.holders["default"].add("somebody")
         poll_worker.work(host)  # this boot has no verdict
-        assert records.load(host, LOOKED, PollState) is None
+        assert records.load(host, POLL_STATE, PollState) is None
         ask_worker.work(goes_down(host))
         lock.holders["default"].clear()
         ask_worker.work(goes_down(host))

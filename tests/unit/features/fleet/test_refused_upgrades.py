@@ -111,7 +111,7 @@ def test_bug_before_any_answer_is_left_to_the_drop_in(node):
 
 @pytest.mark.parametrize(("accident", "why"), [(kill_daemon, "be asked"), (meet_bug, "a bug")])
 def test_accident_during_a_wait_for_the_budget_skips_that_night(node, accident, why):
-    turn = Upgrading(node="b", at=node.host.timestamp(), candidate=UPGRADE)
+    turn = Upgrading(node="b", at=node.host.timestamp(), update=UPGRADE)
     node.server.add_node("b")
     node.server.change_board({"budget": "1", "node.b": serialize_entry(turn)})
     node.meanwhile(10, lambda: accident(node))

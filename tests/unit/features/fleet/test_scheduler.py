@@ -23,7 +23,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.daemon.board_polling import FleetPollScheduler
 from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.rules.polls.poll_times import RARELY, SOON
-from trialboot.features.fleet.stored_board_answers import LOOKED
+from trialboot.features.fleet.stored_board_answers import POLL_STATE
 from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.writers import reboot_required_file
@@ -45,7 +45,7 @@ class FleetDesk(Desk):
         """Further fields of the worker's answer."""
         self.recalls: list[tuple[str, ...]] = []
         self.decision = Decision(trial=trials.STEADY)
-        self.next_boot = replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like)
+        self.next_boot = replace(NEXT_BOOT, parts=NEW.parts, node_group=NEW.node_group)
         super().__init__(root)
         self.write("/etc/machine-id", "5" * 32)
         self.write("/proc/uptime", "5000.00 9.00\n")
@@ -69,9 +69,11 @@ class FleetDesk(Desk):
             fleet_records.LAST_ANSWER,
             LastBoardAnswer(at=now, permission=self.permission, fingerprint=waits, **self.more),
         )
-        records.save(self.host, LOOKED, PollState(boot=trials.HERE, calls=self.calls))
+        records.save(
+            self.host, POLL_STATE, PollState(boot=trials.HERE, requests_reboot=self.calls)
+        )
         before = fleet_records.load_fleet_membership(self.host)
-        self.remembers(replace(before, seen=self.seen, looked_at=now))
+        self.remembers(replace(before, seen=self.seen, polled_at=now))
 
     def later(self, seconds: float) -> list[float]:
         """Let time pass as the daemon does; give the starts since now, in seconds from now."""
@@ -138,7 +140,7 @@ def test_armed_node_without_board_polls_only_daily(desk: FleetDesk) -> None:
 
 def test_trial_result_triggers_immediate_poll(desk: FleetDesk) -> None:
     desk.later(DAY)
-    desk.remembers(replace(fleet_records.load_fleet_membership(desk.host), claim=CLAIM))
+    desk.remembers(replace(fleet_records.load_fleet_membership(desk.host), last_turn=CLAIM))
     desk.decision = Decision(trial=BLESSED)
     assert desk.later(20) == [10]
 
@@ -197,7 +199,7 @@ def test_request_for_a_poll_survives_a_new_decision(desk: FleetDesk) -> None:
 def test_invalid_timestamp_in_membership_record_is_reported_without_crashing(
     desk: FleetDesk,
 ) -> None:
-    desk.remembers(BoardMembership(seen=True, looked_at="yesterday"))
+    desk.remembers(BoardMembership(seen=True, polled_at="yesterday"))
     assert desk.later(HOUR / 2) == []
     (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("fleet: when to read the rollout board: Invalid isoformat")
@@ -268,8 +270,8 @@ def test_flag_for_new_pods_lasts_only_while_that_reboot_is_due(desk: FleetDesk, 
 
 
 def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
-    records.save(desk.host, LOOKED, PollState(boot=trials.LATER, calls=True))
-    desk.remembers(BoardMembership(seen=True, looked_at=at(719)))
+    records.save(desk.host, POLL_STATE, PollState(boot=trials.LATER, requests_reboot=True))
+    desk.remembers(BoardMembership(seen=True, polled_at=at(719)))
     desk.arms()
     desk.fleet.reschedule_if_changed()
     assert not desk.host.exists(reboot_required_file.FLAG)

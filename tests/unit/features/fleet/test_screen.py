@@ -17,12 +17,12 @@ from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.state.older_state_files import add_missing_state_keys
 
 FIRST = "worker-1 tries it first"
-BOTH = BoardUpdate(parts=(KERNEL, FIRMWARE), like="ice")
+BOTH = BoardUpdate(parts=(KERNEL, FIRMWARE), node_group="ice")
 LAST_ANSWER = LastBoardAnswer(
     at=at(7),
     permission=Permission(answer=BoardAnswer.WAIT, why=FIRST),
     fingerprint=NEW.boot_set.fingerprint,
-    candidate=BOTH,
+    update=BOTH,
 )
 NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this update"
 
@@ -48,13 +48,13 @@ def waiting(*entries: Entry, why: str = FIRST) -> list[str]:
 
 def test_node_is_labelled_as_another_kind_only_if_both_kinds_are_known() -> None:
     entries = (
-        says("a", BoardReportKind.SOUND, like=""),
-        says("b", BoardReportKind.SOUND, like="mlx5"),
+        says("a", BoardReportKind.SOUND, node_group=""),
+        says("b", BoardReportKind.SOUND, node_group="mlx5"),
     )
-    asked = replace(LAST_ANSWER, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
+    asked = replace(LAST_ANSWER, update=replace(BOTH, parts=(KERNEL,)), entries=entries)
     known = lines(asked=asked, is_member=True, no_permission=FIRST)
     assert [line.endswith("another node group") for line in reports(known)] == [False, True]
-    unknown = replace(asked, candidate=BoardUpdate(parts=(KERNEL,), like=""))
+    unknown = replace(asked, update=BoardUpdate(parts=(KERNEL,), node_group=""))
     assert "another node group" not in "".join(
         lines(asked=unknown, is_member=True, no_permission=FIRST)
     )
@@ -104,7 +104,7 @@ def test_idle_screen_shows_last_tried_candidate() -> None:
         "  NODE  REPORT  SINCE",
         "  b     passed  01-01 00:00Z  only kernel 2",
     ]
-    asked = replace(asked, candidate=None, entries=())
+    asked = replace(asked, update=None, entries=())
     assert lines(Phase.STEADY, asked=asked, is_member=True)[2:] == ["  asked  4 minutes ago"]
 
 

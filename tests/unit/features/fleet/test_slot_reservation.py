@@ -40,7 +40,7 @@ class Node:
         records.save(
             self.host,
             next_and_past_boot_records.NEXT_BOOT,
-            replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like),
+            replace(NEXT_BOOT, parts=NEW.parts, node_group=NEW.node_group),
         )
         self.boot("first")
 

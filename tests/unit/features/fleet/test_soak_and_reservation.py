@@ -58,7 +58,7 @@ class Node:
         records.save(
             self.at(0),
             next_and_past_boot_records.NEXT_BOOT,
-            replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like),
+            replace(NEXT_BOOT, parts=NEW.parts, node_group=NEW.node_group),
         )
 
     def at(self, minute: int) -> Host:
@@ -86,7 +86,7 @@ class Node:
 @pytest.fixture
 def soaking(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
     node = Node(tmp_path / "root", keys, server)
-    node.has(BLESSED, BoardMembership(seen=True, claim=CLAIM, has_policies=True))
+    node.has(BLESSED, BoardMembership(seen=True, last_turn=CLAIM, has_policies=True))
     return node
 
 
@@ -123,7 +123,7 @@ def test_lost_gpu_blocks_soak_even_after_baseline_is_relearned(soaking: Node) ->
 
 def test_reset_in_the_soak_gives_the_update_up_at_the_first_poll(soaking: Node) -> None:
     begun, release = soaking.poll(0), BLESSED.known_good.release
-    soaking.has(replace(BLESSED, boot="next"), BoardMembership(seen=True, claim=CLAIM))
+    soaking.has(replace(BLESSED, boot="next"), BoardMembership(seen=True, last_turn=CLAIM))
     write(soaking.root, "/proc/sys/kernel/random/boot_id", "next\n")
     reset = BootEnd(
         boot="b", found_in="next", at=begun.at, release=release, how=BootEndKind.UNKNOWN
@@ -188,7 +188,7 @@ def test_shutdown_uses_reservation_if_api_server_is_down(
 ) -> None:
     entry = reserve(control_plane, 0)
     assert entry is not None
-    assert entry.said is BoardReportKind.TRYING
+    assert entry.kind is BoardReportKind.TRYING
     assert control_plane.poll(10) == entry
     assert control_plane.shut_down_without_api_server(minute) is answer
 

@@ -67,14 +67,14 @@ class Node(Screen):
 
     def has_had_a_trial(self):
         claim = replace(CLAIM, at=self.host.timestamp())
-        MEMBERSHIP.save(self.host, replace(load_fleet_membership(self.host), claim=claim))
+        MEMBERSHIP.save(self.host, replace(load_fleet_membership(self.host), last_turn=claim))
 
     def count_readings(self):
         return sum(request.path == f"{API}/nodes" for request in self.server.log)
 
 
 def make_turn(name):
-    turn = Upgrading(node=name, at="2099-01-01T00:00:00Z", candidate=UPGRADE)
+    turn = Upgrading(node=name, at="2099-01-01T00:00:00Z", update=UPGRADE)
     return {f"node.{name}": serialize_entry(turn)}
 
 

@@ -13,7 +13,7 @@ from tests.unit.features.fleet.member_host import armed_host, configure, remembe
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.rollout.board_entries import PACKAGES, PackagesFailed
+from trialboot.core.rollout.board_entries import PACKAGES_FAILED, PackagesFailed
 from trialboot.core.trial.events import Judgement
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.package_results import PackageResultTracker
@@ -25,7 +25,7 @@ TRIAL = replace(STEADY, judged=SOUND)
 FAILED = PackagesFailed(
     node="b",
     at="2026-01-01T00:00:00Z",
-    candidate=PACKAGES,
+    update=PACKAGES_FAILED,
     why="no routes",
     suspects=("systemd@2",),
 )

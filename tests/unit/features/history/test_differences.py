@@ -44,7 +44,7 @@ def test_changes_count_from_the_first_boot_of_the_known_good(tmp_path: Path) -> 
 
 
 def test_page_of_an_inconclusive_failure_announces_the_second_trial() -> None:
-    page = render_trial_page(PastTrial(boot=BAD), "node", BAD.at, doubts=(FAILED,))
+    page = render_trial_page(PastTrial(boot=BAD), "node", BAD.at, caveats=(FAILED,))
     assert "on node was inconclusive," in page
     assert "gets a second trial" in page
     assert "second trial" not in render_trial_page(PastTrial(boot=BAD), "node", BAD.at)

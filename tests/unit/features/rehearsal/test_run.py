@@ -288,7 +288,7 @@ ROW = Change(
 SHOWN = RehearsalResult(
     fingerprint=WANTED, release=NEW, programs="cni-1", at="2026-01-01T12:00:00Z", taken=1
 )
-CANDIDATE = BoardUpdate(parts=("kernel",), like="c")
+CANDIDATE = BoardUpdate(parts=("kernel",), node_group="c")
 
 
 def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) -> None:
@@ -328,7 +328,7 @@ def test_refusal_of_locally_compiled_program_is_downgraded_if_other_node_passed(
     records.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
     (row, _) = add_rehearsal_result_to_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is ChangeRisk.DANGER
-    entry = make_entry(node="node-b", said=BoardReportKind.SOUND, at="", candidate=CANDIDATE)
+    entry = make_entry(node="node-b", kind=BoardReportKind.SOUND, at="", update=CANDIDATE)
     permission = Permission(answer=BoardAnswer.GO, why="")
     records.save(
         host.host,

@@ -14,11 +14,11 @@ from trialboot.core.trial.state import Trial
 
 SOUND_FOR: Final = 300.0
 """Seconds for which a node must be sound after its upgrade, unless the board's soak is shorter."""
-UNUSED_TURN_LASTS: Final = 7200.0
+UNUSED_UPGRADE_TURN_LASTS: Final = 7200.0
 """Seconds from a yes to the package run, which include the download."""
 ASKER_WAITS: Final = 120.0
 """Seconds for which `may-upgrade` may still be there to use a yes."""
-AFTERMATH: Final = 1800.0
+RUN_STAYS_SUSPECT: Final = 1800.0
 """Seconds for which a run stays a suspect, with or without a turn."""
 MAX_FAILING: Final = 16
 """The most digests that a report asks about at a time: entries are small."""
@@ -211,7 +211,9 @@ def find_open_turn(
     """Return a turn unless it has ended. `done_at` is when an upgrade last reported its end."""
     if (turn.at == results.passed_turn and not turn.new) or turn.at < trial.forgiven_at <= now:
         return None
-    is_awaited = done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_TURN_LASTS
+    is_awaited = (
+        done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_UPGRADE_TURN_LASTS
+    )
     return turn if is_awaited or results.last_run >= turn.at else None
 
 

@@ -10,7 +10,7 @@ from trialboot.core.kubernetes.remembered_pods import (
 from trialboot.core.packages.suspect_packages import keep_vital_changes, list_changed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.packages.package_results import (
-    AFTERMATH,
+    RUN_STAYS_SUSPECT,
     PackageResults,
     PackageWatch,
     list_versions,
@@ -60,7 +60,7 @@ def _begin_at_run(
     watch: PackageWatch | None, work: UsualApplicationHealth | None, at: Timestamp
 ) -> PackageWatch:
     """Return the watch of a run. One that closely follows another, or a boot, continues theirs."""
-    if watch and abs(seconds_between(watch.since, at)) < AFTERMATH:
+    if watch and abs(seconds_between(watch.since, at)) < RUN_STAYS_SUSPECT:
         return replace(watch, since=at)
     failing = tuple(sorted(list_recent_failures(work, at)))
     return PackageWatch(since=at, versions=(), before=work, released=failing)

@@ -8,7 +8,7 @@ from trialboot.core.kubernetes.remembered_pods import CONTAINERS_START
 from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.suspect_packages import keep_vital_changes
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
-from trialboot.core.rollout.packages.package_results import AFTERMATH, PackageResults
+from trialboot.core.rollout.packages.package_results import RUN_STAYS_SUSPECT, PackageResults
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Verdict, does_work_fail, names_of_broken_items
@@ -37,7 +37,9 @@ def select_suspect_runs(
     """
     first, since = results.first_verdict, find_start_of_last_runs(journal)
     matters = is_more_than_difference(event.verdict, new)
-    is_fresh = has_turn or abs(seconds_between(first or results.last_run, event.at)) < AFTERMATH
+    is_fresh = (
+        has_turn or abs(seconds_between(first or results.last_run, event.at)) < RUN_STAYS_SUSPECT
+    )
     is_right_after = first == NEVER or (matters and is_fresh)
     are_pods_stuck = CONTAINERS_START in new and last_start < results.last_run
     suspects = []
@@ -60,7 +62,9 @@ def is_more_than_difference(verdict: Verdict, losses: Collection[str]) -> bool:
 def find_start_of_last_runs(journal: Journal) -> Timestamp:
     """Return when the runs began that count as one with the last; empty without any."""
     last = journal[-1].time if journal else NEVER
-    return last and find_start_of_finished_runs(journal, add_seconds(last, -AFTERMATH), last)
+    return last and find_start_of_finished_runs(
+        journal, add_seconds(last, -RUN_STAYS_SUSPECT), last
+    )
 
 
 def was_cut_short(run: Transaction) -> bool:

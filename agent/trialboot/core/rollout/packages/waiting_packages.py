@@ -133,10 +133,10 @@ def choose_step(
     the reader is on the failed node.
     """
     node = failure.node
-    if failure.unwell and is_here:
+    if failure.is_unhealthy and is_here:
         return Step("Packages have failed on this node. The next step:", "trialboot why")
-    if failure.unwell and not is_gone:
-        if not failure.serves:
+    if failure.is_unhealthy and not is_gone:
+        if not failure.is_in_service:
             return Step(f"Repair {node}. Begin there with:", "trialboot why")
         if failure.applications:
             text = f"Repair the application, or downgrade on {node}. If no suspect is to blame:"

@@ -8,11 +8,11 @@ from typing import Any
 from trialboot.core.errors import ClusterError
 from trialboot.core.formats.json_tables import dicts_or_empty
 from trialboot.core.rollout.board import Board
-from trialboot.features.fleet.rules.board.board_format import NAME, NAMESPACE, parse_board
+from trialboot.features.fleet.rules.board.board_format import BOARD_NAME, NAMESPACE, parse_board
 from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject, parse_node
 from trialboot.host.kubernetes.kubectl import Kubectl
 
-_BOARD = ("configmap", NAME, f"--namespace={NAMESPACE}")
+_BOARD = ("configmap", BOARD_NAME, f"--namespace={NAMESPACE}")
 _MANAGER = "--field-manager=flux-client-side-apply"
 """Flux removes the fields that kubectl's own managers have set, and keeps those of this one."""
 

@@ -94,7 +94,7 @@ def _run_command(kubectl: Kubectl, given: dict[str, Any]) -> list[Block]:
         "pause": lambda: commands.pause_rollout(kubectl),
         "resume": lambda: commands.resume_rollout(kubectl),
         "retry": lambda: commands.request_retry(kubectl, given["node"], confirm),
-        "recall": lambda: commands.recall_change(kubectl, change, confirm),
+        "recall": lambda: commands.recall_update(kubectl, change, confirm),
     }
     return run[given["command"] or "status"]()
 

@@ -29,11 +29,11 @@ from trialboot.features.fleet.kubectl.status_screen import MAX_OF_A_STAGE, rende
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
 from trialboot.features.fleet.rules.board.board_format import entry_key
 from trialboot.features.fleet.rules.board.board_settings import (
-    find_recalled_change_part,
-    parse_rollout_rules,
+    find_recalled_part,
+    parse_board_settings,
     split_recall_setting,
 )
-from trialboot.features.fleet.rules.overview.node_summary import RETRY
+from trialboot.features.fleet.rules.overview.node_summary import RETRY_ANNOTATION
 from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject
 from trialboot.features.fleet.rules.overview.rollout_overview import (
     NodeRolloutStatus,
@@ -122,7 +122,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         raise TrialbootError(f"nothing has failed on {name}")
     what = f"{name} will withdraw its failures, and each node may try these updates again."
     confirm([what, Table([("reason", reason) for reason in reasons], most=3)])
-    annotate_node(kubectl, name, RETRY, summary.token)
+    annotate_node(kubectl, name, RETRY_ANNOTATION, summary.token)
     text = f"{name} reads this after its next verification, normally within 10 minutes"
     return [Headline(TextColor.GOOD, "REQUESTED", text)]
 
@@ -136,9 +136,9 @@ def _explain_removal_of_entry(name: str, node: ParsedNodeObject | None) -> str:
     return f"{name} does not report as an armed node. {what}{older if node.reason else ''}"
 
 
-def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
+def recall_update(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
     """Add a change to the board's recalls."""
-    part, stored = _parse_change_part(change), _read_board_or_raise(kubectl)
+    part, stored = _parse_update_part(change), _read_board_or_raise(kubectl)
     if part not in stored.board.rules.recall:
         found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.timestamp())
         confirm(_preview_recall(part, found, stored.board))
@@ -153,7 +153,7 @@ def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block
 
 def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
     """Remove a change from the board's recalls."""
-    part = _parse_change_part(change)
+    part = _parse_update_part(change)
     if part not in _read_board_or_raise(kubectl).board.rules.recall:
         raise TrialbootError(f"{part} is not recalled")
     _edit_recalls_on_board(
@@ -191,10 +191,10 @@ def _read_board_or_raise(kubectl: Kubectl) -> StoredBoard:
 
 
 def _parse_recall_setting(text: str) -> tuple[str, ...]:
-    return parse_rollout_rules({"recall": text})[0].recall
+    return parse_board_settings({"recall": text})[0].recall
 
 
-def _parse_change_part(text: str) -> str:
+def _parse_update_part(text: str) -> str:
     """Return one part as the board names it. An invalid one would stop all nodes."""
     parts = _parse_recall_setting(text)
     if len(parts) != 1 or len(split_recall_setting(text)) != 1:
@@ -217,14 +217,14 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
     older: list[str] = []
     for each in found:
         node, summary = each.node, each.node.summary
-        proven = (e for e in board.reports_by(node.name) if e.said is BoardReportKind.SOUND)
+        proven = (e for e in board.reports_by(node.name) if e.kind is BoardReportKind.SOUND)
         last = max(proven, key=lambda e: e.at, default=None)
         kernel = kernel_part_without_build(summary.known_good if summary else node.kernel)
-        parts = last.candidate.parts if last else ()
+        parts = last.update.parts if last else ()
         others = (one for one in parts if parse_part(one).kind is not PartKind.KERNEL)
-        if find_recalled_change_part(rules, (kernel, *others)):
+        if find_recalled_part(rules, (kernel, *others)):
             (having if summary else older).append(node.name)
-        elif find_recalled_change_part(rules, each.parts):
+        elif find_recalled_part(rules, each.parts):
             (wanting if summary else older).append(node.name)
     rows = {"will roll back": having, "will not try it": wanting, "will ignore this": older}
     table = [

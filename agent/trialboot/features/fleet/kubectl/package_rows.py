@@ -53,7 +53,9 @@ def _list_current_failures(
     found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
 ) -> list[PackagesFailed]:
     """Return the failures of packages that are recent or awaited: lasting and new ones first."""
-    failures = sorted(list_package_failures(board), key=lambda x: (x.unwell, x.at), reverse=True)
+    failures = sorted(
+        list_package_failures(board), key=lambda x: (x.is_unhealthy, x.at), reverse=True
+    )
     since = add_seconds(now, -_SHOWN_FOR)
     return [
         each
@@ -75,7 +77,7 @@ def _with_failure(
 ) -> NodeRolloutStatus:
     if not failure:
         return standing
-    if failure.unwell and standing.stage in {RolloutStage.STEADY, RolloutStage.UPGRADING}:
+    if failure.is_unhealthy and standing.stage in {RolloutStage.STEADY, RolloutStage.UPGRADING}:
         stage, why = RolloutStage.PACKAGE_FAILED, failure.why
     elif standing.stage is RolloutStage.STEADY:
         stage, why = RolloutStage.REPAIRED, f"it had failed with {join_names(failure.suspects, 2)}"
@@ -89,7 +91,7 @@ def find_package_headlines(
 ) -> Iterator[Headline]:
     """Yield a headline for each failure that lasts, or holds an upgrade or a reboot."""
     for each in _list_current_failures(found, board, now):
-        is_felt = each.unwell or any(_find_nodes(found, each.suspects))
+        is_felt = each.is_unhealthy or any(_find_nodes(found, each.suspects))
         if each.overflows:
             yield Headline(TextColor.BAD, "STOPPED", _TOO_MANY.format(each.node))
         elif is_felt and (stopped := _list_stopped(board, each)):
@@ -120,7 +122,7 @@ def render_package_failures(
         packages = [version for version in stopped if version not in by_hand]
         held = _find_waits_of_other_updates(found, lacking)
         free = [name for name in lacking if name not in held]
-        is_repaired = not any(x.unwell for x in same)
+        is_repaired = not any(x.is_unhealthy for x in same)
         is_final = len(stopped) == len(each.suspects)
         rows = (
             ("suspects", join_names(each.suspects, 16)),

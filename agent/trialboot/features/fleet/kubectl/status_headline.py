@@ -9,14 +9,14 @@ from trialboot.core.rollout.board import Board, BoardSettings, Budget, Gate
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.format_board_reports import format_change
 from trialboot.features.fleet.kubectl.package_rows import find_package_headlines
-from trialboot.features.fleet.rules.board.board_format import NAME, NAMESPACE
-from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.board.board_format import BOARD_NAME, NAMESPACE
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
 from trialboot.features.fleet.rules.overview.rollout_overview import (
     WAITING_STAGES,
     NodeRolloutStatus,
     RolloutStage,
 )
-from trialboot.features.fleet.rules.overview.update_progress import summarize_changes
+from trialboot.features.fleet.rules.overview.update_progress import summarize_updates
 from trialboot.report.layout.screen_layout import Headline, TextColor
 
 NEEDS_PERSON: Final = (
@@ -27,7 +27,7 @@ NEEDS_PERSON: Final = (
     RolloutStage.STALLED,
 )
 _MAX_NAMES: Final = 2
-_EDIT_BOARD: Final = f"kubectl -n {NAMESPACE} edit configmap {NAME}"
+_EDIT_BOARD: Final = f"kubectl -n {NAMESPACE} edit configmap {BOARD_NAME}"
 _Answer = tuple[Headline, str]
 """A headline, and the command to type next; empty if there is none."""
 
@@ -172,13 +172,13 @@ def _failure_headlines(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_
     blocked = [
         each
         for each in fleet.nodes_in_stages(RolloutStage.BLOCKED)
-        if not find_recalled_change_part(rules, each.parts)
+        if not find_recalled_part(rules, each.parts)
     ]
     going = fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING, RolloutStage.CLEARED)
     for first in (*blocked, *fleet.nodes_in_stages(RolloutStage.FAILED))[:1]:
         failed, exposed = (
-            _nodes_sharing_part_of_change(fleet.nodes_in_stages(RolloutStage.FAILED), first),
-            _nodes_sharing_part_of_change(going, first),
+            _nodes_sharing_part_of_update(fleet.nodes_in_stages(RolloutStage.FAILED), first),
+            _nodes_sharing_part_of_update(going, first),
         )
         where = f" on {_format_names(failed)}" if failed else ""
         text = f"{format_change(first.parts) or 'an update'} has failed{where}"
@@ -191,7 +191,7 @@ def _failure_headlines(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_
             yield Headline(TextColor.BAD, "STOPPED", f"{text}{more}"), command
 
 
-def _nodes_sharing_part_of_change(
+def _nodes_sharing_part_of_update(
     found: Iterable[NodeRolloutStatus], one: NodeRolloutStatus
 ) -> list[NodeRolloutStatus]:
     return [each for each in found if each is one or {*each.parts} & {*one.parts}]
@@ -206,7 +206,7 @@ def _rollout_progress_headlines(
         return
     first, *others = dict.fromkeys(format_change(each.parts) or "an update" for each in busy)
     what = format_count(len(others) + 1, "update") if others else first
-    changes = (each for each in summarize_changes(busy, board, now) if each.trying or each.waiting)
+    changes = (each for each in summarize_updates(busy, board, now) if each.trying or each.waiting)
     proven = len({name for each in changes for name in each.proven})
     tally = f"{f'{proven} passed, ' if proven else ''}{fleet.format_stage_counts(*stages)}"
     if fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):

@@ -28,8 +28,8 @@ from trialboot.features.fleet.kubectl.status_headline import (
     headlines_by_urgency,
     list_blockers,
 )
-from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
-from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
+from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
 from trialboot.features.fleet.rules.overview.rollout_overview import (
     WAITING_STAGES,
     NodeRolloutStatus,
@@ -37,7 +37,7 @@ from trialboot.features.fleet.rules.overview.rollout_overview import (
 )
 from trialboot.features.fleet.rules.overview.update_progress import (
     UpdateProgress,
-    summarize_changes,
+    summarize_updates,
 )
 from trialboot.report.advice.blocked_drain_text import choose_drain_remedy, describe_blocker
 from trialboot.report.layout.screen_layout import (
@@ -81,9 +81,9 @@ def render_status_screen(
 ) -> list[Block]:
     """Return the screen. Without `all_nodes`, a large cluster is abridged."""
     headline, command = next(headlines_by_urgency(found, board, now))
-    changes = [_render_change_row(each) for each in summarize_changes(found, board, now)]
+    changes = [_render_change_row(each) for each in summarize_updates(found, board, now)]
     header = ("UPDATE", "PASSED", "TRYING", "WAITING", "FAILED", "")
-    rules = _describe_rollout_rules(board.rules) if board else "none: nodes take no turns"
+    rules = _describe_board_settings(board.rules) if board else "none: nodes take no turns"
     budget = render_budget_rows(found, board, now) if board else ()
     has_older = any(_runs_older_trialboot(each) for each in found)
     return [
@@ -140,14 +140,14 @@ def _describe_retry(board: Board, parts: Sequence[str]) -> str:
     """Return the advice on the CNI, unless a recall or another failure would stop the update."""
     retries = [
         describe_retry_after_cni_upgrade(report.depends_on)
-        for report in reports_for_change_parts(board, parts)
+        for report in list_reports_on_parts(board, parts)
         if isinstance(report, Rejected)
     ]
-    is_recalled = find_recalled_change_part(board.rules, parts)
+    is_recalled = find_recalled_part(board.rules, parts)
     return retries[0] if retries and all(retries) and not is_recalled else ""
 
 
-def _abbreviate_change(parts: Sequence[str]) -> str:
+def _abbreviate_update(parts: Sequence[str]) -> str:
     """Return a change in a few characters: its kernel or first part, and how many more it has."""
     first = format_change(parts).partition(", ")[0].removeprefix("kernel ")
     return f"{first} +{len(parts) - 1}" if len(parts) > 1 else first
@@ -220,7 +220,7 @@ def _render_node_table(
 def _render_node_row(standing: NodeRolloutStatus, now: Timestamp) -> tuple[Cell, ...]:
     node, stage = standing.node, standing.stage
     state = ColoredText(TONES[stage], stage, "*" if _runs_older_trialboot(standing) else "")
-    change = _abbreviate_change(standing.parts) or "-"
+    change = _abbreviate_update(standing.parts) or "-"
     if stage in {RolloutStage.WAITING, RolloutStage.BLOCKED}:  # the cause has a row of its own
         standing = replace(standing, why=standing.why.partition(": ")[0])
     good = node.summary.known_good if node.summary else node.kernel and f"(runs {node.kernel})"
@@ -247,7 +247,7 @@ def _render_change_row(change: UpdateProgress) -> tuple[Cell, ...]:
     )
 
 
-def _describe_rollout_rules(rules: BoardSettings) -> str:
+def _describe_board_settings(rules: BoardSettings) -> str:
     settings = (
         f"gate {'not known' if isinstance(rules.gate, Unknown) else rules.gate}",
         f"soak {_format_duration(rules.soak)}",

@@ -21,7 +21,7 @@ from trialboot.features.fleet.kubectl.status_screen import (
     advise_on_cni_upgrade,
     format_stage_details,
 )
-from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
 from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject
 from trialboot.features.fleet.rules.overview.rollout_overview import (
     NodeRolloutStatus,
@@ -65,7 +65,7 @@ def render_why_screen(
         Table([row for row in rows if row[1]], most=6),
         *advise_on_cni_upgrade([standing], board),
         "",
-        *(_render_change_reports(standing, board, now) if board and standing.parts else ()),
+        *(_render_update_reports(standing, board, now) if board and standing.parts else ()),
         "",
         *_render_events(events),
         "",
@@ -86,7 +86,7 @@ def _describe_node(node: ParsedNodeObject) -> str:
     return ", ".join(filter(None, facts))
 
 
-def _render_change_reports(
+def _render_update_reports(
     standing: NodeRolloutStatus, board: Board, now: Timestamp
 ) -> list[Block]:
     """Return the reports of all nodes on this node's change, as the node itself shows them."""
@@ -94,8 +94,8 @@ def _render_change_reports(
     asked = LastBoardAnswer(
         at=now,
         permission=Permission(answer=BoardAnswer.WAIT, why=standing.why),
-        candidate=BoardUpdate(parts=standing.parts, like=summary.like if summary else ""),
-        entries=reports_for_change_parts(board, standing.parts),
+        update=BoardUpdate(parts=standing.parts, node_group=summary.node_group if summary else ""),
+        entries=list_reports_on_parts(board, standing.parts),
         soak=board.rules.soak,
     )
     fleet = fleet_answer_to_json(asked)

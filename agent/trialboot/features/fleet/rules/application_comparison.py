@@ -20,7 +20,7 @@ from trialboot.core.kubernetes.remembered_pods import (
 )
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import (
-    CONTROL,
+    COMPARISON,
     ApplicationComparisonReport,
     Entry,
     PackagesFailed,
@@ -47,13 +47,13 @@ SAME_MINUTES: Final = 1200.0
 """Seconds between two nodes' verdicts on one outage. Each verifies every ten minutes."""
 PAST_LASTS: Final = RECENT_DAYS * DAY
 """Seconds on an update after which a node's time before it is no control: too much has changed."""
-_MAX_NAMES: Final = 3
+_MAX_NAMED_APPLICATIONS: Final = 3
 
 
 def compare_with_nodes_without_update(
     board: Board,
     this: OwnNodeFacts,
-    candidate: BoardUpdate,
+    update: BoardUpdate,
     seen: SoakObservation,
     *,
     is_past_stale: bool = False,
@@ -66,12 +66,12 @@ def compare_with_nodes_without_update(
     """
     if not seen.failing:
         return seen
-    (worked, broken), update = _collect_answers(board), _digest_update(candidate.parts)
+    (worked, broken), suffix = _collect_answers(board), _digest_update(update.parts)
     # The node that gave an answer may have forgotten it since, or be gone.
-    same = (each for each in board.reports if is_entry_about_any_part(each, candidate.parts))
-    worked |= {digest + update for each in same for digest in list_blamed_applications(each)}
+    same = (each for each in board.reports if is_entry_about_any_part(each, update.parts))
+    worked |= {digest + suffix for each in same for digest in list_blamed_applications(each)}
     ever = {*this.work.worked, *(key[:8] for key in worked)}
-    void = _list_blamed(board, this, candidate)
+    void = _list_blamed(board, this, update)
     known = [one for one in seen.failing if one.worked_before or one.digest in ever]
     # Their order must not depend on `broken`, or an answer would displace its own question.
     asked = sorted(seen.failing, key=lambda one: (one.failed_before, one not in known))
@@ -79,13 +79,13 @@ def compare_with_nodes_without_update(
     holding = [
         one
         for one in known
-        if one.digest + update not in broken and (not one.failed_before or one.digest in void)
+        if one.digest + suffix not in broken and (not one.failed_before or one.digest in void)
     ]
-    do_volumes_fail = not installed_at and do_volumes_fail_without(board, this.node, candidate)
+    do_volumes_fail = not installed_at and do_volumes_fail_without(board, this.node, update)
     blamed = [
         one
         for one in holding
-        if one.digest + update in worked or (one.worked_before and not is_past_stale)
+        if one.digest + suffix in worked or (one.worked_before and not is_past_stale)
         if not (one.has_other_cause or one.failed_before)
         if not (one.awaits_volume and do_volumes_fail)
         if not (installed_at and one.bound_at >= installed_at)
@@ -114,7 +114,7 @@ def without_hold_of_lone_application(seen: SoakObservation) -> SoakObservation:
     return seen
 
 
-def _list_blamed(board: Board, this: OwnNodeFacts, candidate: BoardUpdate) -> set[str]:
+def _list_blamed(board: Board, this: OwnNodeFacts, update: BoardUpdate) -> set[str]:
     """Return the applications whose failure here cannot excuse an update: it may share their bug.
 
     Those are what this node blames on any update, and what others blame on a kernel that it has
@@ -125,26 +125,30 @@ def _list_blamed(board: Board, this: OwnNodeFacts, candidate: BoardUpdate) -> se
     others = (
         each
         for each in board.reports_by_others(this.node)
-        if find_kernel_release(each.candidate) in kernels
-        and not is_entry_about_any_part(each, candidate.parts)
+        if find_kernel_release(each.update) in kernels
+        and not is_entry_about_any_part(each, update.parts)
     )
-    own = (x for x in board.reports_by(this.node) if not isinstance(x, PackagesFailed) or x.unwell)
+    own = (
+        x
+        for x in board.reports_by(this.node)
+        if not isinstance(x, PackagesFailed) or x.is_unhealthy
+    )
     return {digest for each in (*own, *others) for digest in list_blamed_applications(each)}
 
 
 def is_loss_shared(board: Board, report: PackagesFailed) -> bool:
     """Return whether nodes without a failure's packages have had all of its losses too."""
-    broken, update = _collect_answers(board)[1], _digest_update((report.at,))
-    return bool(report.failing) and all(digest + update in broken for digest in report.failing)
+    broken, suffix = _collect_answers(board)[1], _digest_update((report.at,))
+    return bool(report.failing) and all(digest + suffix in broken for digest in report.failing)
 
 
 def is_last_update_long_settled(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a node is past the first soak of its last update, and got that long ago."""
-    claim, good = this.claim, this.trial.known_good
-    if not (claim and good) or good.fingerprint != claim.fingerprint:
+    last_turn, good = this.last_turn, this.trial.known_good
+    if not (last_turn and good) or good.fingerprint != last_turn.fingerprint:
         return False
     soaks = any(isinstance(e, Soaking) and not e.since for e in board.reports_by(this.node))
-    return not soaks and seconds_between(claim.at, now) >= PAST_LASTS
+    return not soaks and seconds_between(last_turn.at, now) >= PAST_LASTS
 
 
 def build_comparison_report(
@@ -157,7 +161,7 @@ def build_comparison_report(
     broken = sorted({key for key, works in results.items() if not works} - given_broken)
     worked.sort(key=len, reverse=True)  # if room is short, the answers of a control come first
     own = (each for each in board.reports_by(this.node) if is_comparison_report(each))
-    return next(own, Entry(node=this.node, at=now, candidate=CONTROL)).as_kind(
+    return next(own, Entry(node=this.node, at=now, update=COMPARISON)).as_kind(
         ApplicationComparisonReport,
         worked=tuple(sorted(worked[:MAX_ANSWERS])),
         broken=tuple(broken[:MAX_ANSWERS]),
@@ -176,31 +180,31 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
     """
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
-            update = _digest_update(report.candidate.parts)
+            suffix = _digest_update(report.update.parts)
             results = _list_results_without(board, this, report, now)
-            results |= dict.fromkeys(_list_standing_failures(board, this, update), False)
+            results |= dict.fromkeys(_list_standing_failures(board, this, suffix), False)
         elif isinstance(report, PackagesFailed):
             results = dict.fromkeys(_list_losses_without(this, report), False)
-            update = _digest_update((report.at,))
+            suffix = _digest_update((report.at,))
         elif isinstance(report, ApplicationComparisonReport):
-            results, update = {}, ""
+            results, suffix = {}, ""
         else:
             continue
-        void = _list_blamed(board, this, report.candidate) if report.failing else set()
+        void = _list_blamed(board, this, report.update) if report.failing else set()
         for digest in report.failing:
             if digest in results and (results[digest] or digest not in void):
-                yield digest + update, results[digest]
+                yield digest + suffix, results[digest]
             if digest in this.work.worked and not results.get(digest):
                 yield digest, True
 
 
-def _list_standing_failures(board: Board, this: OwnNodeFacts, update: str) -> set[str]:
+def _list_standing_failures(board: Board, this: OwnNodeFacts, suffix: str) -> set[str]:
     """Return what this node has reported as failing without an update, and not seen work since.
 
     A drain may have moved its only pod to the node that asks, where it fails for weeks.
     """
     own = (x for x in board.reports_by(this.node) if isinstance(x, ApplicationComparisonReport))
-    reported = {key.removesuffix(update) for x in own for key in x.broken if key.endswith(update)}
+    reported = {key.removesuffix(suffix) for x in own for key in x.broken if key.endswith(suffix)}
     results = list_application_results(this.work.usual)
     return {digest for digest in reported if not results.get(digest)}
 
@@ -208,7 +212,7 @@ def _list_standing_failures(board: Board, this: OwnNodeFacts, update: str) -> se
 def _list_losses_without(this: OwnNodeFacts, report: PackagesFailed) -> list[str]:
     """Return the digests of what this node has lost too, and not through those packages."""
     results, work = this.packages.results, this.work
-    if not (report.applications and report.unwell):
+    if not (report.applications and report.is_unhealthy):
         return [
             x for x, at in results.onsets if abs(seconds_between(at, report.at)) < SAME_MINUTES
         ]
@@ -229,11 +233,11 @@ def _list_results_without(
     """Return how applications fared here at a time when the node surely lacked an update."""
     work, trial = this.work, this.trial
     running = trial.running.boot_set if trial.running else None
-    if this.claim and is_entry_about_any_part(report, this.claim.candidate.parts):
-        past = list_application_results(work.before(this.claim.fingerprint))
+    if this.last_turn and is_entry_about_any_part(report, this.last_turn.update.parts):
+        past = list_application_results(work.before(this.last_turn.fingerprint))
         is_stale = is_last_update_long_settled(board, this, now)
         return {one: works for one, works in past.items() if not (is_stale and works)}
-    results, kernel = list_application_results(work.usual), find_kernel_release(report.candidate)
+    results, kernel = list_application_results(work.usual), find_kernel_release(report.update)
     results |= dict.fromkeys(list_recent_failures(work.usual, now), False)
     boot_sets = (running, trial.known_good, trial.previous)
     if kernel and running and all(one.release != kernel for one in boot_sets if one):
@@ -257,7 +261,7 @@ def _digest_update(parts: Iterable[str]) -> str:
 
 
 def _list_names(applications: list[FailingApplication]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(one.name for one in applications))[:_MAX_NAMES]
+    return tuple(dict.fromkeys(one.name for one in applications))[:_MAX_NAMED_APPLICATIONS]
 
 
 def _describe_unasked(applications: list[FailingApplication]) -> str:

@@ -13,7 +13,7 @@ from trialboot.core.formats.json_tables import dict_or_empty
 from trialboot.core.rollout.board import Permission
 from trialboot.core.status_enums import BoardAnswer
 
-HEADERS: Final = {
+FLEETLOCK_HEADERS: Final = {
     "fleet-lock-protocol": "true",  # a server refuses a request without it
     "Content-Type": "application/json",
     "User-Agent": "trialboot",

@@ -27,7 +27,7 @@ class OwnNodeFacts:
     node: str
     trial: Trial
     """It must have seen the running boot, or a failure may look like an unused permission."""
-    claim: LastTakenTurn | None
+    last_turn: LastTakenTurn | None
     wanted: BoardUpdate | Unknown = Unknown("nothing is armed")
     """What the armed candidate changes. While it waits, no failure is held against it."""
     refused: Entry | None = None
@@ -36,7 +36,7 @@ class OwnNodeFacts:
     """When the candidate was armed."""
     late: float = 0.0
     """As in `decide_permission`."""
-    must_call: bool = False
+    needs_reboot_request: bool = False
     """The candidate waits, and nothing on this host asks for a reboot any more."""
     observed: SoakObservation | None = None
     """What this poll has seen of the node's work; None outside a soak."""
@@ -46,9 +46,9 @@ class OwnNodeFacts:
     """None while the node's role is not known."""
     reserved: Timestamp = NEVER
     """When this node last renewed its reservation; empty without a valid one."""
-    in_vain: str = ""
+    why_no_more_reboots: str = ""
     """Why no further reboot is requested for the candidate; or empty."""
-    leaves: bool = False
+    is_about_to_reboot: bool = False
     """`may-reboot` asks for its turn, because a reboot follows."""
     is_undrainable: bool = False
     """A drain of this node was given up, and its blockers are still there."""
@@ -87,7 +87,7 @@ class OwnNodeFacts:
 def find_watched_update(board: Board, this: OwnNodeFacts) -> LastTakenTurn | None:
     """Return the update that a node watches: the last it has tried, or the one it returned to."""
     good = this.trial.known_good
-    resumed = find_resumed_success(board.reports_by(this.node), this.trial, this.claim)
+    resumed = find_resumed_success(board.reports_by(this.node), this.trial, this.last_turn)
     if not (resumed and good):
-        return this.claim
-    return LastTakenTurn(fingerprint=good.fingerprint, candidate=resumed.candidate, at=resumed.at)
+        return this.last_turn
+    return LastTakenTurn(fingerprint=good.fingerprint, update=resumed.update, at=resumed.at)

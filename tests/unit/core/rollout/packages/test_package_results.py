@@ -23,7 +23,7 @@ from trialboot.core.rollout.packages.package_failures import (
     with_package_verdict,
 )
 from trialboot.core.rollout.packages.package_results import (
-    UNUSED_TURN_LASTS,
+    UNUSED_UPGRADE_TURN_LASTS,
     PackageResults,
     UpgradeRequest,
     UpgradeTurn,
@@ -446,7 +446,7 @@ def test_turn_without_a_run_ends_only_with_the_upgrade_or_after_hours():
     assert count_minutes_of_turn(node) is None
     assert node.open_turn(done_at=add_seconds(START, -1))
     assert node.open_turn(done_at=START) is None
-    node.wait(UNUSED_TURN_LASTS)
+    node.wait(UNUSED_UPGRADE_TURN_LASTS)
     assert node.open_turn() is None
     assert upgraded(has_turn=True).open_turn(done_at=node.now)
 

@@ -4,7 +4,7 @@ from dataclasses import asdict, replace
 
 import pytest
 
-from trialboot.core.rollout.board_entries import PACKAGES, PackagesFailed
+from trialboot.core.rollout.board_entries import PACKAGES_FAILED, PackagesFailed
 from trialboot.core.rollout.packages.waiting_packages import (
     NOTHING_WAITS,
     WaitingPackages,
@@ -16,7 +16,7 @@ from trialboot.core.rollout.packages.waiting_packages import (
 )
 
 FIRST, LATER = "2026-01-01T06:00:00Z", "2026-01-09T06:00:00Z"
-FAILED = PackagesFailed(node="w1", at=FIRST, candidate=PACKAGES, suspects=("a@2", "b@2"))
+FAILED = PackagesFailed(node="w1", at=FIRST, update=PACKAGES_FAILED, suspects=("a@2", "b@2"))
 
 
 def wait(versions, stopped, now=FIRST, before=()):
@@ -81,14 +81,19 @@ RETRY = "kubectl trialboot retry w1"
 @pytest.mark.parametrize(
     ("facts", "waiting", "newer", "expected"),
     [
-        ({"unwell": True, "serves": True}, "b@2", "a@3", "trialboot accept"),
-        ({"unwell": True}, "b@2", "a@3", "Repair w1"),
-        ({"serves": True}, "a@2 b@2", "", None),
+        ({"is_unhealthy": True, "is_in_service": True}, "b@2", "a@3", "trialboot accept"),
+        ({"is_unhealthy": True}, "b@2", "a@3", "Repair w1"),
+        ({"is_in_service": True}, "a@2 b@2", "", None),
         ({}, "b@2", "a@3", RETRY),
         ({}, "b@2", "unrelated@3", None),
         ({}, "a@2 b@2", "a@3", None),  # a retry would let some node take the culprit
         ({}, "", "a@3", None),
-        ({"unwell": True, "serves": True, "applications": True}, "", "", "Repair the application"),
+        (
+            {"is_unhealthy": True, "is_in_service": True, "applications": True},
+            "",
+            "",
+            "Repair the application",
+        ),
     ],
 )
 def test_one_step_fits_a_failure(facts, waiting, newer, expected):
@@ -96,16 +101,18 @@ def test_one_step_fits_a_failure(facts, waiting, newer, expected):
     assert expected in f"{step.text} {step.command}" if expected else step is None
 
 
-@pytest.mark.parametrize("facts", [{}, {"serves": True}, {"serves": True, "applications": True}])
+@pytest.mark.parametrize(
+    "facts", [{}, {"is_in_service": True}, {"is_in_service": True, "applications": True}]
+)
 def test_advice_on_the_failed_node_says_this_node_instead_of_its_name(facts):
-    failure = replace(FAILED, unwell=True, **facts)
+    failure = replace(FAILED, is_unhealthy=True, **facts)
     step = choose_step(failure, ["b@2"], [], is_gone=False, is_here=True)
     assert ("w1" in step.text, "this node" in step.text) == (False, True)
     assert step.command == "trialboot why"
 
 
 def test_nothing_is_to_be_typed_on_a_deleted_node():
-    broken = replace(FAILED, unwell=True, serves=True)
+    broken = replace(FAILED, is_unhealthy=True, is_in_service=True)
     assert choose_step(broken, ["b@2"], [], is_gone=True) is None
     assert choose_step(broken, ["b@2"], ["a@3"], is_gone=True).command == RETRY
 

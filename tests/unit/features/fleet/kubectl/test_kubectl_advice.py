@@ -19,7 +19,7 @@ from trialboot.core.rollout.board_entries import Undecided
 from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
 
-UNWELL = replace(PACKAGE_FAILURE, unwell=True)
+UNWELL = replace(PACKAGE_FAILURE, is_unhealthy=True)
 
 
 def ask(line, *entries, first=None, **settings):
@@ -55,7 +55,7 @@ def test_new_turn_of_a_repaired_node_is_shown():
 
 
 def test_lasting_loss_has_a_headline_even_if_it_stops_no_version():
-    assert ask("status", replace(UNWELL, doubts=1)).startswith(
+    assert ask("status", replace(UNWELL, inconclusive_count=1)).startswith(
         "FAILED: a package has failed on w1"
     )
 
@@ -68,7 +68,7 @@ def test_lasting_loss_has_a_headline_even_if_it_stops_no_version():
         (TWO_SUSPECTS, True, False),
         (replace(PACKAGE_FAILURE, suspects=("linux-meta@5.15.0.130.128",)), True, False),
         (replace(PACKAGE_FAILURE, suspects=("linux@5.15.0-130.140",)), True, False),
-        (replace(PACKAGE_FAILURE, doubts=1), False, False),
+        (replace(PACKAGE_FAILURE, inconclusive_count=1), False, False),
     ],
 )
 def test_status_advises_to_hold_a_stopped_version_for_the_play(failure, has_advice, has_command):
@@ -94,7 +94,7 @@ def test_status_advises_no_hold_for_a_version_that_no_package_installs():
 )
 def test_inconclusive_trial_says_what_follows_and_who_is_needed(line, reason, todo):
     first = node("w1", replace(RECOVERED, in_doubt=True), reason)
-    said = ask(line, replace(FAILURE, doubts=1, retries=True), first=first)
+    said = ask(line, replace(FAILURE, inconclusive_count=1, retries=True), first=first)
     assert "follows a second trial on w1" in said
     assert (todo in said, said.count("to do")) == (True, 1)
 

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.features.fleet.kubectl.laptop import Laptop
 from tests.unit.features.fleet.rules.clusters import NEW, RECOVERED, SAMPLES
 from trialboot.features.fleet.kubectl import commands
-from trialboot.features.fleet.rules.overview.node_summary import RETRY
+from trialboot.features.fleet.rules.overview.node_summary import RETRY_ANNOTATION
 
 
 def test_pause_sets_rollout_gate_to_closed_and_resume_resets_it() -> None:
@@ -23,7 +23,7 @@ def test_resume_fails_while_board_settings_are_invalid() -> None:
 def test_retry_annotates_node_and_does_not_change_board() -> None:
     laptop = Laptop("failed")
     assert laptop.type("retry w1 --yes") == 0
-    assert laptop.nodes[0]["metadata"]["annotations"][RETRY] == RECOVERED.token
+    assert laptop.nodes[0]["metadata"]["annotations"][RETRY_ANNOTATION] == RECOVERED.token
     assert laptop.board == SAMPLES["failed"].board
 
 
@@ -50,7 +50,7 @@ def test_retry_ends_a_turn_for_an_upgrade_that_has_no_failure() -> None:
 
 def test_recall_added_concurrently_during_confirmation_is_kept() -> None:
     laptop = Laptop("steady")
-    commands.recall_change(laptop, NEW, lambda _plan: laptop.type("recall 6.99 --yes"))
+    commands.recall_update(laptop, NEW, lambda _plan: laptop.type("recall 6.99 --yes"))
     assert laptop.board["recall"] == f"kernel 6.99, kernel {NEW}"
 
 

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from tests.unit.features.fleet.rules.samples import altered, at, says
 from trialboot.core.kubernetes.drain_blockers import DrainBlocker
 from trialboot.core.rollout.board_entries import (
-    PACKAGES,
+    PACKAGES_FAILED,
     REBOOT,
     UPGRADE,
     Broken,
@@ -21,8 +21,8 @@ from trialboot.features.fleet.rules.board.board_format import entry_key, seriali
 from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.overview.node_summary import (
-    RETRY,
-    SUMMARY,
+    RETRY_ANNOTATION,
+    SUMMARY_ANNOTATION,
     NodeSummary,
     digest_version,
     format_summary_annotation,
@@ -34,7 +34,9 @@ NOW = at(60)
 REFUSED = "verdict worse: cilium-agent: the kernel refused its programs"
 
 STEADY = NodeSummary(known_good=OLD, token="1")  # noqa: S106  it is no secret
-ARMED = replace(STEADY, phase=Phase.ARMED, release=NEW, parts=(PART,), like="ice", waits=True)
+ARMED = replace(
+    STEADY, phase=Phase.ARMED, release=NEW, parts=(PART,), node_group="ice", waits=True
+)
 ON_TRIAL = replace(ARMED, phase=Phase.TRIAL, waits=False)
 BLESSED = replace(STEADY, known_good=NEW)
 RECOVERED = replace(ON_TRIAL, phase=Phase.RECOVERED, failure=REFUSED)
@@ -77,8 +79,8 @@ def node(
         {"type": "Ready", "status": "True" if ready else "Unknown"},
         *[ours] * bool(reason),
     ]
-    annotations = {SUMMARY: format_summary_annotation(summary)} if summary else {}
-    annotations |= {RETRY: summary.token} if summary and retry else {}
+    annotations = {SUMMARY_ANNOTATION: format_summary_annotation(summary)} if summary else {}
+    annotations |= {RETRY_ANNOTATION: summary.token} if summary and retry else {}
     labels = {f"node-role.kubernetes.io/{role}": ""} if role else {}
     return {
         "metadata": {"name": name, "annotations": annotations, "labels": labels},
@@ -115,7 +117,7 @@ BY_0_3_0 = (
 )
 SYSTEMD = "systemd@257.8-1"
 PACKAGE_FAILURE = PackagesFailed(
-    node="w1", at=at(40), candidate=PACKAGES, why="forwarding is off", suspects=(SYSTEMD,)
+    node="w1", at=at(40), update=PACKAGES_FAILED, why="forwarding is off", suspects=(SYSTEMD,)
 )
 
 
@@ -134,7 +136,7 @@ NOT_BOOTED = replace(
 
 
 def upgrading(name: str) -> Entry:
-    return Upgrading(node=name, at=at(30), candidate=UPGRADE, suspects=(SYSTEMD,))
+    return Upgrading(node=name, at=at(30), update=UPGRADE, suspects=(SYSTEMD,))
 
 
 SAMPLES = {
@@ -161,7 +163,7 @@ SAMPLES = {
                 replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)"),
             ),
         ],
-        data(report("w1", BoardReportKind.NEXT, 40, volunteers=True)),
+        data(report("w1", BoardReportKind.NEXT, 40, is_offer=True)),
     ),
     "without_a_board": Sample([TRYING, *WAITERS], None),
     "first_trial": Sample(
@@ -195,7 +197,10 @@ SAMPLES = {
             ),
             *WAITERS,
         ],
-        data(replace(FAILURE, why=DEAD, doubts=1, retries=True, unwell=True), **SHIPPED),
+        data(
+            replace(FAILURE, why=DEAD, inconclusive_count=1, retries=True, is_unhealthy=True),
+            **SHIPPED,
+        ),
     ),
     "budget_of_zero": Sample(WAITERS, data(budget="0", servers_wait="1d")),
     "gone": Sample(WAITERS, data(report("w1", BoardReportKind.TRYING, 5))),
@@ -204,7 +209,9 @@ SAMPLES = {
             node("w1", replace(RECOVERED, failure="no peer answers", in_doubt=True)),
             node("w2", replace(ARMED, behind_since="2025-12-20T00:00:00Z", behind_reason="fleet")),
         ],
-        data(replace(FAILURE, why="no peer answers", doubts=1, retries=True), **SHIPPED),
+        data(
+            replace(FAILURE, why="no peer answers", inconclusive_count=1, retries=True), **SHIPPED
+        ),
     ),
     "unmatched": Sample(WAITERS, data(first="w2, canary-*", recall="6.12.90")),
     "failed": Sample([node("w1", RECOVERED), *WAITERS], data(FAILURE, **SHIPPED)),
@@ -262,7 +269,7 @@ SAMPLES = {
     ),
     "checking": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, checking=True)), node("w3", STEADY)],
-        data(Rebooting(node="w1", at=at(58), candidate=REBOOT), **SHIPPED),
+        data(Rebooting(node="w1", at=at(58), update=REBOOT), **SHIPPED),
     ),
     "checks_fail_so_far": Sample(
         [
@@ -293,28 +300,28 @@ SAMPLES = {
     ),
     "package_among_several": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, planned=digest_version(SYSTEMD)))],
-        data(replace(TWO_SUSPECTS, unwell=True), **SHIPPED),
+        data(replace(TWO_SUSPECTS, is_unhealthy=True), **SHIPPED),
     ),
     "package_breaks_first_node": Sample(
         [node("w1", STEADY, "NetworkWorse", cordoned=True), node("w2", STEADY)],
         data(
             merge_reports_into_entry(
                 upgrading("w1"),
-                Broken(node="w1", at=at(40), candidate=REBOOT, why=PACKAGE_FAILURE.why),
-                replace(TWO_SUSPECTS, unwell=True),
+                Broken(node="w1", at=at(40), update=REBOOT, why=PACKAGE_FAILURE.why),
+                replace(TWO_SUSPECTS, is_unhealthy=True),
             ),
             **SHIPPED,
         ),
     ),
     "package_loss_of_working_node": Sample(
         [node("w1", STEADY), node("w2", LEAVES_OUT)],
-        data(replace(PACKAGE_FAILURE, unwell=True, serves=True), **SHIPPED),
+        data(replace(PACKAGE_FAILURE, is_unhealthy=True, is_in_service=True), **SHIPPED),
     ),
     "package_fails_beside_a_stop": Sample(
         [node("w1", STEADY), node("w2", STEADY), node("w3", LEAVES_OUT)],
         data(
             PACKAGE_FAILURE,
-            replace(PACKAGE_FAILURE, node="w2", suspects=("runc@1.3.2-1",), unwell=True),
+            replace(PACKAGE_FAILURE, node="w2", suspects=("runc@1.3.2-1",), is_unhealthy=True),
             **SHIPPED,
         ),
     ),
@@ -324,8 +331,8 @@ SAMPLES = {
             replace(
                 PACKAGE_FAILURE,
                 why="applications are not ready: shop/web",
-                unwell=True,
-                serves=True,
+                is_unhealthy=True,
+                is_in_service=True,
                 applications=True,
             ),
             **SHIPPED,
@@ -347,11 +354,17 @@ SAMPLES = {
             *(node(name, STEADY) for name in ("w1", "w2")),
             node("w3", replace(STEADY, planned=digest_version(SYSTEMD))),
         ],
-        data(*(replace(PACKAGE_FAILURE, node=x, doubts=1) for x in ("w1", "w2")), **SHIPPED),
+        data(
+            *(replace(PACKAGE_FAILURE, node=x, inconclusive_count=1) for x in ("w1", "w2")),
+            **SHIPPED,
+        ),
     ),
     "package_inconclusive": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, unbooted=digest_version(SYSTEMD)))],
-        data(replace(PACKAGE_FAILURE, doubts=1, suspects=(SYSTEMD, "tzdata@2027a-1")), **SHIPPED),
+        data(
+            replace(PACKAGE_FAILURE, inconclusive_count=1, suspects=(SYSTEMD, "tzdata@2027a-1")),
+            **SHIPPED,
+        ),
     ),
     "budget_too_small": Sample(
         [node("w1", BLESSED), *(node(f"w{n}", replace(ARMED, since=LONG_AGO)) for n in (2, 3, 4))],

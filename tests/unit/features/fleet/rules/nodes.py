@@ -16,7 +16,7 @@ from trialboot.core.trial.trial_settings import TrialSettings
 from trialboot.core.verdict import Verdict
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 
-CLAIM = LastTakenTurn(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
+CLAIM = LastTakenTurn(fingerprint=trials.NEW.boot_set.fingerprint, update=NEW, at=at(10))
 WAITING = trials.WAITING
 RECOVERED = trials.RECOVERED
 BLESSED = replace(trials.BLESSED, judged=trials.SOUND)
@@ -33,9 +33,9 @@ RECALLED = step(
 
 
 def this_node(trial: Trial, **more: Any) -> OwnNodeFacts:
-    return OwnNodeFacts(**{"node": "me", "trial": trial, "claim": CLAIM, **more})
+    return OwnNodeFacts(**{"node": "me", "trial": trial, "last_turn": CLAIM, **more})
 
 
 def waiting_node(node: str = "me", **more: Any) -> OwnNodeFacts:
     """Return a node whose candidate is armed, and has never had permission."""
-    return this_node(WAITING, node=node, claim=None, wanted=NEW, **more)
+    return this_node(WAITING, node=node, last_turn=None, wanted=NEW, **more)

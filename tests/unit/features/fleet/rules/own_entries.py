@@ -8,7 +8,7 @@ from trialboot.core.rollout.board import ENOUGH, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind, short_fingerprint
 
-CLAIM = LastTakenTurn(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
+CLAIM = LastTakenTurn(fingerprint=trials.NEW.boot_set.fingerprint, update=NEW, at=at(10))
 
 
 def mine(said: BoardReportKind, minute: int = 0, *parts: str) -> Entry:

@@ -10,8 +10,8 @@ from trialboot.core.rollout.board import (
     NodeObjectFacts,
 )
 from trialboot.core.rollout.board_entries import (
-    CONTROL,
-    PACKAGES,
+    COMPARISON,
+    PACKAGES_FAILED,
     UPGRADE,
     ApplicationComparisonReport,
     PackagesFailed,
@@ -45,25 +45,25 @@ def with_failures(facts, *failures):
 
 def upgrading(node, minute=19):
     versions = tuple(sorted(PLAN))
-    return Upgrading(node=node, at=at(minute), candidate=UPGRADE, suspects=versions, complete=True)
+    return Upgrading(node=node, at=at(minute), update=UPGRADE, suspects=versions, complete=True)
 
 
-def failed(node, doubts=0, version="systemd@2"):
+def failed(node, inconclusive_count=0, version="systemd@2"):
     return PackagesFailed(
         node=node,
         at=at(5),
-        candidate=PACKAGES,
+        update=PACKAGES_FAILED,
         why="no routes",
         suspects=(version,),
         complete=True,
-        doubts=doubts,
+        inconclusive_count=inconclusive_count,
     )
 
 
 PROOF = ApplicationComparisonReport(
     node="p",
     at=at(6),
-    candidate=CONTROL,
+    update=COMPARISON,
     proven=tuple(map(digest_version, (*PLAN, "curl@2"))),
     since=at(6),
 )
@@ -75,7 +75,7 @@ def fleet(*entries, rules=TWO, proof=(PROOF,), **nodes):
 
 
 def this(facts, trial=HEALTHY, **more):
-    return OwnNodeFacts(node="x", trial=trial, claim=None, wanted=NEW, packages=facts, **more)
+    return OwnNodeFacts(node="x", trial=trial, last_turn=None, wanted=NEW, packages=facts, **more)
 
 
 def poll(on, facts, trial=HEALTHY, *, now=NOW, renews=True, **more):

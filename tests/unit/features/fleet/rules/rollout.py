@@ -125,7 +125,7 @@ class Node(NamedTuple):
     def claim(self) -> LastTakenTurn | None:
         """The leave that it remembers."""
         fingerprint = CHOICES[self.claims].boot_set.fingerprint
-        claim = LastTakenTurn(fingerprint=fingerprint, candidate=self.claims, at=self.claimed)
+        claim = LastTakenTurn(fingerprint=fingerprint, update=self.claims, at=self.claimed)
         return claim if self.claimed else None
 
 
@@ -179,7 +179,11 @@ class Rollout:
             case Stage.WAITS:
                 permission = _ask(self, fleet.board, number, node.has)
                 if permission.is_granted:
-                    there = node._replace(stage=Stage.CLAIMS) if permission.claims else leaves
+                    there = (
+                        node._replace(stage=Stage.CLAIMS)
+                        if permission.must_report_turn
+                        else leaves
+                    )
                     yield f"{number} asks", _with(fleet, number, there)
             case Stage.CLAIMS:
                 written = _write(fleet, number, _claim(self, fleet.board, number, node))
@@ -210,7 +214,7 @@ class Rollout:
             yield "gets the next change", node._replace(stage=Stage.WAITS, has=self.next)
 
     def candidate(self, number: int, kernel: BoardUpdate) -> BoardUpdate:
-        return replace(kernel, like=self.node_groups[number].lower())
+        return replace(kernel, node_group=self.node_groups[number].lower())
 
     def board(self, words: tuple[tuple[Words, ...], ...]) -> Board:
         said = (
@@ -224,21 +228,21 @@ class Rollout:
         for each in rows:
             yield make_entry(
                 node=str(number),
-                said=each.said,
+                kind=each.kind,
                 at=NOW if each.fresh else LONG_AGO,
-                candidate=self.candidate(number, each.about),
+                update=self.candidate(number, each.about),
                 boot_set=each.boot_set,
                 unless=each.unless,
             )
 
     def claim(self, number: int, node: Node) -> LastTakenTurn | None:
         claim = node.claim
-        return claim and replace(claim, candidate=self.candidate(number, claim.candidate))
+        return claim and replace(claim, update=self.candidate(number, claim.update))
 
     def this(self, number: int, node: Node) -> OwnNodeFacts:
         """Give what a node knows when it looks at the board, or goes down."""
         claim, wanted = self.claim(number, node), self.candidate(number, node.has)
-        return OwnNodeFacts(node=str(number), trial=node.trial, claim=claim, wanted=wanted)
+        return OwnNodeFacts(node=str(number), trial=node.trial, last_turn=claim, wanted=wanted)
 
 
 @cache
@@ -271,9 +275,9 @@ def _claim(
 def _words(entry: Entry | None) -> tuple[Words, ...]:
     return tuple(
         Words(
-            each.said,
+            each.kind,
             each.at == NOW,
-            replace(each.candidate, like=NEW.like),
+            replace(each.update, node_group=NEW.node_group),
             each.boot_set,
             each.to_stored_form().unless,
         )

@@ -5,7 +5,7 @@ from trialboot.core.rollout.board_entries import Entry, StoredEntry
 from trialboot.core.status_enums import BoardReportKind
 
 KERNEL, FIRMWARE = "kernel 2", "firmware ice 2"
-NEW = BoardUpdate(parts=(KERNEL,), like="ice")
+NEW = BoardUpdate(parts=(KERNEL,), node_group="ice")
 
 
 def at(minute: int) -> str:
@@ -27,11 +27,11 @@ def altered(entry: Entry, **flat) -> Entry:
 
 
 def says(
-    node: str, said: BoardReportKind, minute: int = 0, *parts: str, like: str = "ice"
+    node: str, said: BoardReportKind, minute: int = 0, *parts: str, node_group: str = "ice"
 ) -> Entry:
     """Give what a node says; of the new kernel if no parts are named."""
-    candidate = BoardUpdate(parts=parts or NEW.parts, like=like)
-    return make_entry(node=node, said=said, at=at(minute), candidate=candidate)
+    candidate = BoardUpdate(parts=parts or NEW.parts, node_group=node_group)
+    return make_entry(node=node, kind=said, at=at(minute), update=candidate)
 
 
 def board(*entries: Entry, rules: BoardSettings | None = None) -> Board:

@@ -12,7 +12,7 @@ from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at, board
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board_entries import (
-    PACKAGES,
+    PACKAGES_FAILED,
     Failed,
     PackagesFailed,
     Proven,
@@ -108,7 +108,7 @@ def test_revision_that_has_worked_nowhere_does_not_count():
 def test_one_application_that_works_elsewhere_stalls_even_an_old_success():
     found = canary(replace(ASKING, days=6), YES)
     assert (type(found), found.why, found.relapsed) == (Stalled, f"{FALL}d", False)
-    assert find_nodes_at_risk(shipped(found), NEW, NOW) == {"me": AtRiskReason.UNWELL}
+    assert find_nodes_at_risk(shipped(found), NEW, NOW) == {"me": AtRiskReason.UNHEALTHY}
     assert canary(found) == found, "the answer may leave the board"
 
 
@@ -122,7 +122,7 @@ def test_blamed_application_holds_the_update_and_the_next_one_before_the_soak_en
 def test_answer_is_given_once_and_only_for_its_update():
     assert control("c", WORKED, ASKING, YES) is None
     assert control("a", WORKED, ASKING, replace(YES, at=at(1))) == replace(YES, at=at(1))
-    assert not canary(ASKING, control("a", WORKED, replace(ASKING, candidate=NEXT))).blamed
+    assert not canary(ASKING, control("a", WORKED, replace(ASKING, update=NEXT))).blamed
 
 
 def test_answer_stays_through_a_reboot_and_hides_no_trial_from_older_releases():
@@ -150,14 +150,14 @@ WITNESSES = {
 
 @pytest.mark.parametrize(("this", "part", "counts"), WITNESSES.values(), ids=WITNESSES)
 def test_only_what_ran_without_the_update_is_a_control(this, part, counts):
-    asking = replace(ASKING, node="a", candidate=replace(NEW, parts=(part,)))
+    asking = replace(ASKING, node="a", update=replace(NEW, parts=(part,)))
     found = build_comparison_report(board(asking), replace(this, work=WORK), NOW)
     assert (len(found.worked), len(found.broken)) == (counts or (0, 0))
 
 
-@pytest.mark.parametrize("own", [SOAKING, SOAKING.as_kind(Failed, unwell=True)])
+@pytest.mark.parametrize("own", [SOAKING, SOAKING.as_kind(Failed, is_unhealthy=True)])
 def test_two_kernels_with_one_bug_do_not_excuse_each_other(own):
-    found = board(replace(own, blamed=ASKING.failing), replace(ASKING, node="a", candidate=NEXT))
+    found = board(replace(own, blamed=ASKING.failing), replace(ASKING, node="a", update=NEXT))
     assert not build_comparison_report(found, this_node(BLESSED, work=WORK), NOW).broken
 
 
@@ -171,8 +171,8 @@ FAILED = SOAKING.as_kind(Failed, node="a", blamed=(DB,), boot_set="other")
     [(BLESSED.known_good.release, False), (BLESSED.previous.release, False), ("other", True)],
 )
 def test_failure_under_a_kernel_that_another_node_blames_for_it_excuses_nothing(kernel, excuses):
-    blaming = replace(FAILED, node="b", candidate=replace(NEW, parts=(f"kernel {kernel} #1",)))
-    found = board(blaming, replace(ASKING, node="a", candidate=NEXT))
+    blaming = replace(FAILED, node="b", update=replace(NEW, parts=(f"kernel {kernel} #1",)))
+    found = board(blaming, replace(ASKING, node="a", update=NEXT))
     answers = build_comparison_report(found, this_node(BLESSED, work=WORK), NOW)
     assert bool(answers.broken) == excuses
 
@@ -180,12 +180,12 @@ def test_failure_under_a_kernel_that_another_node_blames_for_it_excuses_nothing(
 def test_failure_before_an_update_excuses_it_although_another_node_blames_it():
     update = replace(NEW, parts=(f"kernel {BLESSED.known_good.release} #1",))
     work = KnownWorkloads(fingerprint=CLAIM.fingerprint, usual=BROKEN, earlier=BROKEN)
-    this = this_node(BLESSED, claim=replace(CLAIM, candidate=update), work=work)
-    found = board(replace(ASKING, node="a", candidate=update, blamed=(DB,)))
+    this = this_node(BLESSED, last_turn=replace(CLAIM, update=update), work=work)
+    found = board(replace(ASKING, node="a", update=update, blamed=(DB,)))
     assert build_comparison_report(found, this, NOW).broken
 
 
-LATER = replace(CLAIM, fingerprint="given up", candidate=NEXT, at=at(70))
+LATER = replace(CLAIM, fingerprint="given up", update=NEXT, at=at(70))
 
 
 def returned(*entries, failing="d", trial=BLESSED, now=NOW):
@@ -194,15 +194,20 @@ def returned(*entries, failing="d", trial=BLESSED, now=NOW):
     seen = check_workloads_during_soak(
         pods, BASELINE, usual=WORKED, ignored=(), soak=1800, now=NOW
     )
-    return poll(this_node(trial, claim=LATER, observed=seen), *entries, now=now)
+    return poll(this_node(trial, last_turn=LATER, observed=seen), *entries, now=now)
 
 
 def test_node_watches_the_update_that_it_has_returned_to():
-    this = this_node(BLESSED, claim=LATER)
+    this = this_node(BLESSED, last_turn=LATER)
     assert find_watched_update(shipped(PASSED), this).fingerprint == CLAIM.fingerprint
     assert must_read_pods_for_soak(shipped(PASSED), this, NOW)
     found = returned(PASSED)
-    assert (type(found), found.unwell, found.failing, found.blamed) == (Proven, True, (DB,), ())
+    assert (type(found), found.is_unhealthy, found.failing, found.blamed) == (
+        Proven,
+        True,
+        (DB,),
+        (),
+    )
     assert find_own_soak_trouble(shipped(found), this) == f"{FALL}d"
     assert poll(this, found) == found
     assert returned(found, YES) == replace(found, blamed=(DB,))
@@ -217,7 +222,7 @@ def test_node_watches_the_update_that_it_has_returned_to():
     ],
 )
 def test_that_watch_ends_with_retry_and_needs_a_verdict(change):
-    assert not returned(returned(PASSED), **change).unwell
+    assert not returned(returned(PASSED), **change).is_unhealthy
 
 
 @pytest.mark.parametrize(
@@ -231,17 +236,17 @@ def test_lone_application_that_had_passed_holds_for_two_days(failing, passed, da
     seen = check_workloads_during_soak(pods, baseline, usual=past, ignored=(), soak=1800, now=now)
     this, found = this_node(BLESSED, observed=seen), shipped(PASSED)
     result = decide_poll(found, this, None, renews=False, boot="b", clock=now, now=now)
-    assert (result.entry.unwell, result.asked.failing_applications) == (holds, (*failing,))
+    assert (result.entry.is_unhealthy, result.asked.failing_applications) == (holds, (*failing,))
 
 
 def test_applications_pass_only_after_the_time_of_this_updates_soak():
-    reports = (PASSED, SOAKING, replace(PASSED, boot=""), replace(PASSED, candidate=NEXT))
+    reports = (PASSED, SOAKING, replace(PASSED, boot=""), replace(PASSED, update=NEXT))
     found = [has_soaked(board(each), this_node(BLESSED), NOW) for each in reports]
     assert found == [True, False, False, False]
 
 
 def test_soak_is_new_until_the_node_has_reported_its_trial_as_passed():
-    reports = (PASSED, SOAKING, SOAKING.as_kind(Trying), replace(PASSED, candidate=NEXT))
+    reports = (PASSED, SOAKING, SOAKING.as_kind(Trying), replace(PASSED, update=NEXT))
     assert [is_soak_new(board(each), "me", CLAIM) for each in reports] == [
         False,
         False,
@@ -255,7 +260,7 @@ def test_days_after_a_rollout_only_a_node_without_the_update_can_get_it_blamed()
     assert not build_comparison_report(board(ASKING), updated, later).worked
     assert build_comparison_report(board(ASKING), replace(updated, trial=WAITING), later).worked
     alone = canary(ASKING, past=WORKED, now=later)
-    assert (alone.unwell, alone.blamed) == (True, ())
+    assert (alone.is_unhealthy, alone.blamed) == (True, ())
     assert canary(ASKING, YES, now=later).blamed
     assert canary(SOAKING, past=WORKED, now=later).blamed, "a first soak may be late, or long"
 
@@ -270,7 +275,12 @@ def test_answers_of_a_control_are_not_displaced_by_the_others():
 @pytest.mark.parametrize("before", [replace(ASKING, days=6), canary(ASKING, YES)])
 def test_failure_without_the_update_releases_the_hold_and_is_still_reported(before):
     found, asked = canary(before, YES, NO), answer_of(canary_with(), before, YES, NO)
-    assert (type(found), found.unwell, found.blamed, is_held(found)) == (Proven, False, (), False)
+    assert (type(found), found.is_unhealthy, found.blamed, is_held(found)) == (
+        Proven,
+        False,
+        (),
+        False,
+    )
     assert (asked.soak_trouble, asked.failing_applications) == ("", ("d",))
 
 
@@ -298,7 +308,9 @@ def test_control_stands_by_a_failure_whose_pod_has_left(usual, asking, excuses):
 
 @pytest.mark.parametrize("lasts", [True, False])
 def test_blame_on_packages_keeps_a_node_from_being_a_control_only_while_it_lasts(lasts):
-    own = PackagesFailed(node="b", at=at(1), candidate=PACKAGES, blamed=(DB,), unwell=lasts)
+    own = PackagesFailed(
+        node="b", at=at(1), update=PACKAGES_FAILED, blamed=(DB,), is_unhealthy=lasts
+    )
     this = waiting_node("b", work=KnownWorkloads(usual=BROKEN))
     assert bool(build_comparison_report(board(ASKING, own), this, NOW).broken) != lasts
 
@@ -328,20 +340,20 @@ def test_application_that_has_only_worked_here_holds_the_update_too():
 
 
 def test_hold_names_the_application_and_spares_other_updates_and_unhealthy_nodes():
-    held = replace(PASSED, node="a", unwell=True, why=f"{FALL}d")
+    held = replace(PASSED, node="a", is_unhealthy=True, why=f"{FALL}d")
     found = shipped(held)
     why = decide_permission(found, "x", NEW, now=NOW).why
     assert why == f"a has got it, and is unhealthy: {FALL}d"
     assert decide_permission(found, "x", NEXT, now=NOW).is_granted
-    own = replace(held, node="x", candidate=PREVIOUS)
+    own = replace(held, node="x", update=PREVIOUS)
     assert decide_permission(shipped(held, own), "x", NEW, now=NOW).is_granted
 
 
 def test_failure_that_the_node_blames_on_its_earlier_update_releases_nothing():
-    earlier = replace(FAILED, node="me", candidate=PREVIOUS)
+    earlier = replace(FAILED, node="me", update=PREVIOUS)
     found = canary(replace(ASKING, earlier=(earlier,)), YES, past=BROKEN)
-    report = next(each for each in found.all_reports if each.candidate == NEW)
-    assert (report.unwell, report.blamed) == (True, ())
+    report = next(each for each in found.all_reports if each.update == NEW)
+    assert (report.is_unhealthy, report.blamed) == (True, ())
 
 
 def test_report_of_a_failed_soak_keeps_the_blamed_applications():
@@ -350,11 +362,11 @@ def test_report_of_a_failed_soak_keeps_the_blamed_applications():
     )
     trial = step(BLESSED, doubt, TrialSettings(armed=True, second_trial=True)).trial
     failed = poll(this_node(trial), replace(SOAKING, blamed=(DB,)))
-    assert poll(this_node(trial, claim=None), failed).blamed == failed.blamed == (DB,)
+    assert poll(this_node(trial, last_turn=None), failed).blamed == failed.blamed == (DB,)
 
 
 def test_watch_has_no_end():
-    assert returned(PASSED, now="2026-03-01T00:00:00Z").unwell
+    assert returned(PASSED, now="2026-03-01T00:00:00Z").is_unhealthy
 
 
 def test_retry_ends_a_hold_for_good_and_the_application_is_still_reported():
@@ -368,4 +380,4 @@ def test_retry_ends_a_hold_for_good_and_the_application_is_still_reported():
 
 def test_hold_applies_in_a_node_group_in_which_the_update_works():
     held = poll(canary_with(work=KnownWorkloads(worked=(DB,))), PASSED)
-    assert is_held(replace(held, candidate=replace(NEW, like="other")))
+    assert is_held(replace(held, update=replace(NEW, node_group="other")))

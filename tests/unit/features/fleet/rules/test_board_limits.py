@@ -28,13 +28,13 @@ from trialboot.core.rollout.packages.package_results import (
     UpgradeRequest,
 )
 from trialboot.features.fleet.rules.board.board_format import (
-    MAX_BYTES,
+    MAX_ENTRY_BYTES,
     parse_board,
     serialize_entry,
 )
 from trialboot.features.fleet.rules.packages.package_reports import (
     MAX_DIGESTS,
-    MAX_FAILURES,
+    MAX_REPORTED_FAILURES,
     build_report_on_failure,
 )
 from trialboot.features.fleet.rules.packages.package_soak import list_new_versions
@@ -49,7 +49,7 @@ def report(*failures, node="a"):
     """Return the board on which a node has written its failures."""
     dated = (replace(each, at=at(number)) for number, each in enumerate(failures))
     text = serialize_entry(poll(fleet(), with_failures(PackageFacts(), *dated)).entry)
-    assert len(text) <= MAX_BYTES
+    assert len(text) <= MAX_ENTRY_BYTES
     return fleet(*parse_board({f"node.{node}": text}, "").entries)
 
 
@@ -62,7 +62,7 @@ def is_stopped(on, version):
 def test_further_failures_are_reported_and_free_no_older_stop(last):
     *old, new = (replace(FAILURE, suspects=(version,)) for version in versions(9))
     on = report(*old, replace(new, **last))
-    assert len(on.reports_by("a")) == MAX_FAILURES
+    assert len(on.reports_by("a")) == MAX_REPORTED_FAILURES
     assert all(is_stopped(on, version) for version in versions(9))
     assert not is_stopped(on, "vim@2")
 
@@ -98,8 +98,8 @@ def test_beyond_that_all_upgrades_wait_but_that_of_the_failed_node(failures):
     why = "more versions have failed on a than the board can name"
     assert (wait(on, asks).why, find_upgrade_stops(on).pause) == (why, why)
     assert wait(report(*failures, node="x"), with_failures(asks, *failures)) is None
-    doubts = report(*(replace(each, in_doubt=True) for each in failures))
-    assert not is_stopped(doubts, "vim@2")
+    inconclusive_count = report(*(replace(each, in_doubt=True) for each in failures))
+    assert not is_stopped(inconclusive_count, "vim@2")
 
 
 def test_each_version_of_a_large_run_soaks_and_the_vital_ones_first():
@@ -124,7 +124,7 @@ def test_each_version_of_a_large_run_soaks_and_the_vital_ones_first():
 def test_hold_is_left_off_the_board_once_enough_nodes_have_it(count, suspect, minute, is_told):
     node = Node(turn=None, watch=VITAL)
     holds = (failed(f"n{number}", version=suspect) for number in range(count))
-    node.board = fresh(*(replace(each, unwell=True, applications=True) for each in holds))
+    node.board = fresh(*(replace(each, is_unhealthy=True, applications=True) for each in holds))
     assert (PackagesFailed in node.poll(minute, broken("d"))) is is_told
     assert node.asked.soak_trouble
 

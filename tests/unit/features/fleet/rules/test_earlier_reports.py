@@ -33,8 +33,10 @@ FAILURE = replace(mine(BoardReportKind.WORSE, 30), why="bad")
 FIRMWARE_ONLY = replace(NEW, parts=(FIRMWARE,))
 
 
-def entry_after(own, trial=trials.STEADY, *more, claim=None, **facts):
-    return build_own_entry(board(own, *more), this_node(trial, claim=claim, **facts), now=NOW)
+def entry_after(own, trial=trials.STEADY, *more, last_turn=None, **facts):
+    return build_own_entry(
+        board(own, *more), this_node(trial, last_turn=last_turn, **facts), now=NOW
+    )
 
 
 @pytest.mark.parametrize(
@@ -54,7 +56,7 @@ def test_failure_stays_until_it_is_forgiven_or_its_boot_set_is_armed_or_sound(tr
 
 def test_failure_keeps_its_first_time_and_reason():
     first = replace(FAILURE, why="in other words")
-    assert entry_after(first, RECOVERED, claim=CLAIM) == entry_after(first, RECOVERED) == first
+    assert entry_after(first, RECOVERED, last_turn=CLAIM) == entry_after(first, RECOVERED) == first
 
 
 @pytest.mark.parametrize(
@@ -67,7 +69,7 @@ def test_failure_keeps_its_first_time_and_reason():
 )
 def test_only_failures_make_way_for_the_armed_candidate(said, left):
     report = says("me", said, 0, *BOTH.parts)
-    assert entry_after(report, WAITING, wanted=NEW) == replace(report, candidate=left)
+    assert entry_after(report, WAITING, wanted=NEW) == replace(report, update=left)
 
 
 def test_exception_to_a_failure_stays_after_its_trial():
@@ -80,11 +82,13 @@ def test_idle_success_owes_no_recheck_once_the_node_has_moved_on():
     assert entry_after(idle) == replace(idle, rechecked=True)
 
 
-@pytest.mark.parametrize(("part", "doubts"), [(KERNEL, 0), (FIRMWARE, 1)])
-def test_stalled_soak_that_was_left_becomes_a_failure_of_either_kind(part, doubts):
+@pytest.mark.parametrize(("part", "inconclusive_count"), [(KERNEL, 0), (FIRMWARE, 1)])
+def test_stalled_soak_that_was_left_becomes_a_failure_of_either_kind(part, inconclusive_count):
     stalled = altered(mine(BoardReportKind.SOUND, 20, part), soaking=True, boot="b", why="no pods")
     assert entry_after(stalled) == replace(
-        says("me", BoardReportKind.WORSE, 20, part), why="no pods", doubts=doubts
+        says("me", BoardReportKind.WORSE, 20, part),
+        why="no pods",
+        inconclusive_count=inconclusive_count,
     )
 
 
@@ -96,7 +100,7 @@ def test_entry_keeps_its_four_newest_successes():
 
 
 def test_report_stays_on_the_board_after_sixteen_proofs():
-    assert entry_after(SOUND, BLESSED, *others(BoardReportKind.SOUND), claim=CLAIM) == SOUND
+    assert entry_after(SOUND, BLESSED, *others(BoardReportKind.SOUND), last_turn=CLAIM) == SOUND
 
 
 def test_trial_is_reported_despite_sixteen_proofs_without_load():
@@ -115,17 +119,19 @@ def test_later_failure_is_not_blamed_on_a_change_that_was_kept():
     trial = flat_replace(
         BLESSED, known_good=trials.OTHER.boot_set, previous=trials.NEW.boot_set, condemned=(later,)
     )
-    assert entry_after(SOUND, trial, claim=CLAIM) == SOUND
+    assert entry_after(SOUND, trial, last_turn=CLAIM) == SOUND
 
 
 def test_success_is_reported_without_a_previous_known_good():
-    assert entry_after(TRYING, flat_replace(BLESSED, previous=None), claim=CLAIM) == soaking(600)
+    assert entry_after(TRYING, flat_replace(BLESSED, previous=None), last_turn=CLAIM) == soaking(
+        600
+    )
 
 
 def test_other_boot_set_with_the_same_change_soaks_anew():
-    assert entry_after(replace(SOUND, boot_set="0123456789ab"), BLESSED, claim=CLAIM) == soaking(
-        600
-    )
+    assert entry_after(
+        replace(SOUND, boot_set="0123456789ab"), BLESSED, last_turn=CLAIM
+    ) == soaking(600)
 
 
 @pytest.mark.parametrize(
@@ -133,13 +139,13 @@ def test_other_boot_set_with_the_same_change_soaks_anew():
     [NOT_SURE, replace(NOT_SURE, forgiven_at=at(25)), replace(BLESSED, judged=trials.IN_DOUBT)],
 )
 def test_failure_in_a_soak_yields_only_to_a_sound_verdict_or_a_later_retry(trial):
-    assert entry_after(FAILURE, trial, claim=CLAIM) == FAILURE
+    assert entry_after(FAILURE, trial, last_turn=CLAIM) == FAILURE
 
 
 def test_retry_leaves_a_healthy_soak_alone():
-    assert entry_after(soaking(20), replace(BLESSED, forgiven_at=at(25)), claim=CLAIM) == soaking(
-        20
-    )
+    assert entry_after(
+        soaking(20), replace(BLESSED, forgiven_at=at(25)), last_turn=CLAIM
+    ) == soaking(20)
 
 
 def test_next_poll_remembers_a_written_soak_as_it_is():

@@ -18,7 +18,7 @@ from trialboot.features.fleet.rules.trials.turn_decision import decide_permissio
 
 WORKER = waiting_node("worker", is_control_plane=False)
 MASTER = waiting_node("master", is_control_plane=True)
-OFFER = replace(says("worker", BoardReportKind.NEXT), volunteers=True)
+OFFER = replace(says("worker", BoardReportKind.NEXT), is_offer=True)
 NAMED = BoardSettings(first=("canary-*", "master"))
 
 
@@ -35,7 +35,7 @@ def test_control_plane_waits_for_worker_with_same_change() -> None:
 @pytest.mark.parametrize(
     "entries",
     [
-        pytest.param((says("worker", BoardReportKind.NEXT, like="mlx"),), id="another kind"),
+        pytest.param((says("worker", BoardReportKind.NEXT, node_group="mlx"),), id="another kind"),
         pytest.param(
             (replace(says("m2", BoardReportKind.NEXT), control_plane=True),), id="control plane"
         ),
@@ -54,8 +54,8 @@ def test_offer_to_go_first_is_made_once_and_blocks_no_other_worker() -> None:
     other = replace(WORKER, node="w2")
     assert decide_entry_and_permission(board(OFFER), other, now=at(9)).entry is None
     assert decide_entry_and_permission(
-        board(OFFER), replace(other, must_call=True), now=at(9)
-    ).calls
+        board(OFFER), replace(other, needs_reboot_request=True), now=at(9)
+    ).requests_reboot
 
 
 @pytest.mark.parametrize(
@@ -70,11 +70,13 @@ def test_offer_to_go_first_is_withdrawn_once_another_node_has_tried(said: BoardR
 
 def test_worker_does_not_yield_to_a_reboot_request_of_the_control_plane() -> None:
     request = decide_entry_and_permission(
-        board(), replace(MASTER, must_call=True), now=at(0)
+        board(), replace(MASTER, needs_reboot_request=True), now=at(0)
     ).entry
     assert request is not None
     read = parse_board({"node.master": serialize_entry(request)}, "1")
-    assert decide_entry_and_permission(read, replace(WORKER, must_call=True), now=at(1)).calls
+    assert decide_entry_and_permission(
+        read, replace(WORKER, needs_reboot_request=True), now=at(1)
+    ).requests_reboot
 
 
 def test_configured_first_nodes_go_first_even_if_control_plane() -> None:

@@ -35,14 +35,14 @@ from trialboot.features.fleet.rules.polls.poll_times import (
 HEALTHY = replace(STEADY, judged=SOUND)
 FREE = board(rules=BoardSettings(budget=Budget(1)))
 OPEN, CLOSED = (board(rules=BoardSettings(gate=gate)) for gate in (Gate.OPEN, Gate.CLOSED))
-FULL = FREE.with_entry("x", Broken(node="x", at=at(0), candidate=REBOOT, why="no runc"))
+FULL = FREE.with_entry("x", Broken(node="x", at=at(0), update=REBOOT, why="no runc"))
 SERVER_AWAY = replace(OPEN, nodes=NodeObjectFacts(unready=("s2",)))
 REPLICAS = (Replica(node="a"), Replica(node="b", state=ReplicaState.LOST))
 DEGRADED = (ReplicatedVolume(name="shop/db", wanted=2, replicas=REPLICAS),)
 
 
 def node(trial, **more):
-    return OwnNodeFacts(node="a", trial=trial, claim=None, wanted=NEW, **more)
+    return OwnNodeFacts(node="a", trial=trial, last_turn=None, wanted=NEW, **more)
 
 
 def poll(on, this, *, renews=True):
@@ -56,7 +56,7 @@ def poll(on, this, *, renews=True):
 def test_server_takes_the_control_planes_turn_only_with_a_yes(on, trial):
     held, free = (poll(each, node(trial, is_control_plane=True)) for each in (on, FREE))
     assert (held.entry, held.asked.reserved_at) == (None, "")
-    assert (free.looked.has_quorum_turn, free.asked.reserved_at) == (True, at(2))
+    assert (free.poll_state.has_quorum_turn, free.asked.reserved_at) == (True, at(2))
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_node_that_has_reserved_its_trial_must_renew_that():
 
 
 def test_hold_does_not_hide_that_the_update_has_failed():
-    failed = FREE.with_entry("x", Failed(node="x", at=at(0), candidate=NEW))
+    failed = FREE.with_entry("x", Failed(node="x", at=at(0), update=NEW))
     this = node(WAITING, volumes=DEGRADED)
     assert poll(failed, this).asked.permission.answer is BoardAnswer.FAILED
     assert decide_shutdown(failed, this, CLAIM)[0].answer is BoardAnswer.FAILED
@@ -107,7 +107,7 @@ def test_shutdown_heeds_the_holds_of_the_cluster(on, is_server, is_granted, writ
 
 def test_node_that_has_passed_its_trial_keeps_its_replica():
     whole = replace(DEGRADED[0], replicas=(Replica(node="a"), Replica(node="b")))
-    passed = FREE.with_entry("b", Proven(node="b", at=at(0), candidate=NEW))
+    passed = FREE.with_entry("b", Proven(node="b", at=at(0), update=NEW))
     assert not poll(passed, node(HEALTHY, volumes=(whole,))).asked.storage_waits
 
 
@@ -127,9 +127,9 @@ def test_held_node_polls_again_soon(hold):
     known = LocalFleetState(
         trial=HEALTHY,
         wanted=None,
-        membership=BoardMembership(seen=True, looked_at=at(2)),
+        membership=BoardMembership(seen=True, polled_at=at(2)),
         asked=replace(found.asked, **hold),
-        last=found.looked,
+        last=found.poll_state,
         share=0,
     )
     assert (seconds_until_next_poll(known, now=at(2)) == SOON) is bool(hold)

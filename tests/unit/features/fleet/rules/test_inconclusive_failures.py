@@ -32,14 +32,20 @@ NOW, NEXT_YEAR = at(600), "2027-01-01T00:00:00Z"
 FIRST = replace(trials.condemned(trials.NEW), at=at(15), in_doubt=True)
 PAUSED = replace(trials.RECOVERED, condemned=(FIRST,))
 AGAIN = replace(trials.WAITING, forgiven=(FIRST,))
-INCONCLUSIVE = replace(mine(BoardReportKind.WORSE, 15), why="bad", doubts=1, retries=True)
+INCONCLUSIVE = replace(
+    mine(BoardReportKind.WORSE, 15), why="bad", inconclusive_count=1, retries=True
+)
 FOUR = others(BoardReportKind.SOUND, 4)
 IDLE = [replace(each, idle=True, rechecked=True) for each in others(BoardReportKind.SOUND)]
 
 
-def inconclusive(node: str, minute: int = 100, *, count: int = 1, like: str = "ice") -> Entry:
+def inconclusive(
+    node: str, minute: int = 100, *, count: int = 1, node_group: str = "ice"
+) -> Entry:
     return replace(
-        says(node, BoardReportKind.WORSE, minute, like=like), doubts=count, local=like == "gpu"
+        says(node, BoardReportKind.WORSE, minute, node_group=node_group),
+        inconclusive_count=count,
+        local=node_group == "gpu",
     )
 
 
@@ -68,18 +74,21 @@ BOARDS = {
     "two on this node": ([inconclusive("x", count=2)], FAILED),
     "two on two nodes": ([inconclusive("a"), retrying("x", 101)], FAILED),
     "two in another pool": (
-        [inconclusive("a", count=2, like="gpu"), inconclusive("b", like="gpu")],
+        [inconclusive("a", count=2, node_group="gpu"), inconclusive("b", node_group="gpu")],
         GO,
     ),
-    "two that concern any pool": ([inconclusive("a", count=2, like="mlx")], FAILED),
-    "and one in this pool": ([inconclusive("a", count=2, like="gpu"), retrying("x")], FAILED),
+    "two that concern any pool": ([inconclusive("a", count=2, node_group="mlx")], FAILED),
+    "and one in this pool": (
+        [inconclusive("a", count=2, node_group="gpu"), retrying("x")],
+        FAILED,
+    ),
     "an inconclusive failure narrows a wide rollout": (
         [*FOUR, inconclusive("a"), says("b", BoardReportKind.TRYING)],
         WAIT,
     ),
     "a later success answers it": ([retrying("a"), says("b", BoardReportKind.SOUND, 101)], GO),
     "not one in another pool": (
-        [retrying("a"), says("b", BoardReportKind.SOUND, 101, like="gpu")],
+        [retrying("a"), says("b", BoardReportKind.SOUND, 101, node_group="gpu")],
         WAIT,
     ),
     "one accident hits a batch": (
@@ -98,7 +107,11 @@ BOARDS = {
         FAILED,
     ),
     "a second trial is running": (
-        [*FOUR, inconclusive("a"), replace(says("b", BoardReportKind.TRYING, 300), doubts=1)],
+        [
+            *FOUR,
+            inconclusive("a"),
+            replace(says("b", BoardReportKind.TRYING, 300), inconclusive_count=1),
+        ],
         WAIT,
     ),
     "but not two": ([*others(BoardReportKind.SOUND), retrying("a"), retrying("b")], WAIT),
@@ -119,10 +132,11 @@ def test_silent_turn_passes_on_only_with_its_node_and_only_once(turn: Entry) -> 
     assert answer(turn, gone="a") is GO
     assert answer(turn, replace(turn, node="b"), gone="ab") is FAILED
     assert (
-        answer(turn, replace(turn, node="b"), gone="ab", wants=replace(NEW, like="gpu")) is FAILED
+        answer(turn, replace(turn, node="b"), gone="ab", wants=replace(NEW, node_group="gpu"))
+        is FAILED
     )
-    assert answer(turn.as_kind(Trying, doubts=1), gone="a") is FAILED
-    assert answer(turn.as_kind(Soaking, doubted=at(0)), gone="a") is FAILED
+    assert answer(turn.as_kind(Trying, inconclusive_count=1), gone="a") is FAILED
+    assert answer(turn.as_kind(Soaking, inconclusive_at=at(0)), gone="a") is FAILED
 
 
 def test_second_trial_passes_on_if_its_node_is_gone_or_never_rebooted() -> None:
@@ -168,14 +182,14 @@ def test_node_that_still_has_the_shared_fault_leaves_the_second_trial_to_others(
     )
     trial = replace(PAUSED, condemned=(shared,), judged=trials.WORSE)
     assert build_own_entry(board(INCONCLUSIVE), this_node(trial), now=at(17)) == replace(
-        INCONCLUSIVE, retries=False, shared=True, serves=True
+        INCONCLUSIVE, retries=False, shared=True, is_in_service=True
     )
 
 
 def test_second_trial_does_not_carry_a_fault_that_the_known_good_shared() -> None:
     shared = replace(FIRST, comparison=KnownGoodComparisonState(result=KnownGoodComparison.NODE))
     again, claim = replace(AGAIN, forgiven=(shared,)), replace(CLAIM, at=at(90))
-    told = board(replace(INCONCLUSIVE, shared=True, serves=True))
+    told = board(replace(INCONCLUSIVE, shared=True, is_in_service=True))
     trying = build_entry_for_permitted_trial(told, this_node(again), claim)
     assert trying == replace(TRYING, at=at(90))
     blessed = flat_replace(trials.STEADY, known_good=trials.NEW.boot_set, running=trials.NEW)
@@ -183,23 +197,30 @@ def test_second_trial_does_not_carry_a_fault_that_the_known_good_shared() -> Non
     result = build_trial_result_report(
         told, told.entries, blessed, claim, at(99), seen=None, second_trial=True
     )
-    assert not result.doubted
+    assert not result.inconclusive_at
 
 
 def test_second_trial_carries_the_first_inconclusive_failure_and_its_failure_lasts() -> None:
     claim = replace(CLAIM, at=at(90))
-    trying = replace(TRYING, at=at(90), doubts=1, doubted=at(15))
+    trying = replace(TRYING, at=at(90), inconclusive_count=1, inconclusive_at=at(15))
     assert build_entry_for_permitted_trial(board(INCONCLUSIVE), this_node(AGAIN), claim) == trying
-    assert build_own_entry(board(trying), this_node(AGAIN, claim=claim), now=NOW) == INCONCLUSIVE
+    assert (
+        build_own_entry(board(trying), this_node(AGAIN, last_turn=claim), now=NOW) == INCONCLUSIVE
+    )
     second = replace(
         FIRST,
         at=at(95),
         in_doubt=False,
         comparison=KnownGoodComparisonState(result=KnownGoodComparison.OVER),
     )
-    failed = this_node(replace(PAUSED, forgiven=(FIRST,), condemned=(second,)), claim=claim)
+    failed = this_node(replace(PAUSED, forgiven=(FIRST,), condemned=(second,)), last_turn=claim)
     assert build_own_entry(board(trying), failed, now=NOW) == altered(
-        INCONCLUSIVE, at=at(95), doubts=2, retries=False, shared=True, serves=True
+        INCONCLUSIVE,
+        at=at(95),
+        inconclusive_count=2,
+        retries=False,
+        shared=True,
+        is_in_service=True,
     )
 
 
@@ -242,17 +263,18 @@ def test_node_that_has_moved_on_leaves_the_second_trial_to_others(trial: Trial) 
 
 def test_inconclusive_failure_outlasts_the_claim_and_the_record_of_its_trial() -> None:
     assert (
-        build_own_entry(board(INCONCLUSIVE), this_node(AGAIN, claim=None), now=NOW) == INCONCLUSIVE
+        build_own_entry(board(INCONCLUSIVE), this_node(AGAIN, last_turn=None), now=NOW)
+        == INCONCLUSIVE
     )
     assert build_own_entry(
-        board(INCONCLUSIVE), this_node(trials.STEADY, claim=None), now=NOW
+        board(INCONCLUSIVE), this_node(trials.STEADY, last_turn=None), now=NOW
     ) == replace(INCONCLUSIVE, retries=False)
 
 
 def test_second_permission_holds_the_turn_until_its_reboot() -> None:
-    this = this_node(AGAIN, claim=replace(CLAIM, at=at(599)))
+    this = this_node(AGAIN, last_turn=replace(CLAIM, at=at(599)))
     assert build_own_entry(board(INCONCLUSIVE), this, now=NOW) == replace(
-        mine(BoardReportKind.TRYING, 599), doubts=1, doubted=at(15)
+        mine(BoardReportKind.TRYING, 599), inconclusive_count=1, inconclusive_at=at(15)
     )
 
 
@@ -266,7 +288,7 @@ def test_first_inconclusive_failure_about_an_outage_ends_the_turn() -> None:
         ),
     )
     assert build_own_entry(board(TRYING), this_node(trial), now=NOW) == altered(
-        INCONCLUSIVE, shared=True, serves=True
+        INCONCLUSIVE, shared=True, is_in_service=True
     )
 
 
@@ -291,23 +313,26 @@ def test_slot_stays_after_an_inconclusive_failure_even_if_the_outage_is_over() -
 def test_two_inconclusive_failures_get_their_second_trials_if_any_node_group_has_had_load(
     own, idle, expected
 ):
-    success = replace(says("b", BoardReportKind.SOUND, like="mlx"), idle=idle)
+    success = replace(says("b", BoardReportKind.SOUND, node_group="mlx"), idle=idle)
     assert answer(success, retrying("a"), own) is expected
 
 
 @pytest.mark.parametrize(
-    ("like", "idle", "expected"),
+    ("node_group", "idle", "expected"),
     [("mlx", False, GO), ("mlx", True, FAILED), ("ice", False, FAILED)],
 )
 def test_passed_second_trial_stops_no_other_node_group_once_the_change_has_had_load(
-    like, idle, expected
+    node_group, idle, expected
 ):
     second = replace(
-        says("a", BoardReportKind.SOUND, 200, like=like), idle=True, rechecked=True, doubted=at(10)
+        says("a", BoardReportKind.SOUND, 200, node_group=node_group),
+        idle=True,
+        rechecked=True,
+        inconclusive_at=at(10),
     )
     assert (
         answer(
-            replace(says("b", BoardReportKind.SOUND, like="gpu"), idle=idle),
+            replace(says("b", BoardReportKind.SOUND, node_group="gpu"), idle=idle),
             second,
             inconclusive("c"),
         )

@@ -39,7 +39,7 @@ def test_spacing_spares_small_clusters_and_ends_within_a_day(nodes, received, pa
     [
         (board(says("me", BoardReportKind.NEXT)), waiting_node()),
         (board(replace(PASSED, idle=True)), waiting_node()),
-        (board(replace(PASSED, unwell=True)), waiting_node()),
+        (board(replace(PASSED, is_unhealthy=True)), waiting_node()),
         (board(rules=BoardSettings(first=("me",))), waiting_node()),
         (board(rules=BoardSettings(gate=Gate.OPEN)), waiting_node()),
         (board(), waiting_node(is_control_plane=True)),
@@ -60,8 +60,8 @@ def test_node_that_somebody_waits_for_is_not_spaced(found, this):
         (says("living", BoardReportKind.SOUND), False),
         (says("me", BoardReportKind.SOUND, 1), False),
         (says("me", BoardReportKind.TRYING), False),
-        (replace(PASSED, unwell=True), False),
-        (replace(PASSED, doubted=at(0)), False),
+        (replace(PASSED, is_unhealthy=True), False),
+        (replace(PASSED, inconclusive_at=at(0)), False),
         (replace(PASSED, earlier=(says("me", BoardReportKind.WORSE),)), False),
     ],
 )

@@ -76,7 +76,7 @@ def test_reboot_is_due_only_while_nothing_holds_it():
 @pytest.mark.parametrize(("watch", "goes"), [(VITAL, True), (WATCH, False)])
 def test_that_reboot_does_not_wait_for_the_turn_of_a_kernel(watch, goes):
     facts = replace(SOAKS, results=replace(RESULTS, watch=watch))
-    found = poll(fresh(Trying(node="a", at=at(56), candidate=NEW)), facts, WAITING, now=at(57))
+    found = poll(fresh(Trying(node="a", at=at(56), update=NEW)), facts, WAITING, now=at(57))
     assert not found.asked.permission.is_granted
     assert bool(found.asked.reserved_at) is goes
     assert any(isinstance(each, Rebooting) for each in list_reports(found.entry)) is goes
@@ -160,9 +160,9 @@ def test_first_node_watches_its_pods_closely_until_the_second_has_soaked(
     known = LocalFleetState(
         trial=HEALTHY,
         wanted=None,
-        membership=BoardMembership(seen=True, looked_at=now),
+        membership=BoardMembership(seen=True, polled_at=now),
         asked=found.asked,
-        last=found.looked,
+        last=found.poll_state,
         share=0.9,
         packages=facts,
     )

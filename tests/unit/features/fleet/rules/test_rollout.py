@@ -96,7 +96,7 @@ def test_repeated_poll_is_idempotent_and_leaves_nothing_to_publish(nature: str) 
         seen, name = story.board(words), str(number)
         wanted, claim = story.candidate(number, node.has), story.claim(number, node)
         member = OwnNodeFacts(
-            node=name, trial=node.trial, claim=claim, wanted=wanted, must_call=True
+            node=name, trial=node.trial, last_turn=claim, wanted=wanted, needs_reboot_request=True
         )
         found = decide_entry_and_permission(seen, member, now=NOW)
         settled = seen.with_entry(name, found.entry)
@@ -112,7 +112,9 @@ def test_earlier_failures_do_not_block_the_next_candidate(more: BoardUpdate) -> 
 
 
 def test_rollout_does_not_stall_just_below_success_threshold() -> None:
-    proven = tuple(says(f"note.{n}", BoardReportKind.SOUND, like="a") for n in range(ENOUGH - 1))
+    proven = tuple(
+        says(f"note.{n}", BoardReportKind.SOUND, node_group="a") for n in range(ENOUGH - 1)
+    )
     assert not _stuck(Rollout("aa", moody="a", witnesses=proven))
 
 

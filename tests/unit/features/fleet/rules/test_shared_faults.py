@@ -28,12 +28,12 @@ from trialboot.features.fleet.rules.polls.poll_state import PollState, has_own_e
 from trialboot.features.fleet.rules.polls.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
-CLAIM = LastTakenTurn(fingerprint=faults.NEW.boot_set.fingerprint, candidate=NEW, at=at(2))
+CLAIM = LastTakenTurn(fingerprint=faults.NEW.boot_set.fingerprint, update=NEW, at=at(2))
 NOW = at(20)
 
 
 def this(story: tuple[Step, ...], claim: LastTakenTurn | None = CLAIM) -> OwnNodeFacts:
-    return OwnNodeFacts(node="n1", trial=play(*story).trial, claim=claim)
+    return OwnNodeFacts(node="n1", trial=play(*story).trial, last_turn=claim)
 
 
 def written(before: Board, node: OwnNodeFacts, now: str = NOW) -> Board:
@@ -87,7 +87,7 @@ def test_next_node_gets_same_answer_even_if_first_node_reports_late(
     late, later_claim = written(trying, this(story)), written(trying, this(story, None))
     for found in (after_each_step(story), late, later_claim):
         assert answer(found).answer is expected
-        assert all(each.said is not BoardReportKind.SOUND for each in found.reports_by("n1"))
+        assert all(each.kind is not BoardReportKind.SOUND for each in found.reports_by("n1"))
     assert why in answer(after_each_step(story)).why
     assert why in answer(late).why
 
@@ -95,7 +95,7 @@ def test_next_node_gets_same_answer_even_if_first_node_reports_late(
 def test_external_fault_is_never_posted_as_failure_and_its_entry_is_removed() -> None:
     story = (*CUT_OFF_ON_BOTH, SOUND)
     boards = [after_each_step(story[:end]) for end in range(len(ON_TRIAL), len(story) + 1)]
-    assert {each.said for found in boards for each in found.reports_by("n1")} == {
+    assert {each.kind for found in boards for each in found.reports_by("n1")} == {
         BoardReportKind.TRYING
     }
     assert not boards[-1].entries
@@ -143,7 +143,7 @@ def test_other_nodes_still_wait_for_a_trial_if_its_shared_fault_flag_is_invalid(
 def report_in(found: Board) -> tuple[BoardReportKind, str]:
     entry: Entry | None = found.entry_for_node("n1")
     assert entry
-    return entry.said, entry.why
+    return entry.kind, entry.why
 
 
 def test_external_fault_during_soak_is_reported_as_trying_until_resolved() -> None:

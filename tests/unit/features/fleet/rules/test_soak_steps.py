@@ -97,7 +97,7 @@ DB_FAILS = SoakObservation(trouble="db fails", risk="db fails")
 
 def test_node_reports_applications_without_a_rollback_after_weeks():
     found = recheck_success(board(), CONFIRMED, BLESSED, DB_FAILS, WEEKS_LATER)
-    assert found == replace(CONFIRMED, unwell=True, why="db fails")
+    assert found == replace(CONFIRMED, is_unhealthy=True, why="db fails")
     assert recheck_success(board(), found, BLESSED, WELL, WEEKS_LATER) == CONFIRMED
 
 

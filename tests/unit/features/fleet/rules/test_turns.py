@@ -19,15 +19,15 @@ NOW = at(600)
 BOTH = replace(NEW, parts=(FIRMWARE, KERNEL))
 PROVEN = others(BoardReportKind.SOUND)
 IDLE = replace(says("a", BoardReportKind.SOUND, 10), idle=True)
-FOREIGN = says("f", BoardReportKind.SOUND, like="gpu")
+FOREIGN = says("f", BoardReportKind.SOUND, node_group="gpu")
 SERVER_NEXT = replace(says("s", BoardReportKind.NEXT), control_plane=True)
-OFFER = replace(says("w", BoardReportKind.NEXT), volunteers=True)
+OFFER = replace(says("w", BoardReportKind.NEXT), is_offer=True)
 STALLED = altered(
     says("s", BoardReportKind.SOUND), soaking=True, boot="b", why="pods do not start"
 )
 SERVER, CALLS, TOLERANT = (
     {"control_plane": True},
-    {"calls": True},
+    {"requests_reboot": True},
     {"rules": BoardSettings(failures=2)},
 )
 
@@ -38,7 +38,7 @@ def trying(count):
 
 def twice(report):
     """Return the entry of a node that has tried the kernel with and without firmware."""
-    return replace(report, earlier=(replace(report, candidate=BOTH),))
+    return replace(report, earlier=(replace(report, update=BOTH),))
 
 
 CASES = {
@@ -56,12 +56,12 @@ CASES = {
         FAILED,
     ),
     "a relapse in another pool yields to proof": (
-        [*PROVEN, replace(STALLED, candidate=FOREIGN.candidate, relapsed=True)],
+        [*PROVEN, replace(STALLED, update=FOREIGN.update, relapsed=True)],
         {},
         GO,
     ),
     "a soak that stalls in another pool holds until it fails": (
-        [*PROVEN, replace(STALLED, candidate=FOREIGN.candidate)],
+        [*PROVEN, replace(STALLED, update=FOREIGN.update)],
         {},
         WAIT,
     ),
@@ -76,7 +76,7 @@ CASES = {
     "a second trial yields to no request": (
         [
             says("a", BoardReportKind.NEXT),
-            replace(says("x", BoardReportKind.WORSE), doubts=1, retries=True),
+            replace(says("x", BoardReportKind.WORSE), inconclusive_count=1, retries=True),
         ],
         CALLS,
         GO,
@@ -87,7 +87,7 @@ CASES = {
         FAILED,
     ),
     "a worker with part of the change is not first": ([OFFER], SERVER | {"wants": BOTH}, GO),
-    "a worker with more of it is": ([replace(OFFER, candidate=BOTH)], SERVER, WAIT),
+    "a worker with more of it is": ([replace(OFFER, update=BOTH)], SERVER, WAIT),
     "also after a proof in another pool": ([OFFER, FOREIGN], SERVER, WAIT),
     "a proof under load, beside one without": (
         [IDLE, says("b", BoardReportKind.SOUND, 50)],

@@ -11,12 +11,12 @@ from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
-OLDER = BoardUpdate(parts=(FIRMWARE, KERNEL), like="ice")
+OLDER = BoardUpdate(parts=(FIRMWARE, KERNEL), node_group="ice")
 LOADS = replace(OLDER, loads_firmware=True)
 
 
 def successes(tried, count=16, minute=0, name="w"):
-    made = (Proven(node=f"{name}{n}", at=at(minute), candidate=tried) for n in range(count))
+    made = (Proven(node=f"{name}{n}", at=at(minute), update=tried) for n in range(count))
     return parse_board({f"node.{x.node}": serialize_entry(x) for x in made}, "1").entries
 
 
@@ -25,7 +25,7 @@ def count_allowed_turns(found, wanted):
     for node in map(str, range(5)):
         if decide_permission(found, node, wanted, now=at(600)).is_granted:
             granted += 1
-            found = found.with_entry(node, Trying(node=node, at=at(600), candidate=wanted))
+            found = found.with_entry(node, Trying(node=node, at=at(600), update=wanted))
     return granted
 
 
@@ -33,7 +33,7 @@ def count_allowed_turns(found, wanted):
 def test_one_node_loads_the_file_first(rules):
     found = board(*successes(OLDER), rules=rules)
     assert count_allowed_turns(found, LOADS) == 1
-    assert count_allowed_turns(found, BoardUpdate(parts=(KERNEL,), like="ice")) == 5
+    assert count_allowed_turns(found, BoardUpdate(parts=(KERNEL,), node_group="ice")) == 5
     assert count_allowed_turns(board(*successes(LOADS), rules=rules), LOADS) == 5
 
 

@@ -13,24 +13,24 @@ from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardUpdate
-from trialboot.core.rollout.board_entries import ANY, Entry, StoredEntry, Trying
+from trialboot.core.rollout.board_entries import ANY_UPDATE, Entry, StoredEntry, Trying
 from trialboot.core.status_enums import BoardReportKind, short_fingerprint
 from trialboot.core.text.safe_text import shorten_text
 from trialboot.core.text.secret_masking import mask_json, mask_secrets
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.state import Trial
 from trialboot.core.update.part import PartKind, as_named_by_this_release
-from trialboot.features.fleet.rules.board.board_settings import parse_rollout_rules
+from trialboot.features.fleet.rules.board.board_settings import parse_board_settings
 
 NAMESPACE: Final = "trialboot-system"
-NAME: Final = "trialboot-fleet"
-MAX_BYTES: Final = 4096
+BOARD_NAME: Final = "trialboot-fleet"
+MAX_ENTRY_BYTES: Final = 4096
 """The maximum size of an entry that the admission policy lets a node write."""
 MAX_PARTS_BYTES: Final = 2700
 """The bytes of an entry reserved for `parts`, as JSON. The rest suffices for the other keys."""
-MAX_OF_A_KIND: Final = 12
+MAX_PARTS_OF_A_KIND: Final = 12
 """The maximum number of parts of one kind. More are merged into one part with a digest."""
-ROOM: Final[Mapping[PartKind, int]] = {
+BYTES_BY_PART_KIND: Final[Mapping[PartKind, int]] = {
     PartKind.KERNEL: 220,
     PartKind.MICROCODE: 80,
     PartKind.FIRMWARE: 1200,
@@ -39,11 +39,11 @@ ROOM: Final[Mapping[PartKind, int]] = {
 }
 """The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
 
-_NODE: Final = "node."
-NOTE: Final = "note."
+_NODE_PREFIX: Final = "node."
+NOTE_PREFIX: Final = "note."
 """The key prefix of an entry written by a person or another program. It stays in the name."""
 
-_LONGEST: Final = 16384
+_LONGEST_ENTRY: Final = 16384
 """The maximum length of an entry that is parsed, in characters. People may exceed `MAX_BYTES`."""
 _MAX_PARTS: Final = 64
 _LONGEST_WHY: Final = 300
@@ -53,7 +53,7 @@ _MAX_UNREAD: Final = 20
 
 def entry_key(node: str) -> str:
     """Return the key of a node's entry in the ConfigMap."""
-    return f"{_NODE}{node}"
+    return f"{_NODE_PREFIX}{node}"
 
 
 def boot_id_on_board(trial: Trial) -> str:
@@ -64,28 +64,30 @@ def boot_id_on_board(trial: Trial) -> str:
 def parse_board(data: Mapping[str, str], version: str) -> Board:
     """Parse the data of the ConfigMap whose `resourceVersion` is given."""
     authors = {key: author for key in sorted(data) if (author := _entry_author(key))}
-    said = {key: _parse_entry(author, data[key]) for key, author in authors.items()}
+    parsed = {key: _parse_entry(author, data[key]) for key, author in authors.items()}
     settings = {key: data[key] for key in sorted(data) if key not in authors}
-    rules, mistakes = parse_rollout_rules(settings)
+    rules, mistakes = parse_board_settings(settings)
     # The author of an unreadable entry may be trying anything.
     entries = (
-        Trying(node=authors[key], at=NEVER, candidate=ANY) if isinstance(entry, Unknown) else entry
-        for key, entry in said.items()
+        Trying(node=authors[key], at=NEVER, update=ANY_UPDATE)
+        if isinstance(entry, Unknown)
+        else entry
+        for key, entry in parsed.items()
     )
     return Board(
         rules=rules,
         entries=tuple(entries),
         version=version,
-        unread=tuple(_describe_parse_errors({**mistakes, **said})),
+        unread=tuple(_describe_parse_errors({**mistakes, **parsed})),
         size=sum(len(value.encode("utf-8", "replace")) for value in data.values()),
     )
 
 
 def _entry_author(key: str) -> str:
     """Return the author of the entry with this key; empty if the key is not that of an entry."""
-    if key.startswith(_NODE):
-        return replace_unprintable(key.removeprefix(_NODE))
-    return replace_unprintable(key) if key.startswith(NOTE) else ""
+    if key.startswith(_NODE_PREFIX):
+        return replace_unprintable(key.removeprefix(_NODE_PREFIX))
+    return replace_unprintable(key) if key.startswith(NOTE_PREFIX) else ""
 
 
 def _describe_parse_errors(found: Mapping[str, object]) -> Iterator[str]:
@@ -115,32 +117,34 @@ def _parse_entry(node: str, text: str) -> Entry | Unknown:
 def _parse_report(node: str, found: Mapping[str, Any]) -> Entry | Unknown:
     """Parse the JSON object of one report on a candidate."""
     try:
-        said = BoardReportKind(found.get("is"))
+        kind = BoardReportKind(found.get("is"))
     except ValueError:
         return Unknown(f"`is` is none of {', '.join(BoardReportKind)}")
-    like, why = (_string_or_empty(found, key) for key in ("like", "why"))
-    time, parts = _parse_time(found, "at"), _parse_change_parts(found, "parts")
-    unless = _parse_change_parts(found, "unless")
+    node_group, why = (_string_or_empty(found, key) for key in ("like", "why"))
+    time, parts = _parse_time(found, "at"), _parse_update_parts(found, "parts")
+    unless = _parse_update_parts(found, "unless")
     if isinstance(parts, Unknown):
         return parts
     if isinstance(unless, Unknown):
         return unless
     is_whole = bool(time and parts)
-    if said in {BoardReportKind.SOUND, BoardReportKind.NEXT} and not is_whole:
-        return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
+    if kind in {BoardReportKind.SOUND, BoardReportKind.NEXT} and not is_whole:
+        return Unknown(f"«{kind}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
     hardware = _string_or_empty(found, "hardware")
-    like += f".{hardware}" if like and hardware else ""
+    node_group += f".{hardware}" if node_group and hardware else ""
     loads = _parse_flag(found, "loads_firmware")
-    candidate = BoardUpdate(parts=parts, like=replace_unprintable(like), loads_firmware=loads)
-    soaking = _parse_flag(found, "soaking") and said is BoardReportKind.TRYING and is_whole
+    update = BoardUpdate(
+        parts=parts, node_group=replace_unprintable(node_group), loads_firmware=loads
+    )
+    soaking = _parse_flag(found, "soaking") and kind is BoardReportKind.TRYING and is_whole
     values = {name: parse(found, key) for name, key, parse in _PLAIN_FIELDS}
     values["unless"], values["soaking"] = unless, soaking
-    values["shared"] &= said in {BoardReportKind.TRYING, BoardReportKind.WORSE}
+    values["shared"] &= kind in {BoardReportKind.TRYING, BoardReportKind.WORSE}
     stored = StoredEntry(
         node=node,
-        said=BoardReportKind.SOUND if soaking else said,
+        kind=BoardReportKind.SOUND if soaking else kind,
         at=time,
-        candidate=candidate,
+        update=update,
         why=_truncate_reason(why),
         **values,
     )
@@ -161,7 +165,7 @@ def _parse_time(found: Mapping[str, Any], key: str) -> Timestamp:
 
 def _parse_optional_list(found: Mapping[str, Any], key: str) -> tuple[str, ...]:
     """Return a sorted list of strings. An unreadable one is empty, as for an older release."""
-    values = _parse_change_parts(found, key) if key in found else ()
+    values = _parse_update_parts(found, key) if key in found else ()
     return () if isinstance(values, Unknown) else values
 
 
@@ -178,17 +182,18 @@ _PARSERS: Final[Mapping[str, Callable[[Mapping[str, Any], str], Any]]] = {
     "tuple[str, ...]": _parse_optional_list,
 }
 """The parser for each annotation. A field of another type fails when this module is imported."""
+_KEYS: Final = {**StoredEntry.STORED_KEYS, "boot_set": "set"}
 _PLAIN_FIELDS: Final = tuple(
-    (each.name, {"boot_set": "set"}.get(each.name, each.name), _PARSERS[str(each.type)])
+    (each.name, _KEYS.get(each.name, each.name), _PARSERS[str(each.type)])
     for each in fields(StoredEntry)
-    if each.name not in {"node", "said", "at", "candidate", "why", "earlier"}
+    if each.name not in {"node", "kind", "at", "update", "why", "earlier"}
 )
 """Name, key and parser of each field that is written as it is. A new one needs no code here."""
 
 
 def _parse_json_object(text: str) -> Mapping[str, Any] | Unknown:
-    if len(text) > _LONGEST:
-        return Unknown(f"it has more than {_LONGEST} characters")
+    if len(text) > _LONGEST_ENTRY:
+        return Unknown(f"it has more than {_LONGEST_ENTRY} characters")
     try:
         found = json.loads(text)
     except (ValueError, RecursionError):
@@ -201,7 +206,7 @@ def _string_or_empty(found: Mapping[str, Any], key: str) -> str:
     return value if isinstance(value, str) else ""
 
 
-def _parse_change_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknown:
+def _parse_update_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknown:
     value = found.get(key, [])
     if not isinstance(value, list) or not all(isinstance(part, str) and part for part in value):
         return Unknown(f"`{key}` is not a list of strings")
@@ -225,14 +230,14 @@ def is_same_on_board(entry: Entry | None, stored: Entry | None) -> bool:
 def _entry_to_dict(report: Entry) -> dict[str, Any]:
     entry = report.to_stored_form()
     # Two keys, so that releases up to 0.5.0 still heed the trouble of nodes like them.
-    like, _, hardware = _truncate_and_sanitize(entry.candidate.like).partition(".")
+    node_group, _, hardware = _truncate_and_sanitize(entry.update.node_group).partition(".")
     row = {
-        "is": BoardReportKind.TRYING if entry.soaking else entry.said,
+        "is": BoardReportKind.TRYING if entry.soaking else entry.kind,
         "at": entry.at,
-        "like": like,
+        "like": node_group,
         "hardware": hardware,
-        "parts": list(_truncate_parts_to_size_limit(entry.candidate.parts)),
-        "loads_firmware": entry.candidate.loads_firmware,
+        "parts": list(_truncate_parts_to_size_limit(entry.update.parts)),
+        "loads_firmware": entry.update.loads_firmware,
         "why": _truncate_reason(entry.why),
         **{key: getattr(entry, name) for name, key, _ in _PLAIN_FIELDS},
         "earlier": [_entry_to_dict(each) for each in entry.earlier],
@@ -277,4 +282,4 @@ def replace_unprintable(text: str) -> str:
 def format_patch_command(settings: Mapping[str, str]) -> str:
     """Return the command that writes settings on the board."""
     patch = _to_compact_json({"data": settings})
-    return f"kubectl -n {NAMESPACE} patch configmap {NAME} -p '{patch}'"
+    return f"kubectl -n {NAMESPACE} patch configmap {BOARD_NAME} -p '{patch}'"

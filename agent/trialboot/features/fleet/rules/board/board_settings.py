@@ -17,42 +17,44 @@ SHIPPED: Final = {"budget": str(SHIPPED_BUDGET), "servers_wait": "1d"}
 """The settings of a new board. They are no defaults, because released plays would time out."""
 
 _DEFAULT: Final = BoardSettings()
-_SETTINGS: Final = ("gate", "soak", "failures", "first", "recall", *SHIPPED)
+_SETTING_KEYS: Final = ("gate", "soak", "failures", "first", "recall", *SHIPPED)
 _SOAK_OF_ONE_UNIT: Final = re.compile(r"([0-9]{1,6}) ?([smhd])")
 """The form of releases up to 0.3.0, which allows a space and more digits."""
 _CAREFUL_SOAK: Final = 86400.0
 """Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
-_LIMITS: Final = {
+_SETTING_LIMITS: Final = {
     "budget": "1 at most",
     "servers_wait": "a day at least",
     "soak": "a day at least",
 }
 """The settings that a misspelt key must not lift, and what they then are."""
-_STOPS: Final = ("gate", "recall", "first")
+_SETTINGS_THAT_STOP: Final = ("gate", "recall", "first")
 """The settings that stop trials. A key that resembles one of them stops all."""
 _REMARKS: Final = frozenset(
     {"by", "comment", "comments", "description", "note", "notes", "old", "owner", "reason", "why"}
 )
 """A key with one of these words, such as `budget_comment`, is meant for people."""
 _KEY_WORD: Final = re.compile(r"[A-Z]?[a-z]+|[A-Z]+")
-_FAILURES: Final = re.compile(r"[1-9][0-9]{0,5}")
+_FAILURE_COUNT: Final = re.compile(r"[1-9][0-9]{0,5}")
 _BUDGET: Final = re.compile(r"(0|[1-9][0-9]{0,5})|([1-9]?[0-9]|100) ?%")
-_KINDS: Final = "kernel|firmware|microcode|modules?|argument|initrd|no module|no argument"
-_NAME: Final = r"[\w.+~*?-]+"
-_PART: Final = re.compile(rf"kernel {_NAME}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_KINDS}) \S.*")
-_RELEASE: Final = re.compile(rf"[0-9]+\.[0-9*]({_NAME})?")
-_SEPARATOR: Final = re.compile(rf"\n|[,;](?=\s|$|(?:{_KINDS}) )")
+_PART_KINDS: Final = "kernel|firmware|microcode|modules?|argument|initrd|no module|no argument"
+_NAME_PATTERN: Final = r"[\w.+~*?-]+"
+_PART: Final = re.compile(
+    rf"kernel {_NAME_PATTERN}( [0-9a-f]{{6,}}| #[0-9].*)?|(?!kernel)({_PART_KINDS}) \S.*"
+)
+_KERNEL_RELEASE: Final = re.compile(rf"[0-9]+\.[0-9*]({_NAME_PATTERN})?")
+_SEPARATOR: Final = re.compile(rf"\n|[,;](?=\s|$|(?:{_PART_KINDS}) )")
 """Separates recalled parts. Another comma may belong to a kernel argument."""
 _COMMENT: Final = re.compile(r"(?m)(^|[ \t])#(?![0-9]\S* (SMP|PREEMPT)).*$")
 """Matches a comment, but not the banner of a kernel's build."""
 _BETWEEN_WORDS: Final = re.compile(r"""[\s,;"']+""")
 _NODE_PATTERN: Final = re.compile(r"([a-z0-9.*?-]|\[!?[a-z0-9.-]+\])+")
-_LIST: Final = re.compile(r"(?s)\[((?:[^\[\]]|\[[^\[\]]*\])*)\]")
-_LONGEST_QUOTE: Final = 40
+_LIST_PATTERN: Final = re.compile(r"(?s)\[((?:[^\[\]]|\[[^\[\]]*\])*)\]")
+_LONGEST_QUOTED_SETTING: Final = 40
 _SIMILAR: Final = 0.75
 
 
-def parse_rollout_rules(data: Mapping[str, str]) -> tuple[BoardSettings, dict[str, Unknown]]:
+def parse_board_settings(data: Mapping[str, str]) -> tuple[BoardSettings, dict[str, Unknown]]:
     """Return the rules, and the mistakes by their keys."""
     gate = _parse_gate_setting(data.get("gate", Gate.ASKS))
     soak = _parse_duration_setting(data["soak"]) if "soak" in data else _DEFAULT.soak
@@ -61,9 +63,13 @@ def parse_rollout_rules(data: Mapping[str, str]) -> tuple[BoardSettings, dict[st
     wait = _parse_duration_setting(data["servers_wait"]) if "servers_wait" in data else None
     recall = [*map(_parse_recall_item, split_recall_setting(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
-    strange = {key: _describe_unknown_setting(key) for key in data if key not in _SETTINGS}
+    strange = {key: _describe_unknown_setting(key) for key in data if key not in _SETTING_KEYS}
     intended = {key: _find_intended_setting(key) for key in strange}
-    stops = (key for key in strange if key.lower() in _SETTINGS or intended[key] in _STOPS)
+    stops = (
+        key
+        for key in strange
+        if key.lower() in _SETTING_KEYS or intended[key] in _SETTINGS_THAT_STOP
+    )
     misspelled = next(stops, "")
     first = _split_words(_without_decoration(data.get("first", "")))
     found = {
@@ -105,12 +111,12 @@ def split_recall_setting(setting: str) -> list[str]:
     for item in _SEPARATOR.split(_without_decoration(setting)):
         text, words = _unquote(item.strip()), _split_words(item)
         releases = [word for word in words if word != "kernel"]
-        is_list = len(releases) > 1 and all(map(_RELEASE.fullmatch, releases))
+        is_list = len(releases) > 1 and all(map(_KERNEL_RELEASE.fullmatch, releases))
         texts += releases if is_list else [text]
     return [text for text in texts if text]
 
 
-def find_recalled_change_part(rules: BoardSettings, parts: Iterable[str]) -> str:
+def find_recalled_part(rules: BoardSettings, parts: Iterable[str]) -> str:
     """Return the operator's words for the first recalled one of these parts; or empty."""
     pairs = ((recall, part) for part in parts for recall in rules.recall)
     return next((recall for recall, part in pairs if matches_recall(recall, part)), "")
@@ -119,7 +125,7 @@ def find_recalled_change_part(rules: BoardSettings, parts: Iterable[str]) -> str
 def _without_decoration(setting: str) -> str:
     """Return a list without comments, and without the brackets that it has in YAML."""
     text = _COMMENT.sub("", setting).strip()
-    inner = _LIST.fullmatch(text)
+    inner = _LIST_PATTERN.fullmatch(text)
     return inner[1] if inner else text
 
 
@@ -143,17 +149,17 @@ def _find_intended_setting(key: str) -> str:
     like it. For `_STOPS` each word is compared on its own, and its first letter must be right.
     """
     whole, words = key.lower(), [word.lower() for word in _KEY_WORD.findall(key)]
-    if whole in _SETTINGS:
+    if whole in _SETTING_KEYS:
         return whole
     if not _REMARKS.isdisjoint(words):
         return ""
-    limits = [name for name in _LIMITS if name in whole]
-    limits += get_close_matches(whole, _LIMITS, cutoff=_SIMILAR)
+    limits = [name for name in _SETTING_LIMITS if name in whole]
+    limits += get_close_matches(whole, _SETTING_LIMITS, cutoff=_SIMILAR)
     # These names are short: `date` and `gateway` are no slips, and must not stop a rollout.
     stops = (
         name
         for word in words
-        for name in get_close_matches(word, _STOPS, cutoff=_SIMILAR)
+        for name in get_close_matches(word, _SETTINGS_THAT_STOP, cutoff=_SIMILAR)
         if name[0] == word[0]
     )
     return next(iter((*limits, *stops)), "")
@@ -170,10 +176,10 @@ def _with_careful_limit(rules: BoardSettings, name: str) -> BoardSettings:
 
 def _describe_unknown_setting(key: str) -> Unknown:
     name = _find_intended_setting(key)
-    if key.lower() in _SETTINGS or name in _STOPS:
+    if key.lower() in _SETTING_KEYS or name in _SETTINGS_THAT_STOP:
         return Unknown(f"the setting is «{name}», and nobody goes until it is renamed")
     if name:
-        return Unknown(f"no such setting, so «{name}» counts as {_LIMITS[name]}")
+        return Unknown(f"no such setting, so «{name}» counts as {_SETTING_LIMITS[name]}")
     return Unknown("no such setting")
 
 
@@ -195,7 +201,7 @@ def _parse_duration_setting(text: str) -> float | Unknown:
 
 
 def _parse_failure_limit(text: str) -> int | Unknown:
-    if not _FAILURES.fullmatch(text.strip()):
+    if not _FAILURE_COUNT.fullmatch(text.strip()):
         return _describe_mistake(text, "is not a positive number, so 1 is used")
     return int(text)
 
@@ -210,7 +216,7 @@ def _parse_budget(text: str) -> Budget | Unknown:
 def _parse_recall_item(text: str) -> str | Unknown:
     """Return one recalled part; empty for a blank. A bare release names a kernel."""
     part = " ".join(text.split())
-    if _RELEASE.fullmatch(part):
+    if _KERNEL_RELEASE.fullmatch(part):
         return str(Part(PartKind.KERNEL, part))
     if part and not _PART.fullmatch(part):
         return _describe_mistake(part, "is not an update such as «kernel 6.12.9», so nobody goes")
@@ -218,4 +224,4 @@ def _parse_recall_item(text: str) -> str | Unknown:
 
 
 def _describe_mistake(text: str, why: str) -> Unknown:
-    return Unknown(f"«{text[:_LONGEST_QUOTE]}» {why}")
+    return Unknown(f"«{text[:_LONGEST_QUOTED_SETTING]}» {why}")

@@ -64,30 +64,30 @@ class ReportsOnUpdate:
 
 
 def gather_evidence(
-    board: Board, node: str, candidate: BoardUpdate, now: Timestamp, late: float = 0.0
+    board: Board, node: str, update: BoardUpdate, now: Timestamp, late: float = 0.0
 ) -> ReportsOnUpdate:
     """Return the evidence. Real work in the node's node group outweighs trouble in others."""
-    reports = reports_for_change_parts(board, candidate.all_parts)
+    reports = list_reports_on_parts(board, update.all_parts)
     others = tuple(each for each in reports if each.node != node)
-    covering = (e for e in others if {*candidate.parts} <= {*list_tested_parts(e, candidate)})
+    covering = (e for e in others if {*update.parts} <= {*list_tested_parts(e, update)})
     successes = tuple(select_successes_of_healthy_nodes(board, covering, now))
-    alike = (each for each in successes if each.candidate.like == candidate.like)
+    alike = (each for each in successes if each.update.node_group == update.node_group)
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
     has_worked = any(not each.idle for each in proven)
-    split = list_failures_that_firmware_may_explain(reports, node, candidate)
+    split = list_failures_that_firmware_may_explain(reports, node, update)
     applying = [
         each
         for each in reports
         if (each.node != node or count_inconclusive_failures(each))
-        and _applies_to(each, candidate, is_gone=each.node in board.nodes.gone)
+        and _applies_to(each, update, is_gone=each.node in board.nodes.gone)
         and each not in split
-        and not _is_explained_by_firmware(board, each, candidate)
-        and not is_firmware_due_for_own_trial(board, each, candidate)
+        and not _is_explained_by_firmware(board, each, update)
+        and not is_firmware_due_for_own_trial(board, each, update)
     ]
     against = tuple(
         each
         for each in applying
-        if not has_worked or is_same_node_group(each, candidate) or _holds_all_groups(each)
+        if not has_worked or is_same_node_group(each, update) or _holds_all_groups(each)
     )
     not_back = tuple(x for x in applying if awaits_rollback_for_applications(board, x))
     return ReportsOnUpdate(
@@ -97,29 +97,29 @@ def gather_evidence(
 
 def _holds_all_groups(report: Entry) -> bool:
     """Return whether applications or agents fail in a soak. Other groups run them too."""
-    has_failing = isinstance(report, Passed) and report.unwell and bool(report.failing)
+    has_failing = isinstance(report, Passed) and report.is_unhealthy and bool(report.failing)
     return has_failing or (isinstance(report, Stalled) and not report.relapsed)
 
 
 def awaits_rollback_for_applications(board: Board, report: Entry) -> bool:
     """Return whether applications have failed a node's soak, and it still runs that update."""
-    is_not_back = isinstance(report, Failed) and report.unwell and bool(report.blamed)
+    is_not_back = isinstance(report, Failed) and report.is_unhealthy and bool(report.blamed)
     return is_not_back and report.node not in board.nodes.gone
 
 
-def list_tested_parts(report: Entry, candidate: BoardUpdate) -> tuple[str, ...]:
+def list_tested_parts(report: Entry, update: BoardUpdate) -> tuple[str, ...]:
     """Return the parts for which a success counts: firmware files only if it has loaded them.
 
     For a candidate of an older release, which may not load them either, all parts count.
     """
-    parts = report.candidate.parts
-    if report.candidate.loads_firmware or not candidate.loads_firmware:
+    parts = report.update.parts
+    if report.update.loads_firmware or not update.loads_firmware:
         return parts
     files = select_parts(parts, PartKind.FIRMWARE)
     return tuple(part for part in parts if part not in files)
 
 
-def _applies_to(report: Entry, candidate: BoardUpdate, *, is_gone: bool) -> bool:
+def _applies_to(report: Entry, update: BoardUpdate, *, is_gone: bool) -> bool:
     """Return whether trouble with a report's change is evidence against one that shares a part.
 
     It is not if the candidate replaces that change's kernel. Whether an added kernel deserves a
@@ -127,59 +127,59 @@ def _applies_to(report: Entry, candidate: BoardUpdate, *, is_gone: bool) -> bool
     whether mended firmware does, or another CNI.
     """
     unless = report.unless if isinstance(report, Rejected) else ()
-    if unless and {*unless} <= {*candidate.parts}:
+    if unless and {*unless} <= {*update.parts}:
         return False
-    tried, wanted = find_kernel_part(report.candidate), find_kernel_part(candidate)
+    tried, wanted = find_kernel_part(report.update), find_kernel_part(update)
     if is_gone and (
-        has_other_version(candidate.all_parts, report.candidate.parts)
-        or has_cni_changed_since(report, candidate)
+        has_other_version(update.all_parts, report.update.parts)
+        or has_cni_changed_since(report, update)
     ):
         return False
-    return not wanted or tried == wanted or not (tried or (is_gone and report.candidate.parts))
+    return not wanted or tried == wanted or not (tried or (is_gone and report.update.parts))
 
 
-def _is_explained_by_firmware(board: Board, report: Entry, candidate: BoardUpdate) -> bool:
+def _is_explained_by_firmware(board: Board, report: Entry, update: BoardUpdate) -> bool:
     """Return whether a kernel had firmware that fails alone, and that the candidate lacks."""
-    if isinstance(report, Proven) or not find_kernel_part(report.candidate):
+    if isinstance(report, Proven) or not find_kernel_part(report.update):
         return False
-    lacked = {*select_firmware_parts(report.candidate.parts)}.difference(candidate.all_parts)
-    alone = (e for e in board.reports if is_final_failure(e) and is_only_firmware(e.candidate))
+    lacked = {*select_firmware_parts(report.update.parts)}.difference(update.all_parts)
+    alone = (e for e in board.reports if is_final_failure(e) and is_only_firmware(e.update))
     return bool(lacked) and any(
         lacked.issuperset(list_suspect_firmware(each))
-        or any(map(stands_for_many_firmware_files, lacked.intersection(each.candidate.parts)))
+        or any(map(stands_for_many_firmware_files, lacked.intersection(each.update.parts)))
         for each in alone
     )
 
 
-def is_firmware_due_for_own_trial(board: Board, report: Entry, candidate: BoardUpdate) -> bool:
+def is_firmware_due_for_own_trial(board: Board, report: Entry, update: BoardUpdate) -> bool:
     """Return whether firmware that failed with a kernel is due alone, after another kernel."""
-    kernel = find_kernel_part(report.candidate)
-    if not (kernel and isinstance(report, Failed) and is_only_firmware(candidate)):
+    kernel = find_kernel_part(report.update)
+    if not (kernel and isinstance(report, Failed) and is_only_firmware(update)):
         return False
     later = (e for e in board.reports if isinstance(e, Trying | Passed) and e.at > report.at)
-    return any(find_kernel_part(each.candidate) not in {"", kernel} for each in later)
+    return any(find_kernel_part(each.update) not in {"", kernel} for each in later)
 
 
 def is_final_failure(report: Entry) -> bool:
     """Return whether a node has found its change to blame, and will not try it again."""
-    return isinstance(report, Failed) and report.doubts != 1 and not report.shared
+    return isinstance(report, Failed) and report.inconclusive_count != 1 and not report.shared
 
 
-def is_only_firmware(candidate: BoardUpdate) -> bool:
+def is_only_firmware(update: BoardUpdate) -> bool:
     """Return whether a change is firmware or microcode, and at most the initrd around it."""
-    firmware = select_firmware_parts(candidate.parts)
-    initrds = select_parts(candidate.parts, PartKind.INITRD)
-    return bool(firmware) and len(firmware) + len(initrds) == len(candidate.parts)
+    firmware = select_firmware_parts(update.parts)
+    initrds = select_parts(update.parts, PartKind.INITRD)
+    return bool(firmware) and len(firmware) + len(initrds) == len(update.parts)
 
 
-def find_kernel_part(candidate: BoardUpdate) -> str:
+def find_kernel_part(update: BoardUpdate) -> str:
     """Return the part that names a change's kernel; empty if it keeps the kernel."""
-    return next(iter(select_parts(candidate.parts, PartKind.KERNEL)), "")
+    return next(iter(select_parts(update.parts, PartKind.KERNEL)), "")
 
 
-def find_kernel_release(candidate: BoardUpdate) -> str:
+def find_kernel_release(update: BoardUpdate) -> str:
     """Return the release of a change's kernel; empty if it keeps the kernel."""
-    return parse_part(find_kernel_part(candidate)).subject
+    return parse_part(find_kernel_part(update)).subject
 
 
 def select_successes_of_healthy_nodes(
@@ -187,7 +187,9 @@ def select_successes_of_healthy_nodes(
 ) -> list[Proven]:
     """Return the confirmed successes of nodes that are well. A dead one vouches for nothing."""
     dead = board.nodes.gone | board.nodes.down
-    living = (e for e in reports if isinstance(e, Proven) and not e.unwell and e.node not in dead)
+    living = (
+        e for e in reports if isinstance(e, Proven) and not e.is_unhealthy and e.node not in dead
+    )
     return [each for each in living if is_confirmed_success(each, board.rules, now)]
 
 
@@ -198,7 +200,7 @@ def count_days_with_update(report: Passed, now: Timestamp) -> float:
 
 def count_inconclusive_failures(report: Entry) -> int:
     """Return how many trials behind a report ended without proof, unless a later one passed."""
-    return report.doubts if isinstance(report, Trying | Failed) else 0
+    return report.inconclusive_count if isinstance(report, Trying | Failed) else 0
 
 
 def list_blamed_applications(report: Entry) -> tuple[str, ...]:
@@ -206,7 +208,7 @@ def list_blamed_applications(report: Entry) -> tuple[str, ...]:
     return report.blamed if isinstance(report, Passed | Failed | PackagesFailed) else ()
 
 
-def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
+def list_reports_on_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts; a deleted node's turn as inconclusive."""
     gone, wanted = board.nodes.gone, frozenset(parts)
     about = (each for each in board.reports if is_entry_about_any_part(each, wanted))
@@ -221,8 +223,12 @@ def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry,
 def _report_of_deleted_node(report: Entry) -> Entry:
     if isinstance(report, Trying | Soaking):
         why = "its Node was deleted before it had a result"
-        doubts = 2 if count_inconclusive_failures(report) or report.doubted else 1
-        return report.as_kind(Failed, why=why, boot_set="", doubts=doubts, unwell=False)
+        inconclusive_count = (
+            2 if count_inconclusive_failures(report) or report.inconclusive_at else 1
+        )
+        return report.as_kind(
+            Failed, why=why, boot_set="", inconclusive_count=inconclusive_count, is_unhealthy=False
+        )
     return replace(report, retries=False) if isinstance(report, Failed) else report
 
 
@@ -244,15 +250,15 @@ def is_confirmed_success(entry: Entry, rules: BoardSettings, now: Timestamp) -> 
 
 def is_entry_about_any_part(entry: Entry, parts: Iterable[str]) -> bool:
     """Return whether an entry is about one of these parts; one without parts is about any."""
-    own = entry.candidate.parts
+    own = entry.update.parts
     return not own or not frozenset(parts).isdisjoint(own)
 
 
-def is_same_node_group(entry: Entry, candidate: BoardUpdate) -> bool:
+def is_same_node_group(entry: Entry, update: BoardUpdate) -> bool:
     """Return whether an entry may be from the update's node group, as far as both name theirs."""
-    other = entry.candidate
-    is_within = other.like in {"", candidate.like, candidate.network_group}
-    return is_within or candidate.like in {"", other.network_group}
+    other = entry.update
+    is_within = other.node_group in {"", update.node_group, update.network_group}
+    return is_within or update.node_group in {"", other.network_group}
 
 
 def count_distinct_nodes(entries: Iterable[Entry]) -> int:

@@ -33,7 +33,11 @@ from trialboot.core.update.update import (
     find_changed_dependency,
 )
 from trialboot.core.update.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board.board_format import MAX_OF_A_KIND, ROOM, json_size
+from trialboot.features.fleet.rules.board.board_format import (
+    BYTES_BY_PART_KIND,
+    MAX_PARTS_OF_A_KIND,
+    json_size,
+)
 
 _MAX_CONTENTS: Final = 12
 """The most digests that an entry has room for."""
@@ -52,19 +56,17 @@ def limit_report_to_suspects(
         return report
     cleared = {*failed.blame.parts} - suspects
     files = select_parts(suspects, PartKind.FIRMWARE)
-    merged = [*filter(stands_for_many_firmware_files, report.candidate.parts)]
+    merged = [*filter(stands_for_many_firmware_files, report.update.parts)]
     if not files:
         cleared.update(merged)
     # The second trial after an inconclusive failure repeats the whole update.
-    parts = tuple(
-        x for x in report.candidate.parts if x not in cleared or not failed.is_conclusive
-    )
+    parts = tuple(x for x in report.update.parts if x not in cleared or not failed.is_conclusive)
     if merged and is_new and failed.is_conclusive:
         parts = tuple(sorted({*parts, *_select_files_to_name(files, merged)}))
     images = FailureDependency.CNI.select(list_dependencies_of_failure(failed, trial.condemned))
     newest = sorted({dependency_name(each): each for each in images}.values())
-    candidate = replace(report.candidate, parts=parts, unmerged=())
-    report = replace(report, candidate=candidate, depends_on=tuple(newest))
+    update = replace(report.update, parts=parts, unmerged=())
+    report = replace(report, update=update, depends_on=tuple(newest))
     contents = list_content_hashes_of_suspects(failed, select_firmware_parts(suspects))
     is_useful = bool(failed.blame.plain_names)
     if merged and any(part in suspects for part in select_parts(parts, PartKind.FIRMWARE)):
@@ -84,9 +86,9 @@ def _select_files_to_name(files: Collection[str], merged: Collection[str]) -> li
     named: list[str] = []
     for folder in sorted(folders.values(), key=len):
         more = [*named, *folder]
-        if len(more) > MAX_OF_A_KIND:
+        if len(more) > MAX_PARTS_OF_A_KIND:
             break
-        if sum(map(json_size, (*merged, *more))) <= ROOM[PartKind.FIRMWARE]:
+        if sum(map(json_size, (*merged, *more))) <= BYTES_BY_PART_KIND[PartKind.FIRMWARE]:
             named = more
     return named
 
@@ -95,7 +97,7 @@ def list_suspect_firmware(report: Entry) -> tuple[str, ...]:
     """Return a report's firmware and microcode, without a merged part if each suspect is named."""
     is_named = isinstance(report, Failed) and report.contents
     return (select_most_specific_firmware_parts if is_named else select_firmware_parts)(
-        report.candidate.parts
+        report.update.parts
     )
 
 
@@ -107,10 +109,10 @@ def is_report_withdrawn(report: Entry, trial: Trial) -> bool:
     )
 
 
-def has_cni_changed_since(report: Entry, candidate: BoardUpdate) -> bool:
+def has_cni_changed_since(report: Entry, update: BoardUpdate) -> bool:
     """Return whether a failure depended on another CNI than the asking node has."""
     tried = report.depends_on if isinstance(report, Rejected) else ()
-    return bool(find_changed_dependency(tried, candidate.cni))
+    return bool(find_changed_dependency(tried, update.cni))
 
 
 def is_retried_without_firmware(report: Entry, wanted: BoardUpdate, trial: Trial) -> bool:
@@ -124,20 +126,20 @@ def is_retried_without_firmware(report: Entry, wanted: BoardUpdate, trial: Trial
 
 
 def list_failures_that_firmware_may_explain(
-    reports: Iterable[Entry], node: str, candidate: BoardUpdate
+    reports: Iterable[Entry], node: str, update: BoardUpdate
 ) -> list[Entry]:
     """Return the failures that a node's trial without firmware would explain, like its own.
 
     They do not stop it, or two such nodes would wait for each other.
     """
-    alike = [each for each in reports if _lacks_only_firmware(candidate, each)]
+    alike = [each for each in reports if _lacks_only_firmware(update, each)]
     return alike if any(each.node == node for each in alike) else []
 
 
-def _lacks_only_firmware(candidate: BoardUpdate, report: Entry) -> bool:
+def _lacks_only_firmware(update: BoardUpdate, report: Entry) -> bool:
     if not isinstance(report, Failed):
         return False
-    lacked = {*report.candidate.parts}.difference(candidate.all_parts)
-    is_shared = len(lacked) < len(report.candidate.parts)
-    is_mended = has_other_version(candidate.all_parts, lacked)
+    lacked = {*report.update.parts}.difference(update.all_parts)
+    is_shared = len(lacked) < len(report.update.parts)
+    is_mended = has_other_version(update.all_parts, lacked)
     return is_shared and not is_mended and 0 < len(lacked) == len(select_firmware_parts(lacked))

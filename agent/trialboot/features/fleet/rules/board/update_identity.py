@@ -17,8 +17,8 @@ from trialboot.core.update.name_changed_firmware import identify_changed_microco
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.update.part import Part, PartKind
 from trialboot.features.fleet.rules.board.board_format import (
-    MAX_OF_A_KIND,
-    ROOM,
+    BYTES_BY_PART_KIND,
+    MAX_PARTS_OF_A_KIND,
     json_size,
     replace_unprintable,
 )
@@ -106,7 +106,10 @@ def compute_hardware_id(
 
 def _collapse_to_digest_if_oversized(kind: PartKind, found: Iterable[str]) -> list[str]:
     parts = sorted({replace_unprintable(part) for part in found})
-    if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
+    if (
+        len(parts) <= MAX_PARTS_OF_A_KIND
+        and sum(map(json_size, parts)) <= BYTES_BY_PART_KIND[kind]
+    ):
         return parts
     return [str(Part(kind, version=short_digest(parts), merged=len(parts)))]
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.rollout.armed_update import candidate_if_armed, wanted_update_as_named_on_board
+from trialboot.core.rollout.armed_update import find_armed_update, wanted_update_as_named_on_board
 from trialboot.core.rollout.board import ENOUGH, Board, BoardUpdate, Gate, LastTakenTurn
 from trialboot.core.rollout.board_entries import (
     ApplicationComparisonReport,
@@ -85,40 +85,46 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
         return board.entry_for_node(node)
     wanted = this.wanted if trial.phase is Phase.ARMED else None
     waits = None if isinstance(wanted, Unknown) else wanted
-    said = [
+    own = [
         # Such a failure stays whole, so that other nodes keep its firmware out of their kernel.
         each
         if waits and is_firmware_due_for_own_trial(board, each, waits)
-        else _narrow_failure_to_allow_candidate(each, waits, trial)
+        else _narrow_failure_to_allow_update(each, waits, trial)
         for each in board.reports_by(node)
         if not is_report_on_non_trial_reboot(each)
     ]
     result, reserved = None, _build_reservation_report(this, waits)
-    if this.claim:
+    if this.last_turn:
         result = build_trial_result_report(
-            board, said, trial, this.claim, now, seen=this.observed, second_trial=this.second_trial
+            board,
+            own,
+            trial,
+            this.last_turn,
+            now,
+            seen=this.observed,
+            second_trial=this.second_trial,
         )
     if result and reserved and result.boot_set == reserved.boot_set:
         result = None
     if isinstance(result, Passed):
         result = reset_success_age_after_crash(result, this.reset)
     elif isinstance(result, Failed):  # the trial's record does not have the digests
-        before = (list_blamed_applications(e) for e in said if e.boot_set == result.boot_set)
+        before = (list_blamed_applications(e) for e in own if e.boot_set == result.boot_set)
         result = replace(result, blamed=next(before, ()))
     due = (
-        reserved or _pending_reboot_request(said, trial, now),
-        result and _narrow_failure_to_allow_candidate(result, waits, trial),
+        reserved or _pending_reboot_request(own, trial, now),
+        result and _narrow_failure_to_allow_update(result, waits, trial),
         this.refused,
     )
     named = (replace(entry, node=node) for entry in due if entry)
-    new = list(_drop_redundant_reports(board, this, said, named, now))
+    new = list(_drop_redundant_reports(board, this, own, named, now))
     reboots = (
         own_report_on_non_trial_reboot(board, node, trial, now),
         *build_boot_reports(board, node, trial, now),
         *build_package_reports(board, node, this.packages, trial),
     )
-    kept = list(select_still_valid_reports(said, new, board, trial, now))
-    resumed = find_resumed_success(said, trial, this.claim)
+    kept = list(select_still_valid_reports(own, new, board, trial, now))
+    resumed = find_resumed_success(own, trial, this.last_turn)
     if resumed and board.rules.soak:
         watched = watch_without_rollback(resumed, this.observed)
         kept = [watched if each == finalize_success_report(resumed) else each for each in kept]
@@ -127,42 +133,42 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
 
 def _build_reservation_report(this: OwnNodeFacts, waits: BoardUpdate | None) -> Entry | None:
     """Return the report of a node that has reserved its turn; None without a reservation."""
-    candidate = candidate_if_armed(this.trial)
-    if not (this.reserved and waits and candidate):
+    armed = find_armed_update(this.trial)
+    if not (this.reserved and waits and armed):
         return None
-    fingerprint = candidate.boot_set.fingerprint
+    fingerprint = armed.boot_set.fingerprint
     return build_trial_started_report(
-        this.trial, LastTakenTurn(fingerprint=fingerprint, candidate=waits, at=this.reserved)
+        this.trial, LastTakenTurn(fingerprint=fingerprint, update=waits, at=this.reserved)
     )
 
 
 def build_entry_for_permitted_trial(
-    board: Board, this: OwnNodeFacts, claim: LastTakenTurn
+    board: Board, this: OwnNodeFacts, turn: LastTakenTurn
 ) -> Entry | None:
     """Return a node's entry once it has permission for a candidate, with its earlier reports.
 
     The result of its last claim may not be on the board yet.
     """
     node, trial = this.node, this.trial
-    told = build_own_entry(board, this, now=claim.at)
+    told = build_own_entry(board, this, now=turn.at)
     before = (e for e in list_reports(told) if not is_report_on_non_trial_reboot(e))
-    entry = replace(build_trial_started_report(trial, claim), node=node)
+    entry = replace(build_trial_started_report(trial, turn), node=node)
     return merge_reports_into_entry(
         entry,
-        new_control_plane_turn(node, trial, claim.at) if this.is_control_plane else None,
+        new_control_plane_turn(node, trial, turn.at) if this.is_control_plane else None,
         *(e for e in board.reports_by(node) if isinstance(e, ApplicationComparisonReport)),
         *build_package_reports(board, node, this.packages, trial),
-        *select_still_valid_reports(before, (entry,), board, trial, claim.at),
+        *select_still_valid_reports(before, (entry,), board, trial, turn.at),
     )
 
 
 def _drop_redundant_reports(
-    board: Board, this: OwnNodeFacts, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
+    board: Board, this: OwnNodeFacts, own: Sequence[Entry], due: Iterable[Entry], now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the due reports: existing ones with their old time, and new ones only if needed."""
     for entry in due:
-        about = (entry.said, entry.candidate)
-        before = next((each for each in said if (each.said, each.candidate) == about), None)
+        about = (entry.kind, entry.update)
+        before = next((each for each in own if (each.kind, each.update) == about), None)
         if isinstance(entry, Passed):
             if _is_success_needed(board, this, entry, before, now):
                 yield entry
@@ -197,16 +203,21 @@ def _is_success_needed(
 
 def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
     """Return whether `ENOUGH` older successes of the node group say all that this one says."""
-    if own.doubted or own.unwell or do_all_applications_fail(own) or len(board.entries) < ENOUGH:
+    if (
+        own.inconclusive_at
+        or own.is_unhealthy
+        or do_all_applications_fail(own)
+        or len(board.entries) < ENOUGH
+    ):
         return False
-    proven = gather_evidence(board, own.node, own.candidate, now).proven
+    proven = gather_evidence(board, own.node, own.update, now).proven
     older = (e for e in proven if e.at <= own.at and e.days >= min(own.days, RECENT_DAYS))
     return count_distinct_nodes(each for each in older if not each.idle) >= ENOUGH
 
 
-def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
+def _pending_reboot_request(own: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
     """Return the node's reboot request, as long as its candidate waits; None without one."""
-    call = next((each for each in said if isinstance(each, RebootRequested)), None)
+    call = next((each for each in own if isinstance(each, RebootRequested)), None)
     lasts = call and trial.phase is Phase.ARMED and is_unexpired_reboot_request(call, now)
     return call if lasts else None
 
@@ -215,15 +226,17 @@ def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
     """Return whether enough other nodes have reported the same, or nobody has to wait for it."""
     if isinstance(entry, Failed):
         failures = (e for e in board.reports_by_others(entry.node) if isinstance(e, Failed))
-        told = (e for e in failures if e.doubts == entry.doubts)
-        parts, like = {*entry.candidate.parts}, entry.candidate.like
-        same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
-        is_settled = not (entry.unwell or entry.retries)
+        told = (e for e in failures if e.inconclusive_count == entry.inconclusive_count)
+        parts, node_group = {*entry.update.parts}, entry.update.node_group
+        same = (
+            e for e in told if e.update.node_group == node_group and parts <= {*e.update.parts}
+        )
+        is_settled = not (entry.is_unhealthy or entry.retries)
         return is_settled and count_distinct_nodes(same) >= max(ENOUGH, board.rules.failures)
-    evidence = gather_evidence(board, entry.node, entry.candidate, now)
-    if isinstance(entry, Trying) and (entry.why or entry.doubted):
+    evidence = gather_evidence(board, entry.node, entry.update, now)
+    if isinstance(entry, Trying) and (entry.why or entry.inconclusive_at):
         return False
-    is_open = board.rules.gate is Gate.OPEN and entry.said is BoardReportKind.TRYING
+    is_open = board.rules.gate is Gate.OPEN and entry.kind is BoardReportKind.TRYING
     return is_open or is_budget_unlimited(board.rules, evidence)
 
 
@@ -237,14 +250,14 @@ def build_rehearsal_refusal_report(trial: Trial, next_boot: NextBoot | None) -> 
     """
     if trial.refused is None or next_boot is None or isinstance(next_boot.wanted, Unknown):
         return None
-    candidate, rows = wanted_update_as_named_on_board(next_boot), next_boot.changes
+    update, rows = wanted_update_as_named_on_board(next_boot), next_boot.changes
     is_same = next_boot.wanted.boot_set.fingerprint == trial.refused.fingerprint
-    if candidate is None or isinstance(rows, Unknown) or not is_same:
+    if update is None or isinstance(rows, Unknown) or not is_same:
         return None
     why = next(filter(None, map(pre_check_failure_for_change, rows)), "")
     at = trial.refused.at
     digits = short_fingerprint(trial.refused.fingerprint)
-    entry = RehearsalFailed(node="", at=at, candidate=candidate, why=why, boot_set=digits)
+    entry = RehearsalFailed(node="", at=at, update=update, why=why, boot_set=digits)
     return entry if why else None
 
 
@@ -252,14 +265,14 @@ def build_rehearsal_refusal_report(trial: Trial, next_boot: NextBoot | None) -> 
 
 
 def select_still_valid_reports(
-    said: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
+    own: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the node's earlier reports that are still valid and not replaced by `new` ones."""
     failures = {
         short_fingerprint(failed.fingerprint): failed
         for failed in (*open_inconclusive_failures(trial), *trial.condemned)
     }
-    for each in (old for old in said if not any(_supersedes_report(one, old) for one in new)):
+    for each in (old for old in own if not any(_supersedes_report(one, old) for one in new)):
         if failed := failures.get(each.boot_set):
             if report := build_failure_report(trial, failed, each):
                 yield each if replace(report, at=each.at, why=each.why) == each else report
@@ -277,7 +290,7 @@ def _without_present_trouble(report: Rejected) -> Entry:
     """Return the report on a failure that the node itself no longer has a record of."""
     if not isinstance(report, Failed):
         return report
-    return replace(report, retries=False, unwell=False, serves=report.shared)
+    return replace(report, retries=False, is_unhealthy=False, is_in_service=report.shared)
 
 
 def _failure_from_stalled_soak(report: Entry) -> Entry:
@@ -285,8 +298,10 @@ def _failure_from_stalled_soak(report: Entry) -> Entry:
 
     Without a kernel it is inconclusive, because such a change comes along with each later one.
     """
-    doubts = 0 if find_kernel_part(report.candidate) else 1
-    return report.as_kind(Failed, boot_set="", doubts=doubts, unwell=False)
+    inconclusive_count = 0 if find_kernel_part(report.update) else 1
+    return report.as_kind(
+        Failed, boot_set="", inconclusive_count=inconclusive_count, is_unhealthy=False
+    )
 
 
 def _supersedes_report(new: Entry, before: Entry) -> bool:
@@ -295,12 +310,12 @@ def _supersedes_report(new: Entry, before: Entry) -> bool:
     `trying` does not replace the result of the same change in another boot set, and a rehearsal
     does not replace the result of a boot.
     """
-    if new.said is BoardReportKind.REFUSED and before.said is not BoardReportKind.REFUSED:
+    if new.kind is BoardReportKind.REFUSED and before.kind is not BoardReportKind.REFUSED:
         return False
     if new.boot_set and new.boot_set == before.boot_set:
         return True
-    is_result = new.said not in {BoardReportKind.TRYING, BoardReportKind.NEXT}
-    return is_result and new.candidate == before.candidate
+    is_result = new.kind not in {BoardReportKind.TRYING, BoardReportKind.NEXT}
+    return is_result and new.update == before.update
 
 
 def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
@@ -308,24 +323,22 @@ def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     if (trial.forgiven_at and bad.at <= trial.forgiven_at) or is_report_withdrawn(bad, trial):
         return True
     is_well = trial.outcome is Outcome.SOUND and not why_crashes_pause_rollout(trial)
-    well = (candidate_if_armed(trial), trial.running if is_well else None)
+    well = (find_armed_update(trial), trial.running if is_well else None)
     return bad.boot_set in {short_fingerprint(each.boot_set.fingerprint) for each in well if each}
 
 
-def _narrow_failure_to_allow_candidate(
-    bad: Entry, wanted: BoardUpdate | None, trial: Trial
-) -> Entry:
+def _narrow_failure_to_allow_update(bad: Entry, wanted: BoardUpdate | None, trial: Trial) -> Entry:
     """Narrow a failure report so that it does not block the candidate now armed on the same node.
 
     Otherwise nodes on which the same change has failed would wait for one another. The same change
     in another boot set, for example with a rebuilt initrd, stays blocked.
     """
-    parts = bad.candidate.parts
+    parts = bad.update.parts
     if wanted is None or wanted.parts == parts or not isinstance(bad, Rejected):
         return bad
     if is_retried_without_firmware(bad, wanted, trial):
         return bad
     rest = tuple(sorted({*parts}.difference(wanted.all_parts)))
     if rest:
-        return replace(bad, candidate=replace(bad.candidate, parts=rest))
+        return replace(bad, update=replace(bad.update, parts=rest))
     return replace(bad, unless=tuple(part for part in wanted.parts if part not in parts))

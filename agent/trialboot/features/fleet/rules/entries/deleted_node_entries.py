@@ -44,10 +44,10 @@ def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
 
 
 def _is_obsolete(report: Entry, now: Timestamp) -> bool:
-    if seconds_between(report.at, now) < RECENT_DAYS * DAY or report.to_stored_form().unwell:
+    if seconds_between(report.at, now) < RECENT_DAYS * DAY or report.to_stored_form().is_unhealthy:
         return False
     if isinstance(report, PackageReport):
         return False
     if isinstance(report, Proven):
-        return not report.doubted
-    return report.said is BoardReportKind.NEXT or is_report_on_non_trial_reboot(report)
+        return not report.inconclusive_at
+    return report.kind is BoardReportKind.NEXT or is_report_on_non_trial_reboot(report)

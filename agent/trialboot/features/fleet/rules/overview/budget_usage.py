@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.board_entries import ANY, Proven
+from trialboot.core.rollout.board_entries import ANY_UPDATE, Proven
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.overview.rollout_overview import (
@@ -26,11 +26,11 @@ def find_users_of_budget(
 ) -> dict[str, AtRiskReason]:
     """Return the nodes that count against the budget for any of the waiting changes."""
     summaries = (each.node.summary for each in found)
-    waiting = dict.fromkeys(each.candidate for each in summaries if each and each.waits)
+    waiting = dict.fromkeys(each.update for each in summaries if each and each.waits)
     return {
         name: exposure
-        for candidate in waiting or (ANY,)
-        for name, exposure in find_nodes_at_risk(board, candidate, now).items()
+        for update in waiting or (ANY_UPDATE,)
+        for name, exposure in find_nodes_at_risk(board, update, now).items()
     }
 
 
@@ -46,7 +46,7 @@ def count_nodes_long_without_turn(
     """Count the nodes that have long lacked a turn for a proven change; 0 if they fit in one."""
     before = add_seconds(now, -KEEP_UP_DAYS * DAY)
     old = (each for each in board.reports if isinstance(each, Proven) and each.at <= before)
-    proven = {part for each in old for part in each.candidate.parts}
+    proven = {part for each in old for part in each.update.parts}
     summaries = (each.node.summary for each in find_next_nodes(found))
     late = sum(
         each.since <= before and not proven.isdisjoint(each.parts) for each in summaries if each

@@ -10,11 +10,12 @@ import re
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, fields, replace
 from hashlib import sha256
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.accepted_losses import without_items_of_lost_links
 from trialboot.core.kubernetes.drain_blockers import DrainBlocker, parse_blockers
+from trialboot.core.record_codec import field_names_by_stored_key
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
 from trialboot.core.rollout.packages.package_results import PackageFacts
@@ -40,15 +41,15 @@ from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.core.verdict import list_harmless_losses
 from trialboot.features.fleet.rules.packages.package_reports import digest_version
 
-PHASE: Final = "trialboot.io/phase"
-KNOWN_GOOD: Final = "trialboot.io/known-good"
-WAITING: Final = "trialboot.io/waiting"
-SUMMARY: Final = "trialboot.io/summary"
-RETRY: Final = "trialboot.io/retry"
+PHASE_LABEL: Final = "trialboot.io/phase"
+KNOWN_GOOD_LABEL: Final = "trialboot.io/known-good"
+WAITING_LABEL: Final = "trialboot.io/waiting"
+SUMMARY_ANNOTATION: Final = "trialboot.io/summary"
+RETRY_ANNOTATION: Final = "trialboot.io/retry"
 """The annotation with which an operator requests a retry. Its value is `NodeSummary.token`."""
 
 _NOT_IN_LABEL: Final = re.compile(r"[^-A-Za-z0-9_.]")
-MAX_VERSIONS: Final = 300
+MAX_SUMMARY_VERSIONS: Final = 300
 """The package versions that a summary names. The node's own decisions use all of them."""
 MAX_WAITING: Final = 40
 MAX_LOSSES: Final = 20
@@ -58,7 +59,9 @@ _LONGEST_REASON: Final = 300
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSummary:
-    """What a node runs, and what it wants to boot. The field names are keys of the annotation."""
+    """What a node runs, and what it wants to boot. Its fields are the keys of the annotation."""
+
+    STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
 
     phase: Phase = Phase.STEADY
     known_good: str = ""
@@ -66,7 +69,7 @@ class NodeSummary:
     release: str = ""
     """The kernel release of the boot set that waits, is on trial or has failed; or empty."""
     parts: tuple[str, ...] = ()
-    like: str = ""
+    node_group: str = ""
     """`parts` and `like` are those of that boot set's `BoardUpdate`."""
     waits: bool = False
     """That boot set has not been tried yet."""
@@ -107,9 +110,9 @@ class NodeSummary:
     """The first routes, rules and virtual links that it lacks at rest, while its work goes on."""
 
     @property
-    def candidate(self) -> BoardUpdate:
+    def update(self) -> BoardUpdate:
         """The change as the board names it."""
-        return BoardUpdate(parts=self.parts, like=self.like)
+        return BoardUpdate(parts=self.parts, node_group=self.node_group)
 
 
 def build_node_summary(
@@ -118,7 +121,7 @@ def build_node_summary(
     *,
     late: float = 0.0,
     has_lock: bool = False,
-    in_vain: str = "",
+    why_no_more_reboots: str = "",
     behind: PendingUpdate | None = None,
     asked: LastBoardAnswer | None = None,
     packages: PackageFacts | None = None,
@@ -143,10 +146,10 @@ def build_node_summary(
         behind_since=behind.since if behind else NEVER,
         behind_reason=str(behind.reason) if behind else "",
         untested=packages.results.are_new_pods_untested,
-        unbooted=" ".join(map(digest_version, packages.results.unbooted[:MAX_VERSIONS])),
+        unbooted=" ".join(map(digest_version, packages.results.unbooted[:MAX_SUMMARY_VERSIONS])),
         planned=""
         if isinstance(plan, Unknown)
-        else " ".join(map(digest_version, plan[:MAX_VERSIONS])),
+        else " ".join(map(digest_version, plan[:MAX_SUMMARY_VERSIONS])),
         waiting=waiting.packages[:MAX_WAITING],
         newer=" ".join(waiting.newer[:MAX_WAITING]),
         rest_waits=shorten_text(rest_waits, _LONGEST_REASON),
@@ -161,7 +164,7 @@ def build_node_summary(
         and isinstance(next_boot.wanted, BootSetWithEntry)
         and next_boot.wanted.boot_set == change.boot_set
     ):
-        summary = replace(summary, parts=next_boot.parts, like=next_boot.like)
+        summary = replace(summary, parts=next_boot.parts, node_group=next_boot.node_group)
     if failed := find_stopping_failure(trial.condemned, change):
         return replace(
             summary, failure=shorten_text(failed.why, _LONGEST_REASON), in_doubt=failed.in_doubt
@@ -169,7 +172,9 @@ def build_node_summary(
     if trial.phase not in AT_REST:
         return summary
     is_exempt = is_exempt_from_permission(trial)
-    held = why_change_held_back(trial, next_boot, no_permission="" if is_exempt else in_vain)
+    held = why_change_held_back(
+        trial, next_boot, no_permission="" if is_exempt else why_no_more_reboots
+    )
     # The plugin adds the holds that follow from the board alone, which would be outdated here.
     holds = list_reboot_holds(
         RebootFacts(at=NEVER, mode="armed", trial=trial, next_boot=next_boot)
@@ -202,11 +207,11 @@ def _find_pending_or_failed_boot_set(
 def build_node_labels(summary: NodeSummary | None) -> dict[str, str]:
     """Return the value of each of our labels; an empty one is not to be set."""
     if summary is None:
-        return dict.fromkeys((PHASE, KNOWN_GOOD, WAITING), "")
+        return dict.fromkeys((PHASE_LABEL, KNOWN_GOOD_LABEL, WAITING_LABEL), "")
     return {
-        PHASE: phase_display_name(summary.phase),
-        KNOWN_GOOD: kernel_release_to_label_value(summary.known_good),
-        WAITING: kernel_release_to_label_value(summary.release) if summary.waits else "",
+        PHASE_LABEL: phase_display_name(summary.phase),
+        KNOWN_GOOD_LABEL: kernel_release_to_label_value(summary.known_good),
+        WAITING_LABEL: kernel_release_to_label_value(summary.release) if summary.waits else "",
     }
 
 
@@ -217,7 +222,9 @@ def kernel_release_to_label_value(release: str) -> str:
 
 def format_summary_annotation(summary: NodeSummary) -> str:
     """Return the value of the annotation: JSON, without the empty fields."""
-    filled = {key: value for key, value in asdict(summary).items() if value}
+    values = asdict(summary)
+    keys = field_names_by_stored_key(NodeSummary)
+    filled = {key: values[name] for key, name in keys.items() if values[name]}
     return json.dumps(mask_json(filled), separators=(",", ":"))
 
 
@@ -238,7 +245,8 @@ def parse_summary(text: str) -> NodeSummary | None:
 def _filter_valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:
     """Return the values that have the name and the type of a field."""
     kinds = {field.name: type(field.default) for field in fields(NodeSummary)}
-    values = {key: value for key, value in found.items() if type(value) is kinds.get(key)}
+    named = {name: found.get(key) for key, name in field_names_by_stored_key(NodeSummary).items()}
+    values = {name: value for name, value in named.items() if type(value) is kinds[name]}
     return {**values, **{key: _parse_texts(found.get(key)) for key in ("parts", "losses")}}
 
 

@@ -8,8 +8,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.json_tables import dict_or_empty
 from trialboot.core.trial.desired_node_state import CONDITION, CONTROL_PLANE_ROLES
 from trialboot.features.fleet.rules.overview.node_summary import (
-    RETRY,
-    SUMMARY,
+    RETRY_ANNOTATION,
+    SUMMARY_ANNOTATION,
     NodeSummary,
     parse_summary,
 )
@@ -39,7 +39,7 @@ def parse_node(found: Mapping[str, Any]) -> ParsedNodeObject:
     annotations = dict_or_empty(metadata.get("annotations"))
     conditions = {each.get("type"): each for each in status.get("conditions") or ()}
     ours = dict_or_empty(conditions.get(CONDITION))
-    summary = parse_summary(annotations.get(SUMMARY, ""))
+    summary = parse_summary(annotations.get(SUMMARY_ANNOTATION, ""))
     return ParsedNodeObject(
         name=metadata.get("name", ""),
         kernel=dict_or_empty(status.get("nodeInfo")).get("kernelVersion", ""),
@@ -49,7 +49,8 @@ def parse_node(found: Mapping[str, Any]) -> ParsedNodeObject:
         reason=ours.get("reason", ""),
         message=ours.get("message", ""),
         summary=summary,
-        is_retry_requested=summary is not None and annotations.get(RETRY) == summary.token,
+        is_retry_requested=summary is not None
+        and annotations.get(RETRY_ANNOTATION) == summary.token,
     )
 
 

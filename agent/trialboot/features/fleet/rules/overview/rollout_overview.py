@@ -18,7 +18,7 @@ from trialboot.core.rollout.board import (
     is_soak_confirmation_overdue,
 )
 from trialboot.core.rollout.board_entries import (
-    ANY,
+    ANY_UPDATE,
     Broken,
     Entry,
     PackageReport,
@@ -37,14 +37,14 @@ from trialboot.core.trial.desired_node_state import TRIAL_BEGINS
 from trialboot.core.trial.execution.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.update.part import kernel_part_without_build
 from trialboot.features.fleet.rules.application_comparison import is_comparison_report
-from trialboot.features.fleet.rules.board.board_format import NOTE
-from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.board.board_format import NOTE_PREFIX
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     DAY,
     is_confirmed_success,
     is_entry_about_any_part,
     is_unexpired_reboot_request,
-    reports_for_change_parts,
+    list_reports_on_parts,
 )
 from trialboot.features.fleet.rules.overview.node_summary import NodeSummary
 from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject
@@ -139,7 +139,7 @@ WAITING_STAGES: Final = (
     RolloutStage.HELD,
 )
 _NOT_BACK: Final = "it has not rolled back yet"
-_GONE: Final = "its Node is deleted: an inconclusive failure, if nodes may read Nodes"
+_NODE_DELETED: Final = "its Node is deleted: an inconclusive failure, if nodes may read Nodes"
 
 
 def derive_node_statuses(
@@ -151,12 +151,14 @@ def derive_node_statuses(
     found = [*_with_permissions(found, board, now)]
     wanted = [*{part for each in found if each.stage in WAITING_STAGES for part in each.parts}]
     for name in board.nodes.gone if board else ():
-        said = board.reports_by(name) if board else ()
-        turns = (e for e in said if e.is_under_way or isinstance(e, Soaking))
+        reported = board.reports_by(name) if board else ()
+        turns = (e for e in reported if e.is_under_way or isinstance(e, Soaking))
         if report := next((e for e in turns if is_entry_about_any_part(e, wanted)), None):
-            gone, parts = ParsedNodeObject(name=name), report.candidate.parts
+            gone, parts = ParsedNodeObject(name=name), report.update.parts
             found.append(
-                NodeRolloutStatus(node=gone, stage=RolloutStage.GONE, parts=parts, why=_GONE)
+                NodeRolloutStatus(
+                    node=gone, stage=RolloutStage.GONE, parts=parts, why=_NODE_DELETED
+                )
             )
     return sorted(found, key=lambda each: each.node.name)
 
@@ -164,7 +166,7 @@ def derive_node_statuses(
 def with_node_facts(board: Board, nodes: Sequence[ParsedNodeObject]) -> Board:
     """Return the board with what the Node objects show."""
     servers = [node for node in nodes if node.is_control_plane]
-    authors = frozenset(e.node for e in board.entries if not e.node.startswith(NOTE))
+    authors = frozenset(e.node for e in board.entries if not e.node.startswith(NOTE_PREFIX))
     facts = NodeObjectFacts(
         servers=frozenset(node.name for node in servers),
         unready=tuple(node.name for node in servers if not node.is_ready),
@@ -180,14 +182,14 @@ def _with_permissions(
 ) -> Iterator[NodeRolloutStatus]:
     """Add the board's answer to each waiting node. Nodes that ask alike share one."""
     known: dict[object, NodeRolloutStatus] = {}
-    at_risk = find_nodes_at_risk(board, ANY, now) if board else {}
+    at_risk = find_nodes_at_risk(board, ANY_UPDATE, now) if board else {}
     for each in found:
         node, summary = each.node, each.node.summary
         if each.stage is not RolloutStage.WAITING or summary is None:
             yield each
             continue
-        said = board.reports_by(node.name) if board else ()
-        own = (e for e in said if is_entry_about_any_part(e, summary.parts))
+        reported = board.reports_by(node.name) if board else ()
+        own = (e for e in reported if is_entry_about_any_part(e, summary.parts))
         is_special = node.is_control_plane or any(own) or node.name in at_risk
         asks = replace(
             summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
@@ -210,12 +212,12 @@ def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) ->
             is_named_as_canary(BoardSettings(first=(pattern,)), node.name) for node in nodes
         ):
             yield f"first: «{pattern}» matches no node"
-    parts = {part for each in board.reports for part in each.candidate.parts}
+    parts = {part for each in board.reports for part in each.update.parts}
     parts |= {part for each in found for part in each.parts}
     parts |= {part for node in nodes if node.summary for part in node.summary.parts}
     parts |= {kernel_part_without_build(node.kernel) for node in nodes}
     for recall in board.rules.recall:
-        if not find_recalled_change_part(BoardSettings(recall=(recall,)), parts):
+        if not find_recalled_part(BoardSettings(recall=(recall,)), parts):
             yield f"recall: «{recall}» matches no update that a node runs or waits for"
 
 
@@ -284,7 +286,7 @@ def _status_of_returning_node(
     """Return the standing of a node that asks for a reboot into its previous known-good."""
     running = (kernel_part_without_build(node.kernel),)
     parts = running if summary.waits else summary.parts or running  # a fix may wait already
-    is_recalled = board and find_recalled_change_part(board.rules, (*parts, *running))
+    is_recalled = board and find_recalled_part(board.rules, (*parts, *running))
     what = "its drain or reboot has not finished" if node.is_cordoned else "it needs a reboot"
     return NodeRolloutStatus(
         node=node,
@@ -304,8 +306,8 @@ def _status_if_on_trial(
         return
     if stage is RolloutStage.FAILED and summary and summary.in_doubt:
         stage = RolloutStage.IN_DOUBT
-    about = turn or next((each for each in reports if each.said is BoardReportKind.WORSE), None)
-    parts = about.candidate.parts if about and (turn or stage is not RolloutStage.TRYING) else ()
+    about = turn or next((each for each in reports if each.kind is BoardReportKind.WORSE), None)
+    parts = about.update.parts if about and (turn or stage is not RolloutStage.TRYING) else ()
     found = NodeRolloutStatus(
         node=node,
         stage=stage or RolloutStage.TRYING,
@@ -331,13 +333,11 @@ def _status_if_soaking(
     """Yield the standing of a node whose success does not count yet."""
     for report in reports:
         trouble = describe_soak_trouble(report)
-        if report.said is not BoardReportKind.SOUND or (
+        if report.kind is not BoardReportKind.SOUND or (
             is_confirmed_success(report, rules, now) and not trouble
         ):
             continue
-        soak = NodeRolloutStatus(
-            node=node, stage=RolloutStage.SOAKING, parts=report.candidate.parts
-        )
+        soak = NodeRolloutStatus(node=node, stage=RolloutStage.SOAKING, parts=report.update.parts)
         end = add_seconds(report.at, rules.soak)
         goes_back = isinstance(report, Stalled) and not report.relapsed
         patience = BAD_SOAK_LASTS + OVERDUE if goes_back else 0
@@ -348,7 +348,7 @@ def _status_if_soaking(
                 why="it has not confirmed its soak",
                 since=min(end, now),
             )
-        elif find_recalled_change_part(rules, soak.parts):
+        elif find_recalled_part(rules, soak.parts):
             yield replace(soak, stage=RolloutStage.RECALLED, why=_NOT_BACK)
         elif (
             isinstance(report, Soaking)
@@ -369,9 +369,9 @@ def _status_from_summary(
     release = (kernel_part_without_build(summary.release),) if summary.release else ()
     found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY, parts=summary.parts or release)
     good = (kernel_part_without_build(summary.known_good),)
-    recalled = find_recalled_change_part(board.rules, good) if board else ""
+    recalled = find_recalled_part(board.rules, good) if board else ""
     if summary.failure and not summary.waits:
-        is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
+        is_recalled = board is not None and find_recalled_part(board.rules, found.parts)
         if is_recalled:
             return replace(found, why="it has rolled back from a recalled update")
         stage = RolloutStage.IN_DOUBT if summary.in_doubt else RolloutStage.FAILED
@@ -396,7 +396,7 @@ def _status_of_waiting_node(
     answer = partial(_predict_permission, board, found.node, summary)
     permission = answer(now, confirmed=False)
     if permission.is_granted:
-        why = "it may take the next turn" if permission.claims else permission.why
+        why = "it may take the next turn" if permission.must_report_turn else permission.why
         return replace(found, stage=RolloutStage.CLEARED, why=why)
     if permission.answer is BoardAnswer.FAILED:
         return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
@@ -425,7 +425,7 @@ def _predict_permission(
     return decide_permission(
         board,
         node.name,
-        summary.candidate,
+        summary.update,
         now=now,
         late=summary.late,
         since=summary.since,
@@ -447,8 +447,8 @@ def _times_when_permission_may_change(
     """Return the future times at which the answer may change by itself, in their order."""
     successes = [
         each
-        for each in reports_for_change_parts(board, summary.parts)
-        if each.said is BoardReportKind.SOUND
+        for each in list_reports_on_parts(board, summary.parts)
+        if each.kind is BoardReportKind.SOUND
     ]
     if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
         return []
@@ -473,7 +473,7 @@ def _status_from_reports(
     if node.reason in WORSE_REASONS:
         return replace(found, stage=RolloutStage.WORSE, why=node.message)
     for last in reports[:1]:
-        about = replace(found, parts=last.candidate.parts)
+        about = replace(found, parts=last.update.parts)
         if isinstance(last, Rejected | Undecided):
             return replace(about, stage=RolloutStage.FAILED, why=last.why)
         if is_unexpired_reboot_request(last, now):

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from trialboot.core.rollout.board import Board, BoardSettings
 from trialboot.core.rollout.board_entries import Entry, Rejected, Undecided
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     count_inconclusive_failures,
     is_confirmed_success,
@@ -32,33 +32,35 @@ class UpdateProgress:
     failed: frozenset[str]
 
 
-def summarize_changes(
+def summarize_updates(
     found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
 ) -> list[UpdateProgress]:
     """Return the changes that nodes are busy with, and the last finished one; the newest first."""
     board = board or Board(rules=BoardSettings(), entries=(), version="")
-    said = (each for x in board.entries for each in x.all_reports if is_report_about_update(each))
-    reports = sorted(said, key=lambda each: each.at, reverse=True)
+    reported = (
+        each for x in board.entries for each in x.all_reports if is_report_about_update(each)
+    )
+    reports = sorted(reported, key=lambda each: each.at, reverse=True)
     own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)
-    changes = dict.fromkeys(filter(None, (*(each.candidate.parts for each in reports), *own)))
-    every = [_summarize_change(parts, found, reports, board.rules, now) for parts in changes]
+    changes = dict.fromkeys(filter(None, (*(each.update.parts for each in reports), *own)))
+    every = [_summarize_update(parts, found, reports, board.rules, now) for parts in changes]
     done = [each for each in every if not (each.trying or each.waiting or each.failed)]
     return [each for each in every if each not in done[1:]]
 
 
-def _summarize_change(
+def _summarize_update(
     parts: tuple[str, ...],
     found: Sequence[NodeRolloutStatus],
     reports: Sequence[Entry],
     rules: BoardSettings,
     now: Timestamp,
 ) -> UpdateProgress:
-    said = [each for each in reports if each.candidate.parts == parts]
+    reported = [each for each in reports if each.update.parts == parts]
     stages = {each.node.name: each.stage for each in found if each.parts == parts}
-    proven = {each.node for each in said if is_confirmed_success(each, rules, now)}
+    proven = {each.node for each in reported if is_confirmed_success(each, rules, now)}
     failed = {
         each.node
-        for each in said
+        for each in reported
         if isinstance(each, Rejected | Undecided) and count_inconclusive_failures(each) != 1
     }
     failed |= {
@@ -71,7 +73,7 @@ def _summarize_change(
     busy = {name for name, x in stages.items() if x not in {*idle, RolloutStage.CHECKING}}
     return UpdateProgress(
         parts=parts,
-        is_recalled=bool(find_recalled_change_part(rules, parts)),
+        is_recalled=bool(find_recalled_part(rules, parts)),
         proven=frozenset(proven - busy),
         trying=frozenset(busy - waiting - failed),
         waiting=frozenset(waiting),

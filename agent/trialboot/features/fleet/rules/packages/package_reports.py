@@ -6,7 +6,7 @@ from typing import Final
 from trialboot.core.kubernetes.remembered_pods import digest_text
 from trialboot.core.rollout.board import ENOUGH, Board
 from trialboot.core.rollout.board_entries import (
-    PACKAGES,
+    PACKAGES_FAILED,
     UPGRADE,
     PackageReport,
     PackagesFailed,
@@ -24,11 +24,11 @@ from trialboot.core.trial.state import Trial
 
 MAX_DIGESTS: Final = 64
 """The longest list that the board takes."""
-MAX_FAILURES: Final = 3
+MAX_REPORTED_FAILURES: Final = 3
 """The failures that a node reports one by one. If it has more, the oldest share one report."""
-_ROOM: Final = 600
+_BYTES_FOR_VERSIONS: Final = 600
 """The bytes of a report for its versions. Nodes that get the same upgrade match on any of them."""
-_LONGEST_WHY: Final = 160
+_LONGEST_PACKAGE_WHY: Final = 160
 
 
 def build_package_reports(
@@ -38,9 +38,7 @@ def build_package_reports(
     if turn := facts.turn:
         named = _fit(dict.fromkeys((*turn.new, *turn.plan)))
         is_whole = bool(turn.plan) and len(named) == len(turn.plan)
-        yield Upgrading(
-            node=node, at=turn.at, candidate=UPGRADE, suspects=named, complete=is_whole
-        )
+        yield Upgrading(node=node, at=turn.at, update=UPGRADE, suspects=named, complete=is_whole)
     for failure in _join_oldest_failures(with_retry(facts.results, trial).failures):
         report = build_report_on_failure(node, failure)
         yield from () if _is_hold_told_enough(board, report) else (report,)
@@ -48,10 +46,10 @@ def build_package_reports(
 
 def _join_oldest_failures(failures: Sequence[PackageFailure]) -> Sequence[PackageFailure]:
     """Return few enough failures with all the suspects. Joining frees none, and may stop more."""
-    if len(failures) <= MAX_FAILURES:
+    if len(failures) <= MAX_REPORTED_FAILURES:
         return failures
     ordered = sorted(failures, key=lambda each: (bool(each.losses), each.in_doubt, each.at))
-    old, apart = ordered[: 1 - MAX_FAILURES], ordered[1 - MAX_FAILURES :]
+    old, apart = ordered[: 1 - MAX_REPORTED_FAILURES], ordered[1 - MAX_REPORTED_FAILURES :]
     named = [version for each in reversed(old) for version in each.suspects]
     suspects = tuple(dict.fromkeys(named))
     if len(_fit(suspects)) < len(suspects):  # no archive offers a replaced version any more
@@ -86,7 +84,7 @@ def _holds_as_much(other: PackagesFailed, report: PackagesFailed) -> bool:
 
 def is_mere_hold(report: PackagesFailed) -> bool:
     """Return whether a report rests on failing applications that do not blame its versions."""
-    return report.applications and report.unwell and not report.blamed
+    return report.applications and report.is_unhealthy and not report.blamed
 
 
 def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFailed:
@@ -101,13 +99,13 @@ def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFaile
     return PackagesFailed(
         node=node,
         at=failure.at,
-        candidate=PACKAGES,
-        why=shorten_text(failure.why, _LONGEST_WHY),
+        update=PACKAGES_FAILED,
+        why=shorten_text(failure.why, _LONGEST_PACKAGE_WHY),
         suspects=named,
         complete=failure.is_complete and len(named) == len(failure.suspects),
-        doubts=int(failure.in_doubt),
-        unwell=bool(failure.losses),
-        serves=bool(failure.losses) and not failure.stops_work,
+        inconclusive_count=int(failure.in_doubt),
+        is_unhealthy=bool(failure.losses),
+        is_in_service=bool(failure.losses) and not failure.stops_work,
         applications=is_of_applications,
         failing=digests if is_open or failure.in_doubt else (),
         blamed=digests if is_of_applications and failure.is_certain and not is_over else (),
@@ -123,7 +121,7 @@ def digest_version(version: str) -> str:
 
 def _fit(versions: Iterable[str]) -> tuple[str, ...]:
     """Return as many of the first versions as fit, in the order in which the board is read."""
-    kept, room = [], _ROOM
+    kept, room = [], _BYTES_FOR_VERSIONS
     for version in versions:
         room -= len(version) + len('"",')
         kept += [version] if room >= 0 else []
@@ -135,7 +133,9 @@ def list_package_failures(board: Board) -> list[PackagesFailed]:
     return [
         each
         if isinstance(each, PackagesFailed)
-        else each.as_kind(PackagesFailed, doubts=1, why="its Node was deleted in its turn")
+        else each.as_kind(
+            PackagesFailed, inconclusive_count=1, why="its Node was deleted in its turn"
+        )
         for each in board.reports
         if isinstance(each, PackagesFailed)
         or (isinstance(each, Upgrading) and _was_deleted_in_turn(board, each))
@@ -167,4 +167,4 @@ def is_suspect(version: str, failure: PackagesFailed) -> bool:
 
 def is_version_stopped(failures: Collection[PackagesFailed]) -> bool:
     """Return whether these failures of a version stop it: a conclusive one, or any two."""
-    return len(failures) > 1 or any(not each.doubts for each in failures)
+    return len(failures) > 1 or any(not each.inconclusive_count for each in failures)

@@ -57,7 +57,7 @@ CANARY_AWAITED: Final = 6 * HOUR
 """Seconds for which a node leaves a version to one that has not begun: half of a timer's wait."""
 _FIRST_NODES: Final = 2
 """The nodes that reboot for a version. The second one's drain gives the first one new pods."""
-_AGENTS: Final = "agents"
+_FAILING_AGENTS: Final = "agents"
 """Stands for a DaemonSet or an agent that does not work at the end of a soak."""
 
 
@@ -116,7 +116,9 @@ def why_other_node_goes_first(
     """Return why a node must not be the first with new versions. No wait lasts more than a day."""
     others = [x for x in board.reports_by_others(this.node) if x.node not in board.nodes.gone]
     failed = {
-        x.node for x in others if isinstance(x, PackagesFailed) and x.unwell and not x.serves
+        x.node
+        for x in others
+        if isinstance(x, PackagesFailed) and x.is_unhealthy and not x.is_in_service
     }
     for turn in others:
         if isinstance(turn, Upgrading) and turn.node not in failed:
@@ -192,8 +194,8 @@ def follow_packages(
         found = replace(
             found,
             run=watch.since,
-            failing=(*(one.digest for one in seen.failing), *(_AGENTS,) * bool(trouble)),
-            holding=seen.holding or (_AGENTS,) * is_stalled,
+            failing=(*(one.digest for one in seen.failing), *(_FAILING_AGENTS,) * bool(trouble)),
+            holding=seen.holding or (_FAILING_AGENTS,) * is_stalled,
             why=seen.risk or trouble,
             is_right_after=is_stalled or (not is_late and _has_old_pod_failed(seen, watch)),
             is_blamed=is_stalled or not kernels.issuperset(seen.blamed),
@@ -237,7 +239,7 @@ def _advance_soak(
     seen, may_reboot = this.upgraded, bool(_list_unbooted_vital_versions(this))
     if seen and may_reboot and seen.loaded_since < results.last_run:
         seen = replace(seen, missing_work="no application has started since the upgrade")
-    begun = Soaking(node=this.node, at=now, candidate=UPGRADE)
+    begun = Soaking(node=this.node, at=now, update=UPGRADE)
     report = turn.soak if isinstance(turn.soak, Passed) else begun
     has_passed, rules = turn.at == results.passed_turn, replace(board.rules, soak=soak)
     after = advance_soak(report, this.trial, seen, rules, now, has_passed=has_passed)

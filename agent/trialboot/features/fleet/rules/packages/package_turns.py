@@ -11,17 +11,17 @@ from typing import Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.node_versions import is_node_suspect
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Board, Gate, PackageWait
 from trialboot.core.rollout.board_entries import (
-    ANY,
+    ANY_UPDATE,
     PackagesFailed,
     Soaking,
 )
 from trialboot.core.rollout.packages.package_failures import list_losses
 from trialboot.core.rollout.packages.package_results import (
-    AFTERMATH,
     ASKER_WAITS,
+    RUN_STAYS_SUSPECT,
     SOUND_FOR,
     PackageFacts,
     UpgradeTurn,
@@ -49,7 +49,7 @@ from trialboot.features.fleet.rules.turns.budget import (
     AtRiskReason,
     budget_size,
 )
-from trialboot.features.fleet.rules.turns.free_turn import PlaceWait, ask_for_place
+from trialboot.features.fleet.rules.turns.free_turn import TurnWait, ask_for_turn
 from trialboot.features.fleet.rules.turns.storage import is_reboot_a_repair
 
 REQUEST_LASTS: Final = 3 * DAY
@@ -59,31 +59,31 @@ _Failures: TypeAlias = dict[str, list[PackagesFailed]]
 
 def ask_for_reboot(
     board: Board, this: OwnNodeFacts, now: Timestamp
-) -> tuple[PlaceWait, PackageWait | None]:
+) -> tuple[TurnWait, PackageWait | None]:
     """Return why a reboot has no place, and why it must not boot the node's new packages yet."""
     turn, results = this.packages.turn, this.packages.results
     versions = _list_versions_at_stake(board, this)
     found = _find_failures_of_boot(board, versions)
     is_new = must_reserve_for_packages(board, this, now)
-    place = ask_for_place(
+    turn_wait = ask_for_turn(
         board,
         this.node,
         now,
-        update=ANY if is_new else None,
+        update=ANY_UPDATE if is_new else None,
         is_server=bool(this.is_control_plane),
         replicas=this.replicas,
         also_at_risk=_find_failed_nodes(board, found),
     )
     if wait := _find_stop(found):
-        return place, wait
+        return turn_wait, wait
     is_downgraded = any(each.losses and each.put_back for each in results.failures)
     pause = _why_paused(board) if versions and not is_downgraded else ""
-    why = pause or (place.budget if is_new else "")
+    why = pause or (turn_wait.budget if is_new else "")
     if versions and turn and turn.at != results.passed_turn:
         # A reboot might cure a fault, and its drain hide one, before anybody has seen it.
         is_in_service = turn.new and not (isinstance(turn.soak, Soaking) and turn.soak.why)
         why = "its upgrade has no verdict yet" if is_in_service or not results.sound_since else why
-    return place, PackageWait(why, get_source(versions[0])) if why else None
+    return turn_wait, PackageWait(why, get_source(versions[0])) if why else None
 
 
 def must_reserve_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -108,7 +108,7 @@ def _find_failed_nodes(board: Board, found: _Failures) -> dict[str, AtRiskReason
 
 def _awaits_trial(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a node's next reboot needs a turn for a trial. A failed update gets none."""
-    if not candidate_if_armed(this.trial) or isinstance(this.wanted, Unknown):
+    if not find_armed_update(this.trial) or isinstance(this.wanted, Unknown):
         return False
     if is_reboot_wanted_for_new_pods(board, this, now):  # that reboot does not wait for the trial
         return False
@@ -142,7 +142,7 @@ def decide_upgrade(
     # A node that has failed may need these versions, and could not show that they work.
     new = () if _has_failed(this) or this.trial.broken else list_new_versions(board, plan)
     why = _why_paused(board) or ("" if facts.turn else _why_upgrade_has_no_verdict(this))
-    why = why or _why_upgrade_has_no_place(board, this, plan, now)
+    why = why or _why_upgrade_has_no_turn(board, this, plan, now)
     if new and not (why or (facts.turn and {*new} <= {*facts.turn.plan})):
         why = why_other_node_goes_first(board, this, request, new, now)
     if not why and age < ASKER_WAITS and this.is_storage_unread and not _may_need_fix(this, plan):
@@ -180,7 +180,7 @@ def _find_stop_of_upgrade(
     if why := _why_any_version_is_suspect(board, node):
         return PackageWait(why, get_source(known[0]) if known else "unknown", is_stopped=True)
     found = find_failures_by_version(board, known or _list_suspects(board))
-    patience = min(board.rules.soak, AFTERMATH)
+    patience = min(board.rules.soak, RUN_STAYS_SUSPECT)
     settled = {
         version: [x for x in some if not _is_new_hold(x, patience, now)]
         for version, some in found.items()
@@ -238,21 +238,23 @@ def _why_upgrade_has_no_verdict(this: OwnNodeFacts) -> str:
     return ""
 
 
-def _why_upgrade_has_no_place(
+def _why_upgrade_has_no_turn(
     board: Board, this: OwnNodeFacts, plan: Sequence[str], now: Timestamp
 ) -> str:
     """Return why a node waits for a place. A broken server has nothing to lose."""
-    place = ask_for_place(
+    turn_wait = ask_for_turn(
         board,
         this.node,
         now,
-        update=ANY,
+        update=ANY_UPDATE,
         is_server=bool(this.is_control_plane and not this.trial.broken),
         upgrades=True,
         replicas=None if _may_need_fix(this, plan) else this.replicas._replace(is_repair=False),
         also_at_risk=_find_failed_nodes(board, find_failures_by_version(board, plan)),
     )
-    return ("" if this.packages.turn else place.servers or place.budget) or place.storage
+    return (
+        "" if this.packages.turn else turn_wait.servers or turn_wait.budget
+    ) or turn_wait.storage
 
 
 def _may_need_fix(this: OwnNodeFacts, plan: Sequence[str]) -> bool:
@@ -265,7 +267,7 @@ def _may_need_fix(this: OwnNodeFacts, plan: Sequence[str]) -> bool:
 def _find_stop(found: _Failures) -> PackageWait | None:
     for version, failures in found.items():
         if is_version_stopped(failures):
-            first = min(failures, key=lambda each: each.doubts)
+            first = min(failures, key=lambda each: each.inconclusive_count)
             why = f"{version} has failed on {first.node}: {first.why}"
             return PackageWait(why, get_source(version), is_stopped=True)
     return None

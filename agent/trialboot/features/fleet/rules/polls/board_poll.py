@@ -6,7 +6,7 @@ from functools import partial
 from itertools import filterfalse
 
 from trialboot.core.basic_host_facts import BootId, Unknown
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import (
     Board,
     BoardUpdate,
@@ -33,7 +33,7 @@ from trialboot.features.fleet.rules.application_comparison import (
     build_comparison_report,
     is_comparison_report,
 )
-from trialboot.features.fleet.rules.board.board_format import NOTE
+from trialboot.features.fleet.rules.board.board_format import NOTE_PREFIX
 from trialboot.features.fleet.rules.board.evidence_on_update import gather_evidence
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
@@ -48,8 +48,8 @@ from trialboot.features.fleet.rules.packages.package_turns import (
     must_reserve_for_packages,
 )
 from trialboot.features.fleet.rules.polls.poll_state import (
-    CONTROL_PLANE,
-    WORKER,
+    CONTROL_PLANE_ROLE,
+    WORKER_ROLE,
     PollState,
     build_entry_ignoring_other_nodes,
 )
@@ -87,7 +87,7 @@ class PollDecision(LastBoardAnswer):
     at: Timestamp = NEVER
     entry: Entry | None
     """This node's entry. It is written before anything else is done."""
-    calls: bool = False
+    requests_reboot: bool = False
     """As in `PollState`."""
 
 
@@ -120,7 +120,9 @@ def derive_node_facts(
 
     To a worker that repeats no trial (`boot.second_trial`), a deleted node stays silent.
     """
-    others = [e for e in board.entries if e.node != this.node and not e.node.startswith(NOTE)]
+    others = [
+        e for e in board.entries if e.node != this.node and not e.node.startswith(NOTE_PREFIX)
+    ]
     gone = frozenset(
         entry.node
         for entry in (others if this.second_trial or this.is_control_plane else ())
@@ -135,12 +137,12 @@ def decide_entry_and_permission(
     board: Board, this: OwnNodeFacts, *, now: Timestamp
 ) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
-    place, package = ask_for_reboot(board, this, now)
-    why = place.storage or (package.why if package else "")
+    turn_wait, package = ask_for_reboot(board, this, now)
+    why = turn_wait.storage or (package.why if package else "")
     if why:  # it asks for nothing, because the node that it waits for may need the turn
-        this = replace(this, must_call=False, reserved=NEVER, is_undrainable=True)
+        this = replace(this, needs_reboot_request=False, reserved=NEVER, is_undrainable=True)
     notes = with_notes_on_packages(build_comparison_report(board, this, now), board, this, now)
-    result = _decide_candidate_permission(board, this, notes, now)
+    result = _decide_trial_permission(board, this, notes, now)
     settled, is_server = _with_own_failures(board, this, result.entry), bool(this.is_control_plane)
     turn, report = decide_non_trial_reboot_permission(
         settled, this.node, this.trial, now, control_plane=is_server
@@ -158,13 +160,13 @@ def decide_entry_and_permission(
         result,
         entry=entry,
         return_turn=turn,
-        quorum_waits=place.servers,
+        quorum_waits=turn_wait.servers,
         tests_new_pods=is_reboot_wanted_for_new_pods(board, this, now),
     )
-    if place.budget and find_broken_nodes(board, now) and not _has_place(this, result):
-        result = replace(result, reboot_waits=place.budget)
+    if turn_wait.budget and find_broken_nodes(board, now) and not _has_turn(this, result):
+        result = replace(result, reboot_waits=turn_wait.budget)
     if why:
-        result = replace(result, storage_waits=place.storage, package_wait=package)
+        result = replace(result, storage_waits=turn_wait.storage, package_wait=package)
         result = _as_refused(result, this, why)
     result = _with_quorum_turn(result, board, this, now) if this.is_control_plane else result
     return _with_reboot_announced(result, board, this, now)
@@ -173,7 +175,7 @@ def decide_entry_and_permission(
 def _as_refused(result: PollDecision, this: OwnNodeFacts, why: str) -> PollDecision:
     """Return a result without the permissions that it had for a trial or a rollback."""
     wait = Permission(answer=BoardAnswer.WAIT, why=why)
-    if candidate_if_armed(this.trial) and result.permission.is_granted:
+    if find_armed_update(this.trial) and result.permission.is_granted:
         result = replace(result, permission=wait)
     turn = result.return_turn
     return replace(result, return_turn=wait) if turn and turn.is_granted else result
@@ -183,7 +185,7 @@ def _with_reboot_announced(
     result: PollDecision, board: Board, this: OwnNodeFacts, now: Timestamp
 ) -> PollDecision:
     """Confirm a reboot that may follow. Report it if the node has replicas or new packages."""
-    if not this.leaves or not _may_reboot_follow(result, this.trial):
+    if not this.is_about_to_reboot or not _may_reboot_follow(result, this.trial):
         return result
     settled = board.with_entry(this.node, result.entry)
     is_told = any(isinstance(e, Trying) and is_leaving(e) for e in settled.reports_by(this.node))
@@ -207,9 +209,9 @@ def _may_reboot_follow(result: PollDecision, trial: Trial) -> bool:
     return not awaits_turn or is_exempt_from_permission(trial) or bool(trial.broken)
 
 
-def _has_place(this: OwnNodeFacts, result: PollDecision) -> bool:
+def _has_turn(this: OwnNodeFacts, result: PollDecision) -> bool:
     """Return whether a node has its turn already, or needs none."""
-    turn = result.return_turn or (result.permission if candidate_if_armed(this.trial) else None)
+    turn = result.return_turn or (result.permission if find_armed_update(this.trial) else None)
     is_exempt = is_exempt_from_permission(this.trial) or this.trial.broken
     return bool(is_exempt or (turn and turn.is_granted))
 
@@ -237,21 +239,23 @@ def _with_quorum_turn(
 ) -> PollDecision:
     """Add the control plane's turn to the entry of a node that takes or keeps it."""
     returns = result.return_turn is not None and result.return_turn.is_granted
-    is_due = ((result.calls or returns) and not this.is_undrainable) or bool(this.reserved)
+    is_due = ((result.requests_reboot or returns) and not this.is_undrainable) or bool(
+        this.reserved
+    )
     turn = (
         new_control_plane_turn(this.node, this.trial, now)
-        if this.leaves and _may_reboot_follow(result, this.trial)
+        if this.is_about_to_reboot and _may_reboot_follow(result, this.trial)
         else keep_control_plane_turn(board, this.node, this.trial, now, is_due=is_due)
     )
     entry = _with_report_replaced(result.entry, turn, is_control_plane_turn)
     return replace(result, entry=entry)
 
 
-def _decide_candidate_permission(
+def _decide_trial_permission(
     board: Board, this: OwnNodeFacts, notes: ApplicationComparisonReport, now: Timestamp
 ) -> PollDecision:
     node, wanted, entry = this.node, this.wanted, build_own_entry(board, this, now=now)
-    if candidate_if_armed(this.trial) is None:
+    if find_armed_update(this.trial) is None:
         permission = Permission(answer=BoardAnswer.GO, why="no change waits here")
         return PollDecision(entry=entry, permission=permission)
     if isinstance(wanted, Unknown):
@@ -272,14 +276,16 @@ def _decide_candidate_permission(
         reserved=bool(this.reserved),
     )
     permission = may()
-    if permission.is_granted and this.in_vain:
-        permission = Permission(answer=BoardAnswer.WAIT, why=this.in_vain)
+    if permission.is_granted and this.why_no_more_reboots:
+        permission = Permission(answer=BoardAnswer.WAIT, why=this.why_no_more_reboots)
     result = PollDecision(entry=entry, permission=permission)
     # Nothing rebooted this node in time, so other nodes may request their reboots first.
     had_its_turn = _find_reboot_request(board.entry_for_node(node)) != _find_reboot_request(entry)
-    can_call = this.must_call and permission.is_granted and not had_its_turn
-    if can_call and (turn := may(calls=True)).is_granted:
-        return _with_reboot_request(result, this, wanted, now, claims=turn.claims)
+    can_request = this.needs_reboot_request and permission.is_granted and not had_its_turn
+    if can_request and (turn := may(requests_reboot=True)).is_granted:
+        return _with_reboot_request(
+            result, this, wanted, now, must_report_turn=turn.must_report_turn
+        )
     return _update_offer_to_go_first(result, settled, this, wanted, now)
 
 
@@ -290,7 +296,7 @@ def _is_reboot_request(report: Entry) -> bool:
 def _find_reboot_request(entry: Entry | None) -> Entry | None:
     """Return the reboot request in a node's entry; None if there is none."""
     requests = (each for each in list_reports(entry) if isinstance(each, RebootRequested))
-    return next((each for each in requests if not each.volunteers), None)
+    return next((each for each in requests if not each.is_offer), None)
 
 
 def _with_report_replaced(
@@ -301,23 +307,30 @@ def _with_report_replaced(
 
 
 def _with_reboot_request(
-    result: PollDecision, this: OwnNodeFacts, wanted: BoardUpdate, now: Timestamp, *, claims: bool
+    result: PollDecision,
+    this: OwnNodeFacts,
+    wanted: BoardUpdate,
+    now: Timestamp,
+    *,
+    must_report_turn: bool,
 ) -> PollDecision:
     """Return the result for a node that requests its reboot. Other nodes see that, and wait."""
     entry = result.entry
     if entry and entry.is_under_way:  # the reboot has begun
         return result
-    if not claims and not this.is_control_plane:  # the control plane's turn ends with the request
-        return replace(result, calls=True)
+    if (
+        not must_report_turn and not this.is_control_plane
+    ):  # the control plane's turn ends with the request
+        return replace(result, requests_reboot=True)
     before = _find_reboot_request(entry)
-    called = RebootRequested(
+    request = RebootRequested(
         node=this.node,
         at=before.at if before else now,
-        candidate=wanted,
+        update=wanted,
         control_plane=bool(this.is_control_plane),
     )
-    entry = _with_report_replaced(entry, called, _is_reboot_request)
-    return replace(result, entry=entry, calls=True)
+    entry = _with_report_replaced(entry, request, _is_reboot_request)
+    return replace(result, entry=entry, requests_reboot=True)
 
 
 def _update_offer_to_go_first(
@@ -329,12 +342,12 @@ def _update_offer_to_go_first(
         return result
     proven = gather_evidence(board, node, wanted, now).proven
     own = find_worker_waiting_for_same_update(list_reports(entry), wanted, now)
-    is_ready = result.permission.claims and this.is_control_plane is False
+    is_ready = result.permission.must_report_turn and this.is_control_plane is False
     is_leaving = entry is not None and entry.is_under_way
     other = find_worker_waiting_for_same_update(board.reports_by_others(node), wanted, now)
     report = None
     if is_ready and not (proven or other or is_leaving):
-        report = own or RebootRequested(node=node, at=now, candidate=wanted, volunteers=True)
+        report = own or RebootRequested(node=node, at=now, update=wanted, is_offer=True)
     elif not any(map(_is_reboot_request, list_reports(entry))):
         return result
     return replace(result, entry=_with_report_replaced(entry, report, _is_reboot_request))
@@ -344,14 +357,16 @@ def build_state_for_next_poll(
     board: Board, this: OwnNodeFacts, result: PollDecision, *, boot: BootId, now: Timestamp
 ) -> PollState:
     """Return the state to store for the next poll, once this poll's entry is written."""
-    role = {True: CONTROL_PLANE, False: WORKER, None: ""}[this.is_control_plane]
+    role = {True: CONTROL_PLANE_ROLE, False: WORKER_ROLE, None: ""}[this.is_control_plane]
     soak = board.rules.soak
-    last = PollState(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
+    last = PollState(
+        boot=boot, entry=result.entry, soak=soak, requests_reboot=result.requests_reboot, role=role
+    )
     entry = build_entry_ignoring_other_nodes(last, replace(this, observed=None), now)
-    claim, written = this.claim, list_reports(result.entry)
-    if entry and claim:
+    last_turn, written = this.last_turn, list_reports(result.entry)
+    if entry and last_turn:
         entry = merge_reports_into_entry(
-            *(_backdate_unreported_success(claim, each, written) for each in entry.all_reports)
+            *(_backdate_unreported_success(last_turn, each, written) for each in entry.all_reports)
         )
     return replace(
         last,
@@ -362,8 +377,8 @@ def build_state_for_next_poll(
 
 
 def _backdate_unreported_success(
-    claim: LastTakenTurn, said: Entry, written: Sequence[Entry]
+    last_turn: LastTakenTurn, report: Entry, written: Sequence[Entry]
 ) -> Entry:
     """Date a success that is not on the board from its permission: nobody waits for it."""
-    is_new = isinstance(said, Passed) and said not in written
-    return said.as_kind(Proven, at=claim.at) if is_new else said
+    is_new = isinstance(report, Passed) and report not in written
+    return report.as_kind(Proven, at=last_turn.at) if is_new else report

@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.record_codec import convert_dataclass
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
 from trialboot.core.rollout.board_entries import Entry, PackageReport, Passed, Soaking
 from trialboot.core.rollout.may_reboot import list_cluster_holds
@@ -20,7 +20,7 @@ from trialboot.features.fleet.rules.application_comparison import (
     is_last_update_long_settled,
     without_hold_of_lone_application,
 )
-from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
 from trialboot.features.fleet.rules.entries.board_entry import (
     build_entry_for_permitted_trial,
     build_own_entry,
@@ -65,7 +65,7 @@ class PollResult:
 
     entry: Entry | None
     asked: LastBoardAnswer
-    looked: PollState
+    poll_state: PollState
     reservation: TurnReservation | None
     upgrade_turn: UpgradeTurn | None
 
@@ -84,7 +84,7 @@ def collect_own_node_facts(
     return OwnNodeFacts(
         node=node,
         trial=known.trial,
-        claim=known.membership.claim,
+        last_turn=known.membership.last_turn,
         wanted=wanted,
         refused=known.refused,
         since=known.trial.armed_at,
@@ -92,7 +92,7 @@ def collect_own_node_facts(
         second_trial=second_trial,
         is_control_plane=is_control_plane,
         reserved=reservation_time_if_still_valid(known.reservation, clock),
-        in_vain=why_stop_requesting_reboots(known.reservation),
+        why_no_more_reboots=why_stop_requesting_reboots(known.reservation),
         last=known.last.entry if known.last else None,
         packages=known.packages,
     )
@@ -120,7 +120,7 @@ def must_reserve_turn(
     """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
     has_new_packages = must_reserve_for_packages(board, this, now)
     is_scarce = bool(this.is_control_plane) or this.has_replicas or has_new_packages
-    if candidate_if_armed(this.trial):
+    if find_armed_update(this.trial):
         return is_scarce or bool(held or was_missed)
     return is_scarce and is_armed
 
@@ -138,14 +138,14 @@ def has_soaked(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     return any(e.boot and seconds_between(e.at, now) >= board.rules.soak for e in last)
 
 
-def is_soak_new(board: Board, node: str, claim: LastTakenTurn | None) -> bool:
+def is_soak_new(board: Board, node: str, last_turn: LastTakenTurn | None) -> bool:
     """Return whether a node has yet to report that its last trial has passed."""
-    return not _list_successes(board, node, claim)
+    return not _list_successes(board, node, last_turn)
 
 
-def _list_successes(board: Board, node: str, claim: LastTakenTurn | None) -> list[Passed]:
+def _list_successes(board: Board, node: str, last_turn: LastTakenTurn | None) -> list[Passed]:
     own = (each for each in board.reports_by(node) if isinstance(each, Passed))
-    return [each for each in own if claim and each.candidate == claim.candidate]
+    return [each for each in own if last_turn and each.update == last_turn.update]
 
 
 def decide_poll(
@@ -159,16 +159,16 @@ def decide_poll(
     now: Timestamp,
 ) -> PollResult:
     """Decide a poll. With `renews` it reserves the turn. `now` is the API server's time."""
-    trial, armed = this.trial, candidate_if_armed(this.trial)
+    trial, armed = this.trial, find_armed_update(this.trial)
     interrupted = why_reset_in_soak_rolls_back(
         board, this.node, trial, this.reset, second_trial=this.second_trial
     )
     if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
         this = replace(this, observed=None)
     elif this.observed and (watched := find_watched_update(board, this)):
-        is_stale = watched != this.claim or is_last_update_long_settled(board, this, now)
+        is_stale = watched != this.last_turn or is_last_update_long_settled(board, this, now)
         seen = compare_with_nodes_without_update(
-            board, this, watched.candidate, this.observed, is_past_stale=is_stale
+            board, this, watched.update, this.observed, is_past_stale=is_stale
         )
         seen = without_hold_of_lone_application(seen) if is_stale else seen
         if watched.at < trial.forgiven_at:  # after «retry» they are only reported
@@ -186,11 +186,11 @@ def decide_poll(
     if renews or this.reserved:
         reserved = clock if renews else this.reserved
         is_given = armed and found.permission.is_granted
-        this = replace(this, reserved=reserved if is_given else NEVER, leaves=renews)
+        this = replace(this, reserved=reserved if is_given else NEVER, is_about_to_reboot=renews)
         found = decide_entry_and_permission(board, this, now=now)
     settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
     recall = (
-        find_recall_of_known_good(board.rules, trial, this.claim)
+        find_recall_of_known_good(board.rules, trial, this.last_turn)
         or interrupted
         or why_bad_soak_rolls_back(settled, this.node, trial, now, second_trial=this.second_trial)
         or why_idle_node_rolls_back_too(settled, this.node, trial, this.observed, now)
@@ -200,8 +200,8 @@ def decide_poll(
         convert_dataclass(found, LastBoardAnswer),
         at=clock,
         fingerprint=armed.boot_set.fingerprint if armed else None,
-        candidate=subject,
-        entries=reports_for_change_parts(settled, subject.parts) if subject else (),
+        update=subject,
+        entries=list_reports_on_parts(settled, subject.parts) if subject else (),
         soak=board.rules.soak,
         mistakes=board.unread,
         recall=recall,
@@ -219,7 +219,7 @@ def decide_poll(
     return PollResult(
         entry=found.entry,
         asked=asked,
-        looked=build_state_for_next_poll(settled, this, found, boot=boot, now=now),
+        poll_state=build_state_for_next_poll(settled, this, found, boot=boot, now=now),
         reservation=update_reservation(held, trial, this.reserved),
         upgrade_turn=packages.turn,
     )
@@ -228,8 +228,8 @@ def decide_poll(
 def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
     """Return `LastBoardAnswer.soak_trouble`: what holds this node's update, or its packages."""
     watched = find_watched_update(board, this)
-    tried = watched.candidate if watched else None
-    reports = (each for each in board.reports_by(this.node) if each.candidate == tried)
+    tried = watched.update if watched else None
+    reports = (each for each in board.reports_by(this.node) if each.update == tried)
     trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
     if trouble and this.observed:  # the board has no names before the soak ends
         return this.observed.trouble or this.observed.risk or trouble
@@ -239,23 +239,23 @@ def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
 
 def _select_subject(this: OwnNodeFacts) -> BoardUpdate | None:
     """Return the candidate to report on: the armed one, the refused one, or the last tried."""
-    if candidate_if_armed(this.trial) is None:
-        last = this.refused or this.claim
-        return last.candidate if last else None
+    if find_armed_update(this.trial) is None:
+        last = this.refused or this.last_turn
+        return last.update if last else None
     return this.wanted if isinstance(this.wanted, BoardUpdate) else None
 
 
 def decide_shutdown(
-    board: Board, this: OwnNodeFacts, claim: LastTakenTurn
+    board: Board, this: OwnNodeFacts, turn: LastTakenTurn
 ) -> tuple[Permission, Entry | None]:
     """Return the answer for a reboot at the claim's time, and the entry to write before it."""
-    found = decide_entry_and_permission(board, this, now=claim.at)
+    found = decide_entry_and_permission(board, this, now=turn.at)
     permission, hold = found.permission, next(list_cluster_holds(this.trial, found), None)
     if hold and permission.is_granted:
         permission = Permission(answer=BoardAnswer.WAIT, why=describe_reason_against_reboot(hold))
     permission = apply_go_alone(this.trial, permission)
-    if permission.claims or (this.is_control_plane and permission.is_granted):
-        return permission, build_entry_for_permitted_trial(board, this, claim)
+    if permission.must_report_turn or (this.is_control_plane and permission.is_granted):
+        return permission, build_entry_for_permitted_trial(board, this, turn)
     return permission, board.entry_for_node(this.node)
 
 

@@ -46,7 +46,7 @@ def _is_urgent(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     trial = this.trial
     is_settled = all(
         isinstance(each, RollbackFinished | ApplicationComparisonReport)
-        or (isinstance(each, Proven) and not (each.unwell or _may_get_load(each, now)))
+        or (isinstance(each, Proven) and not (each.is_unhealthy or _may_get_load(each, now)))
         for each in board.reports_by(this.node)
     )
     return bool(

@@ -13,8 +13,8 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 
-CONTROL_PLANE: Final = "control plane"
-WORKER: Final = "worker"
+CONTROL_PLANE_ROLE: Final = "control plane"
+WORKER_ROLE: Final = "worker"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,6 +22,7 @@ class PollState:
     """The state that one poll stores for the next. The answer is in `LastBoardAnswer`."""
 
     STORED_AS: ClassVar[str] = "Looked"
+    STORED_KEYS: ClassVar[dict[str, str]] = {"requests_reboot": "calls"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn", "awaits_new_pods"})
 
     boot: BootId
@@ -29,7 +30,7 @@ class PollState:
     """This node's reports, including those not written because enough others had made them."""
     soak: float = BoardSettings().soak
     """As in `BoardSettings`."""
-    calls: bool = False
+    requests_reboot: bool = False
     """This node needs a reboot that nothing else requests. Valid for this boot only."""
     role: str = ""
     """`CONTROL_PLANE` or `WORKER`; empty if it was not read in this boot."""
@@ -41,7 +42,7 @@ class PollState:
     @property
     def is_control_plane(self) -> bool | None:
         """Whether this is a control plane node; None if its role was not read."""
-        return self.role == CONTROL_PLANE if self.role else None
+        return self.role == CONTROL_PLANE_ROLE if self.role else None
 
 
 def has_own_entry_changed(last: PollState | None, this: OwnNodeFacts, *, now: Timestamp) -> bool:

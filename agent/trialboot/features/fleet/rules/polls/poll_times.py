@@ -13,7 +13,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.kubernetes.remembered_pods import MOVE_LASTS
-from trialboot.core.rollout.armed_update import candidate_if_armed, has_fleet_answer_for_candidate
+from trialboot.core.rollout.armed_update import find_armed_update, has_board_answer_for_update
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardSettings,
@@ -50,12 +50,12 @@ from trialboot.core.trial.state_machine.second_trial import (
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.poll_state import (
-    CONTROL_PLANE,
+    CONTROL_PLANE_ROLE,
     PollState,
     has_own_entry_changed,
 )
 from trialboot.features.fleet.rules.soaks.soak import can_success_still_fail
-from trialboot.features.fleet.rules.trials.trial_report import LEAVE_LASTS
+from trialboot.features.fleet.rules.trials.trial_report import PERMISSION_LASTS
 from trialboot.features.fleet.rules.turns.broken_nodes import is_report_on_boot_without_trial
 from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
@@ -64,7 +64,7 @@ from trialboot.features.fleet.rules.turns.turn_reservation import (
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
-SHORTEST: Final = 15.0
+SHORTEST_POLL_PAUSE: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
 _IN_PACKAGE_SOAK: Final = 150.0
 _SOAK: Final = BoardSettings().soak
@@ -102,14 +102,14 @@ def jitter_fraction(identity: str) -> float:
 def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
     """Return the seconds until the next poll of the board; 0 means now."""
     trial, membership = known.trial, known.membership
-    candidate = candidate_if_armed(trial)
-    if candidate and not has_fleet_answer_for_candidate(candidate, known.asked):
+    armed = find_armed_update(trial)
+    if armed and not has_board_answer_for_update(armed, known.asked):
         return 0.0
     wanted = known.wanted or Unknown("it was not read")
     this = OwnNodeFacts(
         node="",
         trial=trial,
-        claim=membership.claim,
+        last_turn=membership.last_turn,
         wanted=wanted,
         refused=known.refused,
         packages=known.packages,
@@ -121,8 +121,8 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
         return 0.0
     pause = min(_applicable_poll_intervals(known, now), default=None) if membership.seen else None
     if pause is None:
-        return _seconds_until_daily_poll(membership.looked_at, now, known.share)
-    age = seconds_between(membership.looked_at, now)
+        return _seconds_until_daily_poll(membership.polled_at, now, known.share)
+    age = seconds_between(membership.polled_at, now)
     # A last poll far in the future was stamped by a clock that was ahead.
     return 0.0 if age < -pause else min(pause, max(0.0, pause - age))
 
@@ -134,20 +134,20 @@ def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
         return known.asked is None or known.asked.return_turn is None
     if trial.pinned and trial.judged and last and last.boot != trial.boot:
         return True  # the board may still say that it is rebooting
-    is_server = last is not None and last.role == CONTROL_PLANE
+    is_server = last is not None and last.role == CONTROL_PLANE_ROLE
     return known.asked is None and (is_server or trial.phase is Phase.RECOVERED)
 
 
 def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     """Yield the longest pause after the last poll for each reason to poll."""
-    trial, claim, last = known.trial, known.membership.claim, known.last
+    trial, last_turn, last = known.trial, known.membership.last_turn, known.last
     spacing = _spacing(known)
-    if candidate_if_armed(trial):
+    if find_armed_update(trial):
         has_failed = known.asked and known.asked.permission.answer is BoardAnswer.FAILED
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot or known.packages.turn:
         yield SOON
-    if claim or known.has_waiting_packages or (known.asked and known.asked.upgrade_wait):
+    if last_turn or known.has_waiting_packages or (known.asked and known.asked.upgrade_wait):
         yield max(spacing, RARELY)
     yield from _poll_intervals_for_packages(known, now)
     if known.asked and any(list_cluster_holds(trial, known.asked)):
@@ -161,9 +161,9 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
 def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     turn, results = known.packages.turn, known.packages.results
     if turn and turn.new and turn.at <= results.last_run:  # other nodes wait for its soak
-        yield max(SHORTEST, min(_IN_PACKAGE_SOAK, turn.sound_for))
+        yield max(SHORTEST_POLL_PAUSE, min(_IN_PACKAGE_SOAK, turn.sound_for))
     if known.last and known.last.awaits_new_pods:  # a question and its answer fit into one soak
-        yield max(SHORTEST, min(SOON, known.last.soak / 6))
+        yield max(SHORTEST_POLL_PAUSE, min(SOON, known.last.soak / 6))
     if results.watch and results.watch.versions:  # others may ask if an application has worked
         yield max(_spacing(known), RARELY)
         if known.has_failing_application and seconds_between(results.watch.since, now) < DAY:
@@ -179,16 +179,16 @@ def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iter
 def _poll_intervals_for_reports(
     known: LocalFleetState, last: PollState, now: Timestamp
 ) -> Iterator[float]:
-    trial, claim = known.trial, known.membership.claim
+    trial, last_turn = known.trial, known.membership.last_turn
     for report in list_reports(last.entry):
-        is_watched = _is_watching(report, last, claim, now)
+        is_watched = _is_watching(report, last, last_turn, now)
         awaits_load = is_watched and isinstance(report, Proven) and report.lacks_usual_work
         if is_watched and last.boot != trial.boot:
             yield 0.0  # servers must not take the time of a hang for the age of its success
         elif isinstance(report, Rebooting):  # others wait until it is withdrawn
             yield SOON
         elif isinstance(report, Soaking):
-            yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
+            yield _soak_poll_interval(report, last, trial, known.membership.polled_at)
         elif awaits_load or _may_go_back(report, trial):
             yield max(_spacing(known), _idle_poll_interval(report, last, now))
         elif is_watched and known.has_failing_application:
@@ -205,7 +205,7 @@ def do_others_wait_for_own_report(last: PollState | None) -> bool:
         report.is_under_way
         or isinstance(report, Soaking | Upgrading)
         or is_report_on_boot_without_trial(report)
-        or (isinstance(report, Failed) and report.unwell)
+        or (isinstance(report, Failed) and report.is_unhealthy)
         or (isinstance(report, Proven) and report.lacks_usual_work)
         for report in list_reports(last.entry if last else None)
     )
@@ -218,35 +218,35 @@ def _may_go_back(report: Entry, trial: Trial) -> bool:
 
 
 def _is_watching(
-    report: Entry, last: PollState, claim: LastTakenTurn | None, now: Timestamp
+    report: Entry, last: PollState, last_turn: LastTakenTurn | None, now: Timestamp
 ) -> bool:
-    if not (claim and isinstance(report, Proven)) or claim.candidate != report.candidate:
+    if not (last_turn and isinstance(report, Proven)) or last_turn.update != report.update:
         return False
     return can_success_still_fail(report, BoardSettings(soak=last.soak), now)
 
 
 def _idle_poll_interval(report: Entry, last: PollState, now: Timestamp) -> float:
     """Return a pause in which the next node's soak cannot end; `SOON` once the rollout rests."""
-    return min(SOON, max(SHORTEST, last.soak / 3, seconds_between(report.at, now) / 10))
+    return min(SOON, max(SHORTEST_POLL_PAUSE, last.soak / 3, seconds_between(report.at, now) / 10))
 
 
 def _soak_poll_interval(
-    report: Soaking, last: PollState, trial: Trial, looked_at: Timestamp
+    report: Soaking, last: PollState, trial: Trial, polled_at: Timestamp
 ) -> float:
     """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
     if last.boot != trial.boot:
         return 0.0
-    age = seconds_between(report.at, looked_at)
-    return min(SOON, max(SHORTEST, abs(last.soak - age) if report.boot else age))
+    age = seconds_between(report.at, polled_at)
+    return min(SOON, max(SHORTEST_POLL_PAUSE, abs(last.soak - age) if report.boot else age))
 
 
-def _seconds_until_daily_poll(looked_at: Timestamp, now: Timestamp, share: float) -> float:
+def _seconds_until_daily_poll(polled_at: Timestamp, now: Timestamp, share: float) -> float:
     """Return the seconds until this node's daily poll, at least half a day after the last."""
-    age = seconds_between(looked_at, now)
-    if not looked_at or age < 0:  # never, or the clock was set back
+    age = seconds_between(polled_at, now)
+    if not polled_at or age < 0:  # never, or the clock was set back
         return 0.0
-    midnight = Timestamp(f"{looked_at[:10]}T00:00:00Z")
-    passed = seconds_between(midnight, looked_at)
+    midnight = Timestamp(f"{polled_at[:10]}T00:00:00Z")
+    passed = seconds_between(midnight, polled_at)
     pause = DAY / 2 + (share * DAY - passed - DAY / 2) % DAY
     return max(0.0, pause - age)
 
@@ -265,40 +265,44 @@ def seconds_until_slot_release(
     asked_at = known.asked.at if known.asked else ""
     has_given = known.last is not None and known.last.boot == boot
     # A time in the future comes from a clock that was ahead, and proves no order of events.
-    if has_given and asked_at <= known.membership.looked_at <= now:
+    if has_given and asked_at <= known.membership.polled_at <= now:
         return None
-    trial, claim = known.trial, known.membership.claim
+    trial, last_turn = known.trial, known.membership.last_turn
     if reservation_time_if_still_valid(known.reservation, now) or trial.boot != boot:
         return SOON
-    return SOON if why_keep_fleetlock_slot(trial, claim, now=now, uptime=uptime) else 0.0
+    return SOON if why_keep_fleetlock_slot(trial, last_turn, now=now, uptime=uptime) else 0.0
 
 
 def why_keep_fleetlock_slot(
-    trial: Trial, claim: LastTakenTurn | None, *, now: Timestamp, uptime: float
+    trial: Trial, last_turn: LastTakenTurn | None, *, now: Timestamp, uptime: float
 ) -> str:
     """Return why this node keeps its slot for now; empty if it releases it.
 
     `claim` is the last candidate for which it had a slot. Without a claim it may still hold a
     slot, if the server's answer was lost.
     """
-    reasons = _reasons_to_keep_slot(trial, claim, now, uptime)
+    reasons = _reasons_to_keep_slot(trial, last_turn, now, uptime)
     return why_crashes_pause_rollout(trial) or next(reasons, "")
 
 
 def _reasons_to_keep_slot(
-    trial: Trial, claim: LastTakenTurn | None, now: Timestamp, uptime: float
+    trial: Trial, last_turn: LastTakenTurn | None, now: Timestamp, uptime: float
 ) -> Iterator[str]:
     for failed in (*trial.condemned, *open_inconclusive_failures(trial)):
         is_explained = failed.control is KnownGoodComparison.OVER
         is_open = first_inconclusive_failure(trial, failed.fingerprint) or not is_explained
-        if is_open and claim and failed.fingerprint == claim.fingerprint:
+        if is_open and last_turn and failed.fingerprint == last_turn.fingerprint:
             what = "did not pass" if failed.is_shared else "failed"
             yield f"{failed.release} {what} here: {failed.why}"
     is_over = bool(trial.condemned) and trial.condemned[-1].control is KnownGoodComparison.OVER
     well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}
     if trial.phase not in well:
         yield f"the node is not well: its trial is in phase {trial.phase}"
-    if claim and trial.phase is Phase.ARMED and seconds_between(claim.at, now) < LEAVE_LASTS:
+    if (
+        last_turn
+        and trial.phase is Phase.ARMED
+        and seconds_between(last_turn.at, now) < PERMISSION_LASTS
+    ):
         yield "the reboot that it is for may be under way"
     if trial.running is None or not is_known_good(trial, trial.running):
         yield "what runs is not the known-good"

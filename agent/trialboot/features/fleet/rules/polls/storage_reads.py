@@ -8,7 +8,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Board, Gate
 from trialboot.core.rollout.board_entries import Soaking
 from trialboot.core.status_enums import Phase
@@ -91,13 +91,13 @@ def _does_turn_depend_on_volumes(
     waits = {decide_upgrade(board, each, clock=clock, now=now)[1] for each in (this, unread)}
     if len(waits) > 1 or this.trial.wants_reboot:
         return True
-    if candidate_if_armed(this.trial):
+    if find_armed_update(this.trial):
         return decide_entry_and_permission(board, this, now=now).permission.is_granted
     return _is_at_rest(board, this, clock)
 
 
 def _is_at_rest(board: Board, this: OwnNodeFacts, clock: Timestamp) -> bool:
     """Return whether a node follows no update, so that a poll only renews its word on a reboot."""
-    is_watching = this.claim and seconds_between(this.claim.at, clock) < WATCH_LASTS
+    is_watching = this.last_turn and seconds_between(this.last_turn.at, clock) < WATCH_LASTS
     is_soaking = any(isinstance(each, Soaking) for each in board.reports_by(this.node))
     return not (is_watching or is_soaking or this.packages.request or this.packages.turn)

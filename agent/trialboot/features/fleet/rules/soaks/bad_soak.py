@@ -49,11 +49,11 @@ def why_bad_soak_rolls_back(
     own = _find_report_on_known_good(board, node, trial)
     match own:
         case Stalled(relapsed=False):
-            begins, is_first = soak, not own.doubted
+            begins, is_first = soak, not own.inconclusive_at
         case Trying() if own.why and verdict.outcome is Outcome.WORSE:
-            begins, is_first = 0.0, not own.doubted
+            begins, is_first = 0.0, not own.inconclusive_at
         case Failed() if verdict.outcome is Outcome.WORSE:
-            begins, is_first = 0.0, own.doubts == 1
+            begins, is_first = 0.0, own.inconclusive_count == 1
         case _:
             return None
     if seconds_between(own.at, now) - begins < min(soak, BAD_SOAK_LASTS):
@@ -81,7 +81,7 @@ def why_reset_in_soak_rolls_back(
     if not is_earlier or reset.release != good.release:
         return None
     why = "the node went down without a shutdown: a hang or a power cut"
-    in_doubt = second_trial and not own.doubted
+    in_doubt = second_trial and not own.inconclusive_at
     return Recall(fingerprint=good.fingerprint, part="", trouble=why, in_doubt=in_doubt)
 
 
@@ -104,7 +104,7 @@ def find_idle_node_about_to_roll_back(board: Board, own: Failed, now: Timestamp)
     if seconds_between(own.at, now) >= min(FOLLOWER_WAIT, 2 * board.rules.soak):
         return ""
     for other in board.reports_by_others(own.node):
-        has_followed = isinstance(other, Failed) and other.unwell and not other.blamed
+        has_followed = isinstance(other, Failed) and other.is_unhealthy and not other.blamed
         if has_followed or _may_follow(board, other, own, now):
             return other.node
     return ""
@@ -115,23 +115,23 @@ def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> 
 
     A second trial is not given up for another node's first, or this could repeat.
     """
-    if not (broken.unwell and broken.blamed and isinstance(report, Passed)) or report.blamed:
+    if not (broken.is_unhealthy and broken.blamed and isinstance(report, Passed)) or report.blamed:
         return False
-    is_second_trial = report.doubted and broken.doubts == 1
-    if is_second_trial or not is_entry_about_any_part(broken, report.candidate.parts):
+    is_second_trial = report.inconclusive_at and broken.inconclusive_count == 1
+    if is_second_trial or not is_entry_about_any_part(broken, report.update.parts):
         return False
     # A soak that began after the failure had permission in spite of it.
     if seconds_between(broken.at, report.since or report.at) >= FOLLOWER_WAIT:
         return False
     if not (isinstance(report, Soaking) or report.node in _list_last_idle_nodes(board, broken)):
         return False
-    against = gather_evidence(board, report.node, report.candidate, now).against
+    against = gather_evidence(board, report.node, report.update, now).against
     return any(each.node == broken.node for each in against)
 
 
 def _list_last_idle_nodes(board: Board, broken: Failed) -> list[str]:
     """Return the nodes without load that may go back: with the broken one, the budget at most."""
-    same = (e for e in board.reports if is_entry_about_any_part(e, broken.candidate.parts))
+    same = (e for e in board.reports if is_entry_about_any_part(e, broken.update.parts))
     reports = sorted(same, key=lambda each: each.at, reverse=True)
     gone_back = sum(isinstance(each, Failed) and each.at >= broken.at for each in reports)
     idle = [each.node for each in reports if isinstance(each, Proven) and each.lacks_usual_work]

@@ -21,7 +21,7 @@ from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     DAY,
     list_blamed_applications,
-    reports_for_change_parts,
+    list_reports_on_parts,
 )
 from trialboot.features.fleet.rules.soaks.soak import FailingApplication
 
@@ -58,17 +58,19 @@ def find_node_whose_volumes_hold_drains(board: Board, now: Timestamp) -> str:
 
 def _is_package_suspect(board: Board, report: ApplicationComparisonReport) -> bool:
     failures = (x for x in board.reports_by(report.node) if isinstance(x, PackagesFailed))
-    return any(x.unwell and not {*x.failing}.isdisjoint(report.unmounted) for x in failures)
+    return any(x.is_unhealthy and not {*x.failing}.isdisjoint(report.unmounted) for x in failures)
 
 
 def do_volumes_fail_without(board: Board, node: str, update: BoardUpdate) -> bool:
     """Return whether volumes do not attach on another node that lacks an update."""
-    having = {x.node for x in reports_for_change_parts(board, update.parts) if _runs_update(x)}
+    having = {x.node for x in list_reports_on_parts(board, update.parts) if _runs_update(x)}
     return any(each.node not in {node, *having} for each in _list_reports(board))
 
 
 def _runs_update(report: Entry) -> bool:
-    return isinstance(report, Trying | Passed) or (isinstance(report, Failed) and report.unwell)
+    return isinstance(report, Trying | Passed) or (
+        isinstance(report, Failed) and report.is_unhealthy
+    )
 
 
 def _list_reports(board: Board) -> list[ApplicationComparisonReport]:

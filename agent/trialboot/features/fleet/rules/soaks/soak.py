@@ -96,16 +96,22 @@ def advance_soak(
     With `has_passed`, what the node's verdict finds is known to be older than the update.
     """
     if not rules.soak:
-        return report.as_kind(Proven, why="", idle=False, failing=(), blamed=(), unwell=False)
-    why = _why_change_not_running(trial) or (seen.out_of_service if seen else "")
+        return report.as_kind(
+            Proven, why="", idle=False, failing=(), blamed=(), is_unhealthy=False
+        )
+    why = _why_update_not_running(trial) or (seen.out_of_service if seen else "")
     if seen is None or (why and isinstance(report, Stalled)):  # a drain does not end a trouble
         return report
     if why:
         at = report.at if isinstance(report, Soaking) and not report.boot else now
-        return report.as_kind(Soaking, boot="", at=at, why=why, days=0, blamed=(), unwell=False)
+        return report.as_kind(
+            Soaking, boot="", at=at, why=why, days=0, blamed=(), is_unhealthy=False
+        )
     boot = boot_id_on_board(trial)
     if report.boot != boot:
-        return report.as_kind(Soaking, boot=boot, at=now, why="", days=0, blamed=(), unwell=False)
+        return report.as_kind(
+            Soaking, boot=boot, at=now, why="", days=0, blamed=(), is_unhealthy=False
+        )
     report = _with_failing_applications(report, seen)
     if seconds_between(report.at, now) < rules.soak:
         return report.as_kind(Soaking, why="")
@@ -133,22 +139,24 @@ def _end_soak(report: Passed, why: str, seen: SoakObservation, one_soak_ago: Tim
 
 
 def _with_failing_applications(report: _Report, seen: SoakObservation) -> _Report:
-    return replace(report, failing=seen.questions, blamed=seen.blamed, unwell=bool(seen.risk))
+    return replace(
+        report, failing=seen.questions, blamed=seen.blamed, is_unhealthy=bool(seen.risk)
+    )
 
 
 def finalize_success_report(report: Proven) -> Proven:
     """Return a success without what only a node that still watches it could withdraw."""
-    return replace(report, rechecked=report.idle, unwell=False, why="", failing=())
+    return replace(report, rechecked=report.idle, is_unhealthy=False, why="", failing=())
 
 
 def find_resumed_success(
-    own: Iterable[Entry], trial: Trial, claim: LastTakenTurn | None
+    own: Iterable[Entry], trial: Trial, last_turn: LastTakenTurn | None
 ) -> Proven | None:
     """Return a node's success with the update that it has returned to; None if there is none."""
     good = trial.known_good
-    if not (claim and good) or claim.fingerprint == good.fingerprint:
+    if not (last_turn and good) or last_turn.fingerprint == good.fingerprint:
         return None
-    digits = "" if _why_change_not_running(trial) else short_fingerprint(good.fingerprint)
+    digits = "" if _why_update_not_running(trial) else short_fingerprint(good.fingerprint)
     successes = (e for e in own if isinstance(e, Proven) and e.at > trial.forgiven_at)
     return next((each for each in successes if digits and each.boot_set == digits), None)
 
@@ -184,7 +192,7 @@ def recheck_success(
     Either way it keeps its age.
     """
     days = min(MAX_DAYS, int(seconds_between(max(report.at, report.since), now) / DAY))
-    runs = not _why_change_not_running(trial)
+    runs = not _why_update_not_running(trial)
     if not can_success_still_fail(report, board.rules, now):
         report = replace(report, days=days) if runs and report.since > report.at else report
         if runs and board.rules.soak:
@@ -202,8 +210,8 @@ def recheck_success(
         return report.as_kind(Soaking, at=now, boot=boot, since=since, why="", days=0)
     is_sound = is_sound_but_for_mere_loss(trial.judged)
     is_worse = trial.outcome is Outcome.WORSE and not is_sound
-    unwell = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
-    report = replace(report, unwell=unwell, why=seen.risk)
+    is_unhealthy = bool(seen.risk) or (is_worse and report.days < RECENT_DAYS)
+    report = replace(report, is_unhealthy=is_unhealthy, why=seen.risk)
     if report.idle and not seen.out_of_service:
         report = replace(report, rechecked=not seen.do_all_fail)
     # Without a budget the days widen a rollout, so only those under load count there.
@@ -214,13 +222,15 @@ def recheck_success(
 
 def describe_soak_trouble(report: Entry) -> str:
     """Return what does not work according to a report; empty if it is not about that."""
-    if isinstance(report, Soaking) and (report.unwell or report.blamed) and not report.why:
+    if isinstance(report, Soaking) and (report.is_unhealthy or report.blamed) and not report.why:
         return "applications fail that have worked before"
-    is_unhealthy = isinstance(report, Stalled) or (isinstance(report, Proven) and report.unwell)
+    is_unhealthy = isinstance(report, Stalled) or (
+        isinstance(report, Proven) and report.is_unhealthy
+    )
     return report.why if is_unhealthy else ""
 
 
-def _why_change_not_running(trial: Trial) -> str:
+def _why_update_not_running(trial: Trial) -> str:
     if trial.running is None or trial.judged is None:
         return "it has rebooted, and has no verdict yet"
     return "" if is_known_good(trial, trial.running) else "it does not run the change now"

@@ -18,7 +18,7 @@ from trialboot.features.fleet.rules.board.evidence_on_update import (
     is_final_failure,
     is_only_firmware,
     is_same_node_group,
-    reports_for_change_parts,
+    list_reports_on_parts,
     select_successes_of_healthy_nodes,
 )
 from trialboot.features.fleet.rules.board.reported_suspects import list_suspect_firmware
@@ -30,13 +30,13 @@ _OPERATOR: Final = "the operator's word"
 def list_firmware_failures(board: Board, node: str, now: Timestamp) -> tuple[FirmwareFailure, ...]:
     """Return the failures and silences of other nodes that had such parts, and recalled parts."""
     unproven = (each for each in board.reports if not isinstance(each, Proven))
-    named = {part for each in unproven for part in each.candidate.parts}
+    named = {part for each in unproven for part in each.update.parts}
     recalls = (
         FirmwareFailure(parts=(), recall=words, is_proven=True, release="", node=_OPERATOR)
         for words in select_firmware_parts(board.rules.recall)
     )
-    reports = reports_for_change_parts(board, select_firmware_parts(named))
-    others = (each for each in reports if each.node != node and each.candidate.parts)
+    reports = list_reports_on_parts(board, select_firmware_parts(named))
+    others = (each for each in reports if each.node != node and each.update.parts)
     troubles = (
         each
         for each in others
@@ -50,21 +50,21 @@ def _describe_failure(
     board: Board, report: Entry, reports: Sequence[Entry], now: Timestamp
 ) -> FirmwareFailure:
     suspects = list_suspect_firmware(report)
-    same = [each for each in reports if {*suspects} <= {*each.candidate.parts}]
+    same = [each for each in reports if {*suspects} <= {*each.update.parts}]
     node_groups = {*_find_cleared_node_groups(board, report, same, now)}
-    passed = {x for e in board.reports if isinstance(e, Proven) for x in e.candidate.parts}
+    passed = {x for e in board.reports if isinstance(e, Proven) for x in e.update.parts}
     works_with = (
-        (like, part)
+        (node_group, part)
         for part in filter(stands_for_many_firmware_files, passed)
-        for like in _find_cleared_node_groups(
-            board, report, (*same, *reports_for_change_parts(board, (part,))), now
+        for node_group in _find_cleared_node_groups(
+            board, report, (*same, *list_reports_on_parts(board, (part,))), now
         )
-        if like not in node_groups
+        if node_group not in node_groups
     )
     return FirmwareFailure(
         parts=suspects,
-        is_proven=is_final_failure(report) and is_only_firmware(report.candidate),
-        release=find_kernel_release(report.candidate),
+        is_proven=is_final_failure(report) and is_only_firmware(report.update),
+        release=find_kernel_release(report.update),
         contents=report.contents if isinstance(report, Failed) else (),
         node=report.node,
         works_on=tuple(sorted(node_groups)),
@@ -76,11 +76,13 @@ def _find_cleared_node_groups(
     board: Board, report: Entry, same: Sequence[Entry], now: Timestamp
 ) -> Iterator[str]:
     """Yield the node groups whose successes with the same firmware outweigh a report."""
-    has_files = select_parts(report.candidate.parts, PartKind.FIRMWARE)
-    loaded = (each for each in same if each.candidate.loads_firmware or not has_files)
+    has_files = select_parts(report.update.parts, PartKind.FIRMWARE)
+    loaded = (each for each in same if each.update.loads_firmware or not has_files)
     successes = [e for e in select_successes_of_healthy_nodes(board, loaded, now) if not e.idle]
     is_rare = count_distinct_nodes(filter(is_final_failure, same)) < board.rules.failures
-    for like, candidate in {each.candidate.like: each.candidate for each in successes}.items():
-        count = count_distinct_nodes(each for each in successes if each.candidate.like == like)
-        if not is_same_node_group(report, candidate) or (is_rare and count >= ENOUGH):
-            yield like
+    for node_group, update in {each.update.node_group: each.update for each in successes}.items():
+        count = count_distinct_nodes(
+            each for each in successes if each.update.node_group == node_group
+        )
+        if not is_same_node_group(report, update) or (is_rare and count >= ENOUGH):
+            yield node_group

@@ -30,7 +30,7 @@ from trialboot.features.fleet.rules.board.evidence_on_update import (
 )
 from trialboot.features.fleet.rules.turns.budget import budget_size
 
-PAUSE: Final = 3600.0
+SECOND_TRIAL_PAUSE: Final = 3600.0
 """Seconds from an inconclusive failure to another node's second trial.
 
 Inconclusive failures that are closer in time are one incident.
@@ -65,7 +65,7 @@ def will_same_node_retry(inconclusive: Entry, now: Timestamp) -> bool:
 
 
 def find_reports_that_stop_update(
-    board: Board, evidence: ReportsOnUpdate, candidate: BoardUpdate, now: Timestamp
+    board: Board, evidence: ReportsOnUpdate, update: BoardUpdate, now: Timestamp
 ) -> list[Entry]:
     """Return the reports that stop a candidate.
 
@@ -75,7 +75,7 @@ def find_reports_that_stop_update(
     """
     inconclusive_ones = find_inconclusive_failures(board, evidence, now)
     local = (each for each in inconclusive_ones if isinstance(each, Failed) and each.local)
-    foreign = [each for each in local if not is_same_node_group(each, candidate)]
+    foreign = [each for each in local if not is_same_node_group(each, update)]
     kinds = Failed if evidence.proven else Rejected
     failures: list[Entry] = [
         each
@@ -85,22 +85,22 @@ def find_reports_that_stop_update(
         and each not in foreign
     ]
     sources = {
-        each.candidate.like if each in foreign else each.node: each
+        each.update.node_group if each in foreign else each.node: each
         for each in inconclusive_ones
         if each not in failures and not _is_repeated_after_shared_fault(each)
     }
     single = [*sources.values()]
     final = [e for e in single if not (evidence.works_somewhere and will_same_node_retry(e, now))]
     is_batch = evidence.loaded or all(will_same_node_retry(each, now) for each in final)
-    passed = [e for e in evidence.against if isinstance(e, Passed) and e.doubted]
+    passed = [e for e in evidence.against if isinstance(e, Passed) and e.inconclusive_at]
     count = 0 if is_batch else len(final)
     if not evidence.loaded:  # a second trial without load has shown little
         final += (
-            e for e in passed if is_same_node_group(e, candidate) or not evidence.works_somewhere
+            e for e in passed if is_same_node_group(e, update) or not evidence.works_somewhere
         )
     if max(count, _count_incidents(final)) > 1:
         return [*failures, *final]
-    clean = count_distinct_nodes(each for each in evidence.successes if not each.doubted)
+    clean = count_distinct_nodes(each for each in evidence.successes if not each.inconclusive_at)
     is_series = _count_incidents([*single, *passed]) > max(2, min(clean, budget_size(board)))
     return [*failures, *passed, *single] if is_series else failures
 
@@ -115,9 +115,11 @@ def _is_repeated_after_shared_fault(inconclusive: Entry) -> bool:
 
 def _count_incidents(inconclusive_ones: Iterable[Entry]) -> int:
     """Count the failures that lie `PAUSE` apart: one accident can hit all nodes at risk."""
-    times = ((isinstance(e, Trying | Passed) and e.doubted) or e.at for e in inconclusive_ones)
+    times = (
+        (isinstance(e, Trying | Passed) and e.inconclusive_at) or e.at for e in inconclusive_ones
+    )
     starts: list[Timestamp] = []
     for at in sorted(times):
-        if not starts or not starts[-1] or seconds_between(starts[-1], at) >= PAUSE:
+        if not starts or not starts[-1] or seconds_between(starts[-1], at) >= SECOND_TRIAL_PAUSE:
             starts.append(at)
     return len(starts)

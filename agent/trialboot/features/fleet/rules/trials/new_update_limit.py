@@ -29,15 +29,15 @@ YOUNG_SOAKS: Final = 6
 
 
 def limit_nodes_on_new_update(
-    board: Board, node: str, candidate: BoardUpdate, now: Timestamp
+    board: Board, node: str, update: BoardUpdate, now: Timestamp
 ) -> Iterator[Permission]:
     """Yield why a node must not join those that have got an update, in the cluster or its group.
 
     Twice the budget may get it until it has run for some hours on a healthy node. Once one of them
     is deleted, it must run for a day: a late hang looks like an autoscaler's work.
     """
-    reports = _select_reports_on(board.reports_by_others(node), candidate)
-    for got in (reports, [each for each in reports if is_same_node_group(each, candidate)]):
+    reports = _select_reports_on(board.reports_by_others(node), update)
+    for got in (reports, [each for each in reports if is_same_node_group(each, update)]):
         lost = [each for each in got if is_node_deleted_within_a_day(board, each)]
         present = [each for each in got if each.node not in board.nodes.gone]
         wait = DAY if lost else min(DAY, YOUNG_SOAKS * board.rules.soak)
@@ -59,8 +59,8 @@ def is_node_deleted_within_a_day(board: Board, report: Entry) -> bool:
 
 def has_peer_run_update_for_a_day(board: Board, report: Entry, now: Timestamp) -> bool:
     """Return whether a healthy node of the same group has run a report's update for a day."""
-    same = _select_reports_on(board.reports, report.candidate)
-    peers = [each for each in same if is_same_node_group(each, report.candidate)]
+    same = _select_reports_on(board.reports, report.update)
+    peers = [each for each in same if is_same_node_group(each, report.update)]
     return _has_lasted(DAY, board, peers, now)
 
 
@@ -85,12 +85,12 @@ def _has_lasted(seconds: float, board: Board, reports: Sequence[Entry], now: Tim
     return any(has_run_update_for(seconds, each, now) for each in successes)
 
 
-def _select_reports_on(reports: Sequence[Entry], candidate: BoardUpdate) -> list[Trying | Passed]:
+def _select_reports_on(reports: Sequence[Entry], update: BoardUpdate) -> list[Trying | Passed]:
     """Return the trials and successes of an update. Another kernel makes another update."""
     return [
         each
         for each in reports
         if isinstance(each, Trying | Passed)
-        and is_entry_about_any_part(each, candidate.parts)
-        and find_kernel_part(each.candidate) == find_kernel_part(candidate)
+        and is_entry_about_any_part(each, update.parts)
+        and find_kernel_part(each.update) == find_kernel_part(update)
     ]

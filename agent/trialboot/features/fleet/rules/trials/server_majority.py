@@ -39,7 +39,7 @@ _FEWEST_WITH_MINORITY: Final = 3
 
 
 def wait_for_majority_of_servers(
-    board: Board, node: str, candidate: BoardUpdate, now: Timestamp, *, is_chosen: bool
+    board: Board, node: str, update: BoardUpdate, now: Timestamp, *, is_chosen: bool
 ) -> Iterator[Permission]:
     """Yield why a server must not get an update yet. One that `is_chosen` yields to no other.
 
@@ -53,24 +53,24 @@ def wait_for_majority_of_servers(
     running = [each for each in others if isinstance(each, Trying | Passed)]
     successes = select_successes_of_healthy_nodes(board, running, now)
     old = [each for each in successes if has_run_update_for(wait, each, now)]
-    aged = _find_aged_parts(old, running, candidate)
-    young = [part for part in candidate.parts if part not in aged]
+    aged = _find_aged_parts(old, running, update)
+    young = [part for part in update.parts if part not in aged]
     servers = () if isinstance(board.nodes.servers, Unknown) else board.nodes.servers
     soaking = [e for e in running if e.node in servers and _is_in_first_soak(board, e, now)]
     if soaking and 2 * (count_distinct_nodes(soaking) + 1) >= len(servers):
         yield BoardWaitReason.SOAK.answer(soaking[0].node)
     passed = (each for each in board.reports_by(node) if isinstance(each, Passed))
-    kernels = (each for each in passed if find_kernel_part(each.candidate))
+    kernels = (each for each in passed if find_kernel_part(each.update))
     own = max(kernels, key=lambda each: each.at, default=None)
     has_no_minority = 0 < len(servers) < _FEWEST_WITH_MINORITY
-    if not young or (has_no_minority and _has_missed_kernel(own, old, candidate)):
+    if not young or (has_no_minority and _has_missed_kernel(own, old, update)):
         return
     last = {each.node: each for each in sorted(running, key=lambda each: each.at)}
     exposed = [
         each
         for each in running
         if each.node in servers
-        and not aged.issuperset(each.candidate.parts)
+        and not aged.issuperset(each.update.parts)
         and (
             is_entry_about_any_part(each, young)
             or (each is last[each.node] and not has_run_update_for(wait, each, now))
@@ -81,7 +81,7 @@ def wait_for_majority_of_servers(
         first = min(awaited, key=running_since)
         end = add_seconds(running_since(first), wait)
         yield replace(BoardWaitReason.MAJORITY.answer(first.node), until=end)
-    may_yield = find_kernel_part(candidate) and own and has_run_update_for(wait, own, now)
+    may_yield = find_kernel_part(update) and own and has_run_update_for(wait, own, now)
     if may_yield and not is_chosen and (behind := _find_server_behind(own, running, servers, now)):
         yield replace(BoardWaitReason.SERVER_BEHIND.answer(behind), until=add_seconds(now, wait))
 
@@ -93,23 +93,23 @@ def _is_in_first_soak(board: Board, report: Trying | Passed, now: Timestamp) -> 
 
 
 def _find_aged_parts(
-    old: Sequence[Proven], running: Sequence[Trying | Passed], candidate: BoardUpdate
+    old: Sequence[Proven], running: Sequence[Trying | Passed], update: BoardUpdate
 ) -> set[str]:
     """Return the parts of old successes, but no firmware that was first loaded after them.
 
     While no node is known to load a file, none could end the wait for it.
     """
-    aged = {part for each in old for part in list_tested_parts(each, candidate)}
-    loaded = {part for each in running for part in list_tested_parts(each, candidate)}
-    return aged | ({part for each in old for part in each.candidate.parts} - loaded)
+    aged = {part for each in old for part in list_tested_parts(each, update)}
+    loaded = {part for each in running for part in list_tested_parts(each, update)}
+    return aged | ({part for each in old for part in each.update.parts} - loaded)
 
 
-def _has_missed_kernel(own: Passed | None, old: Sequence[Proven], candidate: BoardUpdate) -> bool:
+def _has_missed_kernel(own: Passed | None, old: Sequence[Proven], update: BoardUpdate) -> bool:
     """Return whether a server has waited for a kernel that this one has replaced."""
-    had = {*candidate.parts, *(own.candidate.parts if own else ())}
+    had = {*update.parts, *(own.update.parts if own else ())}
     later = (x for x in old if running_since(x) > (running_since(own) if own else NEVER))
-    missed = {find_kernel_part(each.candidate) for each in later} - {"", *had}
-    return bool(missed and find_kernel_part(candidate))
+    missed = {find_kernel_part(each.update) for each in later} - {"", *had}
+    return bool(missed and find_kernel_part(update))
 
 
 def _find_server_behind(
@@ -119,12 +119,12 @@ def _find_server_behind(
     now: Timestamp,
 ) -> str:
     """Return a server without an update since this one's last kernel, if a minority got that."""
-    if not isinstance(own, Proven) or own.unwell:
+    if not isinstance(own, Proven) or own.is_unhealthy:
         return ""
     since = running_since(own)
     same = {
         own.node,
-        *(e.node for e in running if is_entry_about_any_part(e, own.candidate.parts)),
+        *(e.node for e in running if is_entry_about_any_part(e, own.update.parts)),
     }
     if seconds_between(since, now) >= YIELD_LASTS or 2 * len(same & {*servers}) >= len(servers):
         return ""

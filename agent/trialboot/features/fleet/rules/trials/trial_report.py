@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.failure_cause import is_finding_specific_to_node_pool
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Board, LastTakenTurn
 from trialboot.core.rollout.board_entries import (
     Entry,
@@ -49,61 +49,65 @@ from trialboot.features.fleet.rules.soaks.soak import (
     recheck_success,
 )
 
-LEAVE_LASTS: Final = 600.0
+PERMISSION_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
 
 
-def build_trial_started_report(trial: Trial, claim: LastTakenTurn) -> Trying:
+def build_trial_started_report(trial: Trial, turn: LastTakenTurn) -> Trying:
     """Return the report with which a node takes its turn, without the node's name.
 
     A first trial whose fault the known-good shared is not held against the update any longer.
     """
-    first = first_inconclusive_failure(trial, claim.fingerprint)
+    first = first_inconclusive_failure(trial, turn.fingerprint)
     inconclusive = None if first and first.is_shared else first
     return Trying(
         node="",
-        at=claim.at,
-        candidate=claim.candidate,
-        boot_set=short_fingerprint(claim.fingerprint),
-        doubts=1 if inconclusive else 0,
-        doubted=inconclusive.at if inconclusive else NEVER,
+        at=turn.at,
+        update=turn.update,
+        boot_set=short_fingerprint(turn.fingerprint),
+        inconclusive_count=1 if inconclusive else 0,
+        inconclusive_at=inconclusive.at if inconclusive else NEVER,
     )
 
 
 def build_trial_result_report(
     board: Board,
-    said: Iterable[Entry],
+    own: Iterable[Entry],
     trial: Trial,
-    claim: LastTakenTurn,
+    last_turn: LastTakenTurn,
     now: Timestamp,
     *,
     seen: SoakObservation | None,
     second_trial: bool,
 ) -> Entry | None:
     """Return the report; None if there is no result. `said` are the node's reports so far."""
-    entry = build_trial_started_report(trial, claim)
-    if failed := _find_failure_of_permitted_trial(trial, claim):
+    entry = build_trial_started_report(trial, last_turn)
+    if failed := _find_failure_of_permitted_trial(trial, last_turn):
         return build_failure_report(trial, failed, entry)
-    if _is_permitted_trial_in_progress(trial, claim, now):
+    if _is_permitted_trial_in_progress(trial, last_turn, now):
         return entry
-    if inconclusive := first_inconclusive_failure(trial, claim.fingerprint):
+    if inconclusive := first_inconclusive_failure(trial, last_turn.fingerprint):
         return build_failure_report(trial, inconclusive, entry)
-    if trial.known_good is None or trial.known_good.fingerprint != claim.fingerprint:
+    if trial.known_good is None or trial.known_good.fingerprint != last_turn.fingerprint:
         return None
-    same = (each for each in said if each.boot_set in {"", entry.boot_set})
-    before = next((each for each in same if each.candidate == claim.candidate), None)
+    same = (each for each in own if each.boot_set in {"", entry.boot_set})
+    before = next((each for each in same if each.update == last_turn.update), None)
     sound = entry.as_kind(
-        Soaking, at=now, doubted=_time_of_earlier_inconclusive_failure(before, trial)
+        Soaking, at=now, inconclusive_at=_time_of_earlier_inconclusive_failure(before, trial)
     )
     if crash := why_crashes_pause_rollout(trial):
-        return before if _is_final(before) else sound.as_kind(Failed, why=crash, unwell=True)
-    report = _build_soak_report(board, before, trial, claim, sound, seen=seen)
-    return replace(report, doubts=0) if isinstance(report, Failed) and not second_trial else report
+        return before if _is_final(before) else sound.as_kind(Failed, why=crash, is_unhealthy=True)
+    report = _build_soak_report(board, before, trial, last_turn, sound, seen=seen)
+    return (
+        replace(report, inconclusive_count=0)
+        if isinstance(report, Failed) and not second_trial
+        else report
+    )
 
 
 def _time_of_earlier_inconclusive_failure(before: Entry | None, trial: Trial) -> Timestamp:
     """Return when a blessed update had failed inconclusively. Only the board remembers that."""
-    at = before.doubted if isinstance(before, Trying | Passed) else NEVER
+    at = before.inconclusive_at if isinstance(before, Trying | Passed) else NEVER
     is_shared = isinstance(before, Failed) and before.shared
     if before and count_inconclusive_failures(before) and not is_shared:
         at = at or before.at
@@ -116,27 +120,28 @@ def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry |
     A node that repeats no trial (`boot.second_trial`) reports a fault that may lie elsewhere as
     `trying`, and only while it lasts.
     """
-    doubts = 0
+    inconclusive_count = 0
     if first_inconclusive_failure(trial, failed.fingerprint):
-        doubts = 1 if failed.in_doubt else 2
-    is_explained = failed.control is KnownGoodComparison.OVER and not doubts
+        inconclusive_count = 1 if failed.in_doubt else 2
+    is_explained = failed.control is KnownGoodComparison.OVER and not inconclusive_count
     if is_explained or (failed.recalled and not failed.in_soak):
         return None
     digits = short_fingerprint(failed.fingerprint)
     about = entry.as_kind(Rejected, at=failed.at, why=failed.why, boot_set=digits)
     is_undecided = failed.control in {KnownGoodComparison.DOUBTED, KnownGoodComparison.ELSEWHERE}
-    if is_undecided and not doubts:
+    if is_undecided and not inconclusive_count:
         return about.as_kind(Undecided) if failed.is_shared else about.as_kind(Trying)
     goes_back = trial.phase is Phase.CONDEMNED or is_rolling_back_after_soak(trial, failed)
     report = about.as_kind(
         Failed,
         shared=failed.is_shared,
-        serves=failed.is_shared and trial.phase is not Phase.STRANDED,
-        doubts=doubts,
+        is_in_service=failed.is_shared and trial.phase is not Phase.STRANDED,
+        inconclusive_count=inconclusive_count,
         blamed=list_blamed_applications(entry),
-        local=bool(doubts) and any(map(is_finding_specific_to_node_pool, failed.reasons[:1])),
+        local=bool(inconclusive_count)
+        and any(map(is_finding_specific_to_node_pool, failed.reasons[:1])),
         retries=failed.in_doubt and _can_retry(trial, failed),
-        unwell=goes_back and failed in trial.condemned[-1:],
+        is_unhealthy=goes_back and failed in trial.condemned[-1:],
     )
     return limit_report_to_suspects(report, failed, trial, is_new=isinstance(entry, Trying))
 
@@ -160,7 +165,7 @@ def _can_retry(trial: Trial, inconclusive: Failure) -> bool:
     )
 
 
-def _find_failure_of_permitted_trial(trial: Trial, claim: LastTakenTurn) -> Failure | None:
+def _find_failure_of_permitted_trial(trial: Trial, last_turn: LastTakenTurn) -> Failure | None:
     """Return the failure of the candidate that had permission; None if it has not failed.
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
@@ -168,62 +173,68 @@ def _find_failure_of_permitted_trial(trial: Trial, claim: LastTakenTurn) -> Fail
     another update does not: the one before it may fail its probation meanwhile.
     """
     for failed in trial.condemned:
-        if failed.fingerprint == claim.fingerprint:
+        if failed.fingerprint == last_turn.fingerprint:
             return failed
     proven = (trial.known_good, trial.previous)
-    if any(good and good.fingerprint == claim.fingerprint for good in proven):
+    if any(good and good.fingerprint == last_turn.fingerprint for good in proven):
         return None
-    later = (failed for failed in trial.condemned if failed.at >= claim.at)
-    return next((each for each in later if _may_be_failure_of(claim, each, trial)), None)
+    later = (failed for failed in trial.condemned if failed.at >= last_turn.at)
+    return next((each for each in later if _may_be_failure_of(last_turn, each, trial)), None)
 
 
-def _may_be_failure_of(claim: LastTakenTurn, failed: Failure, trial: Trial) -> bool:
+def _may_be_failure_of(last_turn: LastTakenTurn, failed: Failure, trial: Trial) -> bool:
     """Return whether a failure has the permitted kernel and, if that is known, firmware."""
-    if release := find_kernel_release(claim.candidate):
+    if release := find_kernel_release(last_turn.update):
         return failed.release == release
-    firmware = select_firmware_parts(claim.candidate.parts)
+    firmware = select_firmware_parts(last_turn.update.parts)
     named = {part for part in firmware if not stands_for_many_firmware_files(part)}
     if failed.blame and named and named.isdisjoint(failed.blame.parts):
         return False
     return trial.known_good is None or failed.release == trial.known_good.release
 
 
-def _is_permitted_trial_in_progress(trial: Trial, claim: LastTakenTurn, now: Timestamp) -> bool:
+def _is_permitted_trial_in_progress(
+    trial: Trial, last_turn: LastTakenTurn, now: Timestamp
+) -> bool:
     """Return whether the candidate that had permission is running, or its reboot is under way."""
-    candidate = candidate_if_armed(trial)
-    if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
+    armed = find_armed_update(trial)
+    if armed is None or armed.boot_set.fingerprint != last_turn.fingerprint:
         return trial.phase is Phase.TRIAL
-    if is_permission_for_withdrawn_failure(trial, claim.at):
+    if is_permission_for_withdrawn_failure(trial, last_turn.at):
         return False
-    inconclusive = first_inconclusive_failure(trial, claim.fingerprint)
-    if inconclusive and trial.running and claim.at <= inconclusive.at:
+    inconclusive = first_inconclusive_failure(trial, last_turn.fingerprint)
+    if inconclusive and trial.running and last_turn.at <= inconclusive.at:
         return False  # the permission of the first trial is spent too
-    return trial.running is None or seconds_between(claim.at, now) < LEAVE_LASTS
+    return trial.running is None or seconds_between(last_turn.at, now) < PERMISSION_LASTS
 
 
 def _build_soak_report(
     board: Board,
     before: Entry | None,
     trial: Trial,
-    claim: LastTakenTurn,
+    last_turn: LastTakenTurn,
     sound: Soaking,
     *,
     seen: SoakObservation | None,
 ) -> Entry | None:
     """Return the report on a blessed candidate: `sound`, unless the node broke in its soak."""
     now, rules = sound.at, board.rules
-    runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
+    runs = trial.running and trial.running.boot_set.fingerprint == last_turn.fingerprint
     verdict = trial.judged if runs else None
-    success = replace(before, doubted=sound.doubted) if isinstance(before, Passed) else None
+    success = (
+        replace(before, inconclusive_at=sound.inconclusive_at)
+        if isinstance(before, Passed)
+        else None
+    )
     has_trouble = before and not success and (isinstance(before, Failed) or before.why)
     broke = before if has_trouble else None
     if broke and verdict and verdict.outcome is Outcome.SOUND:
         broke = None
-    elif claim.at < trial.forgiven_at and (
+    elif last_turn.at < trial.forgiven_at and (
         before is None or (before.why and before.at <= trial.forgiven_at)
     ):
         return None  # «retry» has withdrawn the trouble, although it lasts
-    is_fresh = seconds_between(before.at if before else claim.at, now) < rules.soak
+    is_fresh = seconds_between(before.at if before else last_turn.at, now) < rules.soak
     is_watched = success and can_success_still_fail(success, rules, now)
     is_idle = is_watched and isinstance(success, Proven) and success.lacks_usual_work
     is_open = is_idle or isinstance(success, Soaking)
@@ -255,12 +266,12 @@ def _build_worse_report(before: Entry | None, verdict: Verdict, sound: Soaking) 
     why = summarize_verdict_reasons(verdict)
     if verdict.elsewhere:
         return before or sound.as_kind(Trying, why=why)
-    is_doubted_again = before and count_inconclusive_failures(before) and verdict.in_doubt
-    if before and (_is_final(before) or is_doubted_again):
+    is_inconclusive_again = before and count_inconclusive_failures(before) and verdict.in_doubt
+    if before and (_is_final(before) or is_inconclusive_again):
         return before
-    doubts = 1 + bool(sound.doubted) if verdict.in_doubt else 0
-    return sound.as_kind(Failed, why=why, doubts=doubts, unwell=True)
+    inconclusive_count = 1 + bool(sound.inconclusive_at) if verdict.in_doubt else 0
+    return sound.as_kind(Failed, why=why, inconclusive_count=inconclusive_count, is_unhealthy=True)
 
 
 def _is_final(report: Entry | None) -> bool:
-    return isinstance(report, Failed) and not report.doubts
+    return isinstance(report, Failed) and not report.inconclusive_count

@@ -26,7 +26,7 @@ from trialboot.core.rollout.board_entries import (
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.update.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
 from trialboot.features.fleet.rules.board.board_without_budget import (
     count_allowed_turns,
     is_budget_unlimited,
@@ -51,7 +51,7 @@ from trialboot.features.fleet.rules.soaks.failing_volumes import (
     find_node_whose_volumes_hold_drains,
 )
 from trialboot.features.fleet.rules.trials.failures_that_stop_update import (
-    PAUSE,
+    SECOND_TRIAL_PAUSE,
     find_inconclusive_failures,
     find_reports_that_stop_update,
     will_same_node_retry,
@@ -64,7 +64,7 @@ from trialboot.features.fleet.rules.turns.budget import (
     find_broken_nodes,
     is_node_report_overdue,
 )
-from trialboot.features.fleet.rules.turns.free_turn import PlaceWait, ask_for_place
+from trialboot.features.fleet.rules.turns.free_turn import TurnWait, ask_for_turn
 
 
 @dataclass(frozen=True)
@@ -73,41 +73,41 @@ class _Question:
 
     board: Board
     node: str
-    candidate: BoardUpdate
+    update: BoardUpdate
     now: Timestamp
     late: float
     since: Timestamp
-    calls: bool
+    requests_reboot: bool
     control_plane: bool
 
     @cached_property
     def evidence(self) -> ReportsOnUpdate:
-        return gather_evidence(self.board, self.node, self.candidate, self.now, self.late)
+        return gather_evidence(self.board, self.node, self.update, self.now, self.late)
 
     @cached_property
-    def doubts(self) -> list[Entry]:
+    def inconclusive_failures(self) -> list[Entry]:
         return find_inconclusive_failures(self.board, self.evidence, self.now)
 
     @property
     def is_second_trial(self) -> bool:
-        return any(inconclusive.node == self.node for inconclusive in self.doubts)
+        return any(inconclusive.node == self.node for inconclusive in self.inconclusive_failures)
 
     @property
     def open_inconclusive_failures(self) -> list[Entry]:
         """The inconclusive failures after which the node group has no success under load."""
         last = max((each.at for each in self.evidence.proven if not each.idle), default=NEVER)
-        return [each for each in self.doubts if each.at >= last]
+        return [each for each in self.inconclusive_failures if each.at >= last]
 
     @cached_property
-    def place(self) -> PlaceWait:
-        others = self.board.reports_by_others(self.node) if self.calls else ()
+    def turn_wait(self) -> TurnWait:
+        others = self.board.reports_by_others(self.node) if self.requests_reboot else ()
         first = (each.node for each in others if _has_requested_reboot_first(self, each))
         has_budget = self.board.rules.budget is not None
-        return ask_for_place(
+        return ask_for_turn(
             self.board,
             self.node,
             self.now,
-            update=self.candidate if has_budget else None,
+            update=self.update if has_budget else None,
             is_server=self.control_plane,
             also_at_risk=dict.fromkeys(first if has_budget else (), AtRiskReason.REQUESTED),
         )
@@ -120,12 +120,12 @@ class _Question:
 def decide_permission(
     board: Board,
     node: str,
-    candidate: BoardUpdate,
+    update: BoardUpdate,
     *,
     now: Timestamp,
     late: float = 0.0,
     since: Timestamp = NEVER,
-    calls: bool = False,
+    requests_reboot: bool = False,
     control_plane: bool = False,
     reserved: bool = False,
 ) -> Permission:
@@ -138,36 +138,36 @@ def decide_permission(
     - `control_plane`: the node lets a worker of its node group go first, and waits for its peers.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
-    asked = _Question(board, node, candidate, now, late, since, calls, control_plane)
-    rules = [_obey_operator, _stop_for_failures, _hold_for_silent_and_unwell_nodes]
+    question = _Question(board, node, update, now, late, since, requests_reboot, control_plane)
+    rules = [_obey_operator, _stop_for_failures, _hold_for_silent_and_unhealthy_nodes]
     if not reserved:
         rules += [_wait_for_second_trial, _start_singly, _keep_budget, _keep_majority_of_servers]
-    answers = (answer for rule in rules for answer in rule(asked))
-    permission = next(answers, None) or _grant(asked, reserved=reserved)
-    why = asked.place.servers if control_plane and permission.is_granted else ""
+    answers = (answer for rule in rules for answer in rule(question))
+    permission = next(answers, None) or _grant(question, reserved=reserved)
+    why = question.turn_wait.servers if control_plane and permission.is_granted else ""
     return Permission(answer=BoardAnswer.WAIT, why=why) if why else permission
 
 
-def _grant(asked: _Question, *, reserved: bool) -> Permission:
-    evidence, why = asked.evidence, "this node tries it first"
-    if is_budget_unlimited(asked.board.rules, evidence):
+def _grant(question: _Question, *, reserved: bool) -> Permission:
+    evidence, why = question.evidence, "this node tries it first"
+    if is_budget_unlimited(question.board.rules, evidence):
         why = f"passed on {evidence.loaded} nodes of this group"
         return Permission(answer=BoardAnswer.GO, why=why)
     if reserved:
         why = "this node has reserved its turn"
     elif evidence.successes:
         why = f"passed on {count_distinct_nodes(evidence.successes)}: this node is next"
-    elif asked.doubts:
+    elif question.inconclusive_failures:
         why = "this node runs the second trial"
-    return Permission(answer=BoardAnswer.GO, why=why, claims=True)
+    return Permission(answer=BoardAnswer.GO, why=why, must_report_turn=True)
 
 
 # --- 1. the operator's word comes first ---------------------------------------------------------
 
 
-def _obey_operator(asked: _Question) -> Iterator[Permission]:
-    rules = asked.board.rules
-    if part := find_recalled_change_part(rules, asked.candidate.all_parts):
+def _obey_operator(question: _Question) -> Iterator[Permission]:
+    rules = question.board.rules
+    if part := find_recalled_part(rules, question.update.all_parts):
         yield _failed(f"the operator has recalled {part}")
     if isinstance(rules.gate, Unknown):
         yield BoardWaitReason.GATE_UNKNOWN.answer(why=rules.gate.why)
@@ -187,22 +187,22 @@ def grant_by_operator_override(permission: Permission) -> Permission:
     if permission.is_granted:
         return permission
     why = f"by the operator's decision, although {permission.why}"
-    return Permission(answer=BoardAnswer.GO, why=why, claims=True)
+    return Permission(answer=BoardAnswer.GO, why=why, must_report_turn=True)
 
 
 # --- 2. a failure stops a change ----------------------------------------------------------------
 
 
-def _stop_for_failures(asked: _Question) -> Iterator[Permission]:
-    for own in asked.board.reports_by(asked.node):
-        is_final = isinstance(own, Failed) and own.doubts != 1
-        tried = {*own.candidate.parts}
-        if is_final and {*asked.candidate.parts} <= tried <= {*asked.candidate.all_parts}:
+def _stop_for_failures(question: _Question) -> Iterator[Permission]:
+    for own in question.board.reports_by(question.node):
+        is_final = isinstance(own, Failed) and own.inconclusive_count != 1
+        tried = {*own.update.parts}
+        if is_final and {*question.update.parts} <= tried <= {*question.update.all_parts}:
             yield _failed(f"{_describe_failure(own, 'this node')}; «trialboot retry» forgives it")
     failures = find_reports_that_stop_update(
-        asked.board, asked.evidence, asked.candidate, asked.now
+        question.board, question.evidence, question.update, question.now
     )
-    if (count := count_distinct_nodes(failures)) >= asked.failure_limit:
+    if (count := count_distinct_nodes(failures)) >= question.failure_limit:
         more = f", and on {count - 1} more" if count > 1 else ""
         yield _failed(f"{_describe_failure(failures[0], failures[0].node)}{more}")
 
@@ -227,38 +227,38 @@ def _describe_failure(entry: Entry, node: str) -> str:
 # --- 3. a silent or unwell node holds its change ------------------------------------------------
 
 
-def _hold_for_silent_and_unwell_nodes(asked: _Question) -> Iterator[Permission]:
-    others = [each for each in asked.evidence.against if each.node != asked.node]
-    stalled = [each for each in others if _is_unwell_in_soak(each)]
-    own = asked.board.reports_by(asked.node)
-    if any(map(_is_unwell_in_soak, own)):  # it may need the fix
+def _hold_for_silent_and_unhealthy_nodes(question: _Question) -> Iterator[Permission]:
+    others = [each for each in question.evidence.against if each.node != question.node]
+    stalled = [each for each in others if _is_unhealthy_in_soak(each)]
+    own = question.board.reports_by(question.node)
+    if any(map(_is_unhealthy_in_soak, own)):  # it may need the fix
         stalled = [each for each in stalled if not isinstance(each, Proven)]
-    elif not any(awaits_rollback_for_applications(asked.board, each) for each in own):
-        stalled += asked.evidence.not_back
-    if count_distinct_nodes(stalled) >= asked.failure_limit:
-        yield _wait_for_node(asked, stalled[0])
+    elif not any(awaits_rollback_for_applications(question.board, each) for each in own):
+        stalled += question.evidence.not_back
+    if count_distinct_nodes(stalled) >= question.failure_limit:
+        yield _wait_for_node(question, stalled[0])
     for each in others:
-        if is_node_report_overdue(asked.board, each, asked.now):
-            yield _wait_for_node(asked, each)
-    cures = find_rollbacks_of_broken_nodes(asked.board, asked.node, asked.now)
-    if cures and asked.board.rules.budget:
+        if is_node_report_overdue(question.board, each, question.now):
+            yield _wait_for_node(question, each)
+    cures = find_rollbacks_of_broken_nodes(question.board, question.node, question.now)
+    if cures and question.board.rules.budget:
         yield BoardWaitReason.REQUESTED.answer(cures[0].node)
-    if node := find_node_whose_volumes_hold_drains(asked.board, asked.now):
+    if node := find_node_whose_volumes_hold_drains(question.board, question.now):
         yield BoardWaitReason.VOLUMES.answer(node)
 
 
-def _is_unwell_in_soak(report: Entry) -> bool:
+def _is_unhealthy_in_soak(report: Entry) -> bool:
     """Return whether what fails on a node holds its change."""
     if isinstance(report, Proven):
-        return report.unwell and bool(report.why)
-    is_soaking = isinstance(report, Soaking) and (report.unwell or bool(report.blamed))
+        return report.is_unhealthy and bool(report.why)
+    is_soaking = isinstance(report, Soaking) and (report.is_unhealthy or bool(report.blamed))
     return is_soaking or isinstance(report, Stalled)
 
 
-def _wait_for_node(asked: _Question, other: Entry) -> Permission:
-    is_overdue = is_node_report_overdue(asked.board, other, asked.now)
+def _wait_for_node(question: _Question, other: Entry) -> Permission:
+    is_overdue = is_node_report_overdue(question.board, other, question.now)
     match other:
-        case _ if not other.candidate.parts:
+        case _ if not other.update.parts:
             wait = BoardWaitReason.UNREADABLE
         case RebootRequested():
             wait = BoardWaitReason.REQUESTED
@@ -278,13 +278,15 @@ def _wait_for_node(asked: _Question, other: Entry) -> Permission:
 # --- 4. an inconclusive failure gets a second trial ---------------------------------------------
 
 
-def _wait_for_second_trial(asked: _Question) -> Iterator[Permission]:
-    doubts = asked.open_inconclusive_failures
-    is_outweighed = is_budget_unlimited(asked.board.rules, asked.evidence) and len(doubts) == 1
-    for each in () if is_outweighed or asked.is_second_trial else doubts:
-        if will_same_node_retry(each, asked.now):
+def _wait_for_second_trial(question: _Question) -> Iterator[Permission]:
+    failures = question.open_inconclusive_failures
+    is_outweighed = (
+        is_budget_unlimited(question.board.rules, question.evidence) and len(failures) == 1
+    )
+    for each in () if is_outweighed or question.is_second_trial else failures:
+        if will_same_node_retry(each, question.now):
             yield BoardWaitReason.SECOND_TRIAL.answer(each.node, each.why)
-        is_recent = each.at and abs(seconds_between(each.at, asked.now)) < PAUSE
+        is_recent = each.at and abs(seconds_between(each.at, question.now)) < SECOND_TRIAL_PAUSE
         if is_recent and count_inconclusive_failures(each):
             yield BoardWaitReason.PAUSE.answer(each.node, each.why)
 
@@ -292,60 +294,65 @@ def _wait_for_second_trial(asked: _Question) -> Iterator[Permission]:
 # --- 5. a change starts with one node of each node group, and each success lets one more go -----
 
 
-def _start_singly(asked: _Question) -> Iterator[Permission]:
-    board, evidence, candidate = asked.board, asked.evidence, asked.candidate
+def _start_singly(question: _Question) -> Iterator[Permission]:
+    board, evidence, update = question.board, question.evidence, question.update
     if is_budget_unlimited(board.rules, evidence):
         return
-    yield from _finish_own_soak(asked)
-    times = (asked.since, *(each.at for each in evidence.successes))
-    if asked.late and max(seconds_between(at, asked.now) for at in times) < asked.late:
+    yield from _finish_own_soak(question)
+    times = (question.since, *(each.at for each in evidence.successes))
+    if question.late and max(seconds_between(at, question.now) for at in times) < question.late:
         yield BoardWaitReason.LATE.answer()
-    successes = select_successes_of_healthy_nodes(board, evidence.others, asked.now)
-    is_in_doubt = bool(asked.open_inconclusive_failures)
+    successes = select_successes_of_healthy_nodes(board, evidence.others, question.now)
+    is_in_doubt = bool(question.open_inconclusive_failures)
     loaded = [each for each in successes if not (each.idle or is_in_doubt)]
-    busy = [each for each in evidence.others if _holds_turn(asked, each)]
-    for part in candidate.parts:
+    busy = [each for each in evidence.others if _holds_turn(question, each)]
+    for part in update.parts:
         trying = [each for each in busy if is_entry_about_any_part(each, (part,))]
-        proofs = [each for each in loaded if part in list_tested_parts(each, candidate)]
-        alike = [each for each in trying if not proofs or is_same_node_group(each, candidate)]
-        if alike and all(each.candidate.like != candidate.like for each in proofs):
-            yield _wait_for_node(asked, alike[0])
+        proofs = [each for each in loaded if part in list_tested_parts(each, update)]
+        alike = [each for each in trying if not proofs or is_same_node_group(each, update)]
+        if alike and all(each.update.node_group != update.node_group for each in proofs):
+            yield _wait_for_node(question, alike[0])
         turns = count_distinct_nodes(proofs) if board.rules.budget else count_allowed_turns(proofs)
         if evidence.loaded < ENOUGH and count_distinct_nodes(trying) >= max(1, turns):
-            yield _wait_for_node(asked, trying[0])
-    is_chosen = asked.is_second_trial or is_named_as_canary(board.rules, asked.node)
+            yield _wait_for_node(question, trying[0])
+    is_chosen = question.is_second_trial or is_named_as_canary(board.rules, question.node)
     if board.rules.first and not (is_chosen or successes):
         yield BoardWaitReason.FIRST.answer(", ".join(board.rules.first))
 
 
-def _finish_own_soak(asked: _Question) -> Iterator[Permission]:
+def _finish_own_soak(question: _Question) -> Iterator[Permission]:
     """Hold an update that would share the blame of the one that soaks here, or be excused by it.
 
     That is firmware which was kept apart from a kernel, and any update while a rollback is near.
     """
-    longest = asked.board.rules.soak + 2 * BAD_SOAK_LASTS
-    for own in (each for each in asked.board.reports_by(asked.node) if isinstance(each, Soaking)):
-        may_roll_back = own.blamed and seconds_between(own.at, asked.now) < longest
-        if may_roll_back or (is_only_firmware(asked.candidate) and not own.why):
-            yield _wait_for_node(asked, own)
+    longest = question.board.rules.soak + 2 * BAD_SOAK_LASTS
+    for own in (
+        each for each in question.board.reports_by(question.node) if isinstance(each, Soaking)
+    ):
+        may_roll_back = own.blamed and seconds_between(own.at, question.now) < longest
+        if may_roll_back or (is_only_firmware(question.update) and not own.why):
+            yield _wait_for_node(question, own)
 
 
-def _holds_turn(asked: _Question, other: Entry) -> bool:
+def _holds_turn(question: _Question, other: Entry) -> bool:
     """Return whether another node has yet to show what the change does."""
-    board = asked.board
+    board = question.board
     if other.node in board.nodes.gone:
         return False
     if isinstance(other, Passed):
-        return not is_confirmed_success(other, board.rules, asked.now)
-    return other.is_under_way or _has_requested_reboot_first(asked, other)
+        return not is_confirmed_success(other, board.rules, question.now)
+    return other.is_under_way or _has_requested_reboot_first(question, other)
 
 
-def _has_requested_reboot_first(asked: _Question, other: Entry) -> bool:
+def _has_requested_reboot_first(question: _Question, other: Entry) -> bool:
     """Return whether this node must not request a reboot because of another node's request."""
-    if not (asked.calls and isinstance(other, RebootRequested)) or asked.is_second_trial:
+    if (
+        not (question.requests_reboot and isinstance(other, RebootRequested))
+        or question.is_second_trial
+    ):
         return False
-    is_rival = not other.volunteers and (asked.control_plane or not other.control_plane)
-    return is_rival and is_unexpired_reboot_request(other, asked.now)
+    is_rival = not other.is_offer and (question.control_plane or not other.control_plane)
+    return is_rival and is_unexpired_reboot_request(other, question.now)
 
 
 def is_named_as_canary(rules: BoardSettings, node: str) -> bool:
@@ -356,37 +363,39 @@ def is_named_as_canary(rules: BoardSettings, node: str) -> bool:
 # --- 6. no more nodes are at risk than the budget -----------------------------------------------
 
 
-def _keep_budget(asked: _Question) -> Iterator[Permission]:
-    if why := asked.place.budget:
-        is_queued = not find_broken_nodes(asked.board, asked.now)
+def _keep_budget(question: _Question) -> Iterator[Permission]:
+    if why := question.turn_wait.budget:
+        is_queued = not find_broken_nodes(question.board, question.now)
         yield Permission(answer=BoardAnswer.WAIT, why=why, is_queued=is_queued)
-    if asked.board.rules.budget:
-        yield from limit_nodes_on_new_update(asked.board, asked.node, asked.candidate, asked.now)
+    if question.board.rules.budget:
+        yield from limit_nodes_on_new_update(
+            question.board, question.node, question.update, question.now
+        )
 
 
 # --- 7. a majority of the control plane goes last -----------------------------------------------
 
 
-def _keep_majority_of_servers(asked: _Question) -> Iterator[Permission]:
+def _keep_majority_of_servers(question: _Question) -> Iterator[Permission]:
     """Yield a control plane node's wait. `etcd_quorum` also lets them go one at a time."""
-    if not asked.control_plane:
+    if not question.control_plane:
         return
-    board, evidence = asked.board, asked.evidence
-    is_chosen = asked.is_second_trial or is_named_as_canary(board.rules, asked.node)
-    worker = find_worker_waiting_for_same_update(evidence.others, asked.candidate, asked.now)
-    node_groups = {each.candidate.network_group for each in evidence.successes}
-    if worker and not (is_chosen or asked.candidate.network_group in node_groups):
+    board, evidence = question.board, question.evidence
+    is_chosen = question.is_second_trial or is_named_as_canary(board.rules, question.node)
+    worker = find_worker_waiting_for_same_update(evidence.others, question.update, question.now)
+    node_groups = {each.update.network_group for each in evidence.successes}
+    if worker and not (is_chosen or question.update.network_group in node_groups):
         yield BoardWaitReason.WORKER_FIRST.answer(worker.node)
     yield from wait_for_majority_of_servers(
-        board, asked.node, asked.candidate, asked.now, is_chosen=is_chosen
+        board, question.node, question.update, question.now, is_chosen=is_chosen
     )
 
 
 def find_worker_waiting_for_same_update(
-    entries: Iterable[Entry], candidate: BoardUpdate, now: Timestamp
+    entries: Iterable[Entry], update: BoardUpdate, now: Timestamp
 ) -> Entry | None:
     """Return the entry of a worker with the same network that waits with all these parts."""
     workers = (e for e in entries if isinstance(e, RebootRequested) and not e.control_plane)
     waiting = (e for e in workers if is_unexpired_reboot_request(e, now))
-    alike = (e for e in waiting if e.candidate.network_group == candidate.network_group)
-    return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)
+    alike = (e for e in waiting if e.update.network_group == update.network_group)
+    return next((e for e in alike if {*update.parts} <= {*e.update.parts}), None)

@@ -24,7 +24,7 @@ def is_report_on_boot_without_trial(report: Entry) -> bool:
 
 def is_broken(report: Entry) -> bool:
     """Return whether a report says that its node is broken even on its known-good."""
-    is_stranded = isinstance(report, Failed) and report.shared and not report.serves
+    is_stranded = isinstance(report, Failed) and report.shared and not report.is_in_service
     return is_stranded or isinstance(report, Broken)
 
 
@@ -40,9 +40,9 @@ def build_boot_reports(
     own = board.reports_by(node)
     if trial.broken and trial.cordon:
         at = next((each.at for each in own if isinstance(each, Broken)), now)
-        yield Broken(node=node, at=at, candidate=REBOOT, why=trial.broken)
+        yield Broken(node=node, at=at, update=REBOOT, why=trial.broken)
     if goes_down:
-        yield Rebooting(node=node, at=now, candidate=REBOOT, boot=boot_id_on_board(trial))
+        yield Rebooting(node=node, at=now, update=REBOOT, boot=boot_id_on_board(trial))
     else:
         yield from (e for e in own if isinstance(e, Rebooting) and _is_under_way(e, trial, now))
 

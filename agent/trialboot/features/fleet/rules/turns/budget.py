@@ -19,7 +19,7 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.update.update_on_board import BoardUpdate
-from trialboot.features.fleet.rules.board.board_format import NOTE
+from trialboot.features.fleet.rules.board.board_format import NOTE_PREFIX
 from trialboot.features.fleet.rules.board.board_settings import SHIPPED_BUDGET
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     DAY,
@@ -42,7 +42,7 @@ class AtRiskReason(TextEnum):
 
     BROKEN = "broken"
     SILENT = "not reporting"
-    UNWELL = "unhealthy"
+    UNHEALTHY = "unhealthy"
     FAILED = "has failed with it"
     TRYING = "trying"
     REBOOTING = "rebooting"
@@ -52,7 +52,7 @@ class AtRiskReason(TextEnum):
     REQUESTED = "to be rebooted"
 
 
-OUT_OF_ORDER: Final = frozenset({AtRiskReason.BROKEN, AtRiskReason.UNWELL})
+OUT_OF_ORDER: Final = frozenset({AtRiskReason.BROKEN, AtRiskReason.UNHEALTHY})
 """The reboot of such a node adds no risk, and may bring its fix."""
 
 
@@ -72,7 +72,7 @@ def is_node_report_overdue(board: Board, report: Entry, now: Timestamp) -> bool:
 
 
 def find_nodes_at_risk(
-    board: Board, candidate: BoardUpdate, now: Timestamp, *, with_reboots: bool = False
+    board: Board, update: BoardUpdate, now: Timestamp, *, with_reboots: bool = False
 ) -> dict[str, AtRiskReason]:
     """Return the nodes that count against the budget for a node with this candidate.
 
@@ -82,11 +82,11 @@ def find_nodes_at_risk(
     found = dict(broken)
     reports = [each for each in board.reports if each.node not in board.nodes.gone]
     for report in reports:
-        is_node = not report.node.startswith(NOTE)
-        if is_node and (exposure := _find_exposure(board, report, candidate, now)):
+        is_node = not report.node.startswith(NOTE_PREFIX)
+        if is_node and (exposure := _find_exposure(board, report, update, now)):
             found.setdefault(report.node, exposure)
     for report in reports if broken or with_reboots else ():
-        is_away = isinstance(report, ControlPlaneTurn) and not report.serves
+        is_away = isinstance(report, ControlPlaneTurn) and not report.is_in_service
         if is_away or isinstance(report, Rebooting):
             found.setdefault(report.node, AtRiskReason.REBOOTING)
     return found
@@ -96,7 +96,7 @@ def find_broken_nodes(board: Board, now: Timestamp) -> dict[str, AtRiskReason]:
     """Return the nodes that have come up broken, or have not come back from a reboot."""
     found: dict[str, AtRiskReason] = {}
     for report in board.reports:
-        if report.node in board.nodes.gone or report.node.startswith(NOTE):
+        if report.node in board.nodes.gone or report.node.startswith(NOTE_PREFIX):
             continue
         if is_broken(report):
             found[report.node] = AtRiskReason.BROKEN
@@ -125,7 +125,7 @@ def describe_nodes_at_risk(users: Mapping[str, AtRiskReason], most: int = 3) -> 
 
 
 def _find_exposure(
-    board: Board, report: Entry, candidate: BoardUpdate, now: Timestamp
+    board: Board, report: Entry, update: BoardUpdate, now: Timestamp
 ) -> AtRiskReason | None:
     exposure: AtRiskReason | None
     match report:
@@ -133,8 +133,8 @@ def _find_exposure(
             exposure = None
         case Trying() | Soaking() if is_node_report_overdue(board, report, now):
             exposure = AtRiskReason.SILENT
-        case Stalled() | Failed(unwell=True):
-            exposure = AtRiskReason.UNWELL
+        case Stalled() | Failed(is_unhealthy=True):
+            exposure = AtRiskReason.UNHEALTHY
         case Trying():
             exposure = AtRiskReason.TRYING
         case Upgrading():
@@ -142,24 +142,28 @@ def _find_exposure(
         case Soaking() if report.boot or _is_recent(report, now):  # or it is cordoned for good
             exposure = AtRiskReason.SOAKING
         case Proven():
-            exposure = _find_exposure_after_soak(board, report, candidate, now)
+            exposure = _find_exposure_after_soak(board, report, update, now)
         case _:
-            is_blamed = isinstance(report, PackagesFailed) and report.unwell and report.blamed
-            exposure = AtRiskReason.UNWELL if is_blamed and _is_recent(report, now) else None
+            is_blamed = (
+                isinstance(report, PackagesFailed) and report.is_unhealthy and report.blamed
+            )
+            exposure = AtRiskReason.UNHEALTHY if is_blamed and _is_recent(report, now) else None
     return exposure
 
 
 def _find_exposure_after_soak(
-    board: Board, report: Proven, candidate: BoardUpdate, now: Timestamp
+    board: Board, report: Proven, update: BoardUpdate, now: Timestamp
 ) -> AtRiskReason | None:
     """Return why a node that has confirmed its soak is at risk; None if it is not.
 
     One that fell silent on a recent change counts against that change for good. It may be off for
     another reason, so it does not starve later changes.
     """
-    if report.unwell or report.node in board.nodes.down:
-        lasts = is_entry_about_any_part(report, candidate.parts) or _is_recent(report, now)
-        exposure = AtRiskReason.SILENT if report.node in board.nodes.down else AtRiskReason.UNWELL
+    if report.is_unhealthy or report.node in board.nodes.down:
+        lasts = is_entry_about_any_part(report, update.parts) or _is_recent(report, now)
+        exposure = (
+            AtRiskReason.SILENT if report.node in board.nodes.down else AtRiskReason.UNHEALTHY
+        )
         is_suspect = report.why or count_days_with_update(report, now) < RECENT_DAYS
         return exposure if lasts and is_suspect else None
     if not is_confirmed_success(report, board.rules, now):

@@ -25,7 +25,7 @@ from trialboot.features.fleet.rules.board.board_format import boot_id_on_board
 from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
 from trialboot.features.fleet.rules.turns.turn_reservation import RESERVATION_LASTS
 
-UNUSED_TURN_LASTS: Final = 180.0
+UNUSED_SERVER_TURN_LASTS: Final = 180.0
 """Seconds for which an uncordoned node that has no change to try keeps the turn after a yes."""
 
 
@@ -43,7 +43,7 @@ def why_control_plane_node_must_wait(board: Board, node: str, *, upgrades: bool 
     servers = board.nodes.servers
     for report in board.reports_by_others(node):
         is_at_risk = report.is_under_way or isinstance(report, Upgrading)
-        is_back = upgrades and isinstance(report, ControlPlaneTurn) and report.serves
+        is_back = upgrades and isinstance(report, ControlPlaneTurn) and report.is_in_service
         if not is_at_risk or is_back or report.node in board.nodes.gone:
             continue
         is_server = not isinstance(servers, Unknown) and report.node in servers
@@ -57,7 +57,7 @@ def why_control_plane_node_must_wait(board: Board, node: str, *, upgrades: bool 
 
 def new_control_plane_turn(node: str, trial: Trial, now: Timestamp) -> Entry:
     """Return the report with which a node takes or renews the turn."""
-    return ControlPlaneTurn(node=node, at=now, candidate=QUORUM, boot=boot_id_on_board(trial))
+    return ControlPlaneTurn(node=node, at=now, update=QUORUM, boot=boot_id_on_board(trial))
 
 
 def keep_control_plane_turn(
@@ -74,18 +74,18 @@ def keep_control_plane_turn(
     if is_due or trial.phase not in AT_REST:
         is_kept = is_same_boot or not is_due
         return (
-            replace(held, serves=False)
+            replace(held, is_in_service=False)
             if held and is_kept
             else new_control_plane_turn(node, trial, now)
         )
     if held is None or (trial.running is None and trial.judged is None):
-        return held and replace(held, serves=False)
+        return held and replace(held, is_in_service=False)
     if is_same_boot:
-        lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
+        lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_SERVER_TURN_LASTS
         return held if seconds_between(held.at, now) < lasts else None
     if is_sound_but_for_mere_loss(trial.judged) or held.at <= trial.forgiven_at:
         return None
-    return replace(held, serves=_does_server_work(trial))
+    return replace(held, is_in_service=_does_server_work(trial))
 
 
 def _does_server_work(trial: Trial) -> bool:

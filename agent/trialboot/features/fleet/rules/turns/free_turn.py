@@ -5,7 +5,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from trialboot.core.rollout.board import Board, BoardUpdate, Gate
-from trialboot.core.rollout.board_entries import ANY
+from trialboot.core.rollout.board_entries import ANY_UPDATE
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
 from trialboot.features.fleet.rules.turns.budget import (
@@ -20,7 +20,7 @@ from trialboot.features.fleet.rules.turns.etcd_quorum import why_control_plane_n
 from trialboot.features.fleet.rules.turns.storage import Replicas, why_storage_holds
 
 
-class PlaceWait(NamedTuple):
+class TurnWait(NamedTuple):
     """Why a node has no place, for each of the three. All are empty if it has one."""
 
     servers: str
@@ -28,7 +28,7 @@ class PlaceWait(NamedTuple):
     storage: str
 
 
-def ask_for_place(
+def ask_for_turn(
     board: Board,
     node: str,
     now: Timestamp,
@@ -38,7 +38,7 @@ def ask_for_place(
     upgrades: bool = False,
     replicas: Replicas | None = None,
     also_at_risk: Mapping[str, AtRiskReason] = MappingProxyType({}),
-) -> PlaceWait:
+) -> TurnWait:
     """Return what keeps a node from a trial of `update`, or from new packages if that is `ANY`.
 
     Any other reboot needs room in the budget only once a node is broken. An open gate waives all
@@ -46,8 +46,8 @@ def ask_for_place(
     """
     servers = why_control_plane_node_must_wait(board, node, upgrades=upgrades) if is_server else ""
     if board.rules.gate is Gate.OPEN:
-        return PlaceWait(servers, "", "")
-    return PlaceWait(
+        return TurnWait(servers, "", "")
+    return TurnWait(
         servers,
         _why_budget_is_full(board, node, update, also_at_risk, now),
         why_storage_holds(board, node, replicas, now) if replicas else "",
@@ -65,8 +65,8 @@ def _why_budget_is_full(
     is_any_broken = bool(find_broken_nodes(board, now))
     if update is None and not is_any_broken:
         return ""
-    is_trial = update not in {None, ANY}
-    found = find_nodes_at_risk(board, update or ANY, now, with_reboots=not is_trial)
+    is_trial = update not in {None, ANY_UPDATE}
+    found = find_nodes_at_risk(board, update or ANY_UPDATE, now, with_reboots=not is_trial)
     users = {**also_at_risk, **found}
     if not is_trial:
         users = {name: why for name, why in users.items() if why is not AtRiskReason.IDLE}

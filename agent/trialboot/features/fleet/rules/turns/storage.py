@@ -22,11 +22,11 @@ from trialboot.core.rollout.board_entries import (
     Trying,
     Upgrading,
 )
-from trialboot.core.rollout.packages.package_results import UNUSED_TURN_LASTS
+from trialboot.core.rollout.packages.package_results import UNUSED_UPGRADE_TURN_LASTS
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 
-UPGRADE_LASTS: Final = UNUSED_TURN_LASTS + 3600.0
+UPGRADE_LASTS: Final = UNUSED_UPGRADE_TURN_LASTS + 3600.0
 """Seconds from a turn after which Longhorn shows any harm that the upgrade has done."""
 
 

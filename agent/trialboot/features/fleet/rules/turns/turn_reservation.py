@@ -10,7 +10,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.rollout.armed_update import candidate_if_armed
+from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Permission
 from trialboot.core.status_enums import IN_VAIN, BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
@@ -22,7 +22,9 @@ from trialboot.core.trial.state_types import BootSetWithEntry
 RESERVATION_LASTS: Final = 3600.0
 """Seconds from `may-reboot` to the shutdown, which include a drain."""
 RESERVED: Final = Permission(
-    answer=BoardAnswer.GO, why="this node reserved its turn before it went down", claims=True
+    answer=BoardAnswer.GO,
+    why="this node reserved its turn before it went down",
+    must_report_turn=True,
 )
 MAX_MISSED: Final = 2
 """Reboots with a reservation that may miss the candidate. A lost one-shot is set once more."""
@@ -49,8 +51,8 @@ def reservation_for_this_boot(
     stored: TurnReservation | None, trial: Trial
 ) -> TurnReservation | None:
     """Return a stored reservation as it stands in the trial's boot; None if it is obsolete."""
-    candidate = candidate_if_armed(trial)
-    if not (stored and candidate) or stored.fingerprint != candidate.boot_set.fingerprint:
+    armed = find_armed_update(trial)
+    if not (stored and armed) or stored.fingerprint != armed.boot_set.fingerprint:
         return None
     if is_permission_for_withdrawn_failure(trial, stored.at):
         return None
@@ -59,9 +61,9 @@ def reservation_for_this_boot(
     return replace(stored, boot=trial.boot, is_held=False, missed=stored.missed + stored.is_held)
 
 
-def has_reboot_skipped_candidate(trial: Trial, now: Timestamp, uptime: float) -> bool:
+def has_reboot_skipped_update(trial: Trial, now: Timestamp, uptime: float) -> bool:
     """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
-    return candidate_if_armed(trial) is not None and seconds_between(trial.armed_at, now) > uptime
+    return find_armed_update(trial) is not None and seconds_between(trial.armed_at, now) > uptime
 
 
 def is_second_trial_armed(trial: Trial) -> bool:
@@ -69,13 +71,13 @@ def is_second_trial_armed(trial: Trial) -> bool:
 
     No package asks for that reboot.
     """
-    candidate = candidate_if_armed(trial)
-    if candidate is None:
+    armed = find_armed_update(trial)
+    if armed is None:
         return False
-    parts = {*candidate.update.parts} if candidate.update else set()
+    parts = {*armed.update.parts} if armed.update else set()
     is_split = parts and any(parts < {*x.blame.parts} for x in trial.condemned if x.blame)
-    inconclusive = first_inconclusive_failure(trial, candidate.boot_set.fingerprint)
-    return bool(inconclusive or is_split or find_blame_ended_by_new_dependency(trial, candidate))
+    inconclusive = first_inconclusive_failure(trial, armed.boot_set.fingerprint)
+    return bool(inconclusive or is_split or find_blame_ended_by_new_dependency(trial, armed))
 
 
 def reservation_time_if_still_valid(
@@ -102,18 +104,18 @@ def expects_no_fleet_answer_at_shutdown(
 
 
 def renew_reservation(
-    before: TurnReservation | None, trial: Trial, candidate: BootSetWithEntry, now: Timestamp
+    before: TurnReservation | None, trial: Trial, armed: BootSetWithEntry, now: Timestamp
 ) -> TurnReservation:
     """Return a reservation that is held from now on."""
-    return replace(before or _new_reservation(trial, candidate), at=now, is_held=True)
+    return replace(before or _new_reservation(trial, armed), at=now, is_held=True)
 
 
 def update_reservation(
     before: TurnReservation | None, trial: Trial, reserved: Timestamp
 ) -> TurnReservation | None:
     """Return the record of a node that holds its turn since `reserved`; empty: it does not."""
-    if reserved and (candidate := candidate_if_armed(trial)):
-        return renew_reservation(before, trial, candidate, reserved)
+    if reserved and (armed := find_armed_update(trial)):
+        return renew_reservation(before, trial, armed, reserved)
     return before and release_reservation(before)
 
 
@@ -123,12 +125,12 @@ def release_reservation(before: TurnReservation) -> TurnReservation:
 
 
 def count_shutdown_without_board_answer(
-    before: TurnReservation | None, trial: Trial, candidate: BootSetWithEntry, now: Timestamp
+    before: TurnReservation | None, trial: Trial, armed: BootSetWithEntry, now: Timestamp
 ) -> TurnReservation:
     """Return the record of a shutdown that had neither a reservation nor an answer."""
-    before = before or _new_reservation(trial, candidate)
+    before = before or _new_reservation(trial, armed)
     return replace(before, at=now, is_held=False, unanswered=before.unanswered + 1)
 
 
-def _new_reservation(trial: Trial, candidate: BootSetWithEntry) -> TurnReservation:
-    return TurnReservation(fingerprint=candidate.boot_set.fingerprint, boot=trial.boot, at=NEVER)
+def _new_reservation(trial: Trial, armed: BootSetWithEntry) -> TurnReservation:
+    return TurnReservation(fingerprint=armed.boot_set.fingerprint, boot=trial.boot, at=NEVER)

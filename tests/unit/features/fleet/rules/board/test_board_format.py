@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from tests.unit.features.fleet.rules.samples import make_entry
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate, Gate
-from trialboot.core.rollout.board_entries import ANY, Entry
+from trialboot.core.rollout.board_entries import ANY_UPDATE, Entry
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.rules.board.board_format import (
-    MAX_BYTES,
+    MAX_ENTRY_BYTES,
     entry_key,
     is_same_on_board,
     parse_board,
@@ -22,13 +22,13 @@ from trialboot.features.fleet.rules.board.board_format import (
 
 KERNEL = "kernel 5.15.0-72-generic #79-Ubuntu SMP Wed Apr 19 08:22:18 UTC 2023"
 FIRMWARE = "firmware bnx2x/bnx2x-e2-7.13.21.0.fw 505c6d608bf4"
-CANDIDATE = BoardUpdate(parts=(FIRMWARE, KERNEL), like="3f9c0b1d22ae")
+CANDIDATE = BoardUpdate(parts=(FIRMWARE, KERNEL), node_group="3f9c0b1d22ae")
 AT = "2026-12-18T18:31:10Z"
 FAILED = make_entry(
     node="worker-1",
-    said=BoardReportKind.WORSE,
+    kind=BoardReportKind.WORSE,
     at=AT,
-    candidate=CANDIDATE,
+    update=CANDIDATE,
     why="cilium-agent: the kernel refused its programs",
 )
 
@@ -104,9 +104,9 @@ def test_entry_is_serialized_as_expected_json_and_parsed_back() -> None:
 def test_handwritten_note_may_omit_fields_and_is_sanitized() -> None:
     (note,) = board(note__staging='{"is": "worse", "parts": ["b", "a", "b"], "more": []}').entries
     assert note.node == "note.staging"
-    assert note.candidate == BoardUpdate(parts=("a", "b"), like="")
+    assert note.update == BoardUpdate(parts=("a", "b"), node_group="")
     (stop,) = board(note__stop='{"is": "worse", "why": "the\\u001b[31m night shift"}').entries
-    assert stop.candidate == ANY
+    assert stop.update == ANY_UPDATE
     assert stop.why == "the?[31m night shift"
 
 
@@ -150,9 +150,9 @@ def test_timestamps_are_converted_to_utc_or_dropped_if_invalid(at: str, read: st
 def test_malformed_entry_is_treated_as_running_trial_of_any_change(text: str) -> None:
     read = board(node__a=text, node__b=serialize_entry(FAILED))
     assert read.entries[0] == make_entry(
-        node="a", said=BoardReportKind.TRYING, at="", candidate=ANY
+        node="a", kind=BoardReportKind.TRYING, at="", update=ANY_UPDATE
     )
-    assert read.entries[1].said is BoardReportKind.WORSE
+    assert read.entries[1].kind is BoardReportKind.WORSE
     assert len(read.unread) == 1
     assert read.unread[0].startswith("node.a: ")
 
@@ -168,16 +168,16 @@ def test_oversized_entry_is_truncated_to_size_limit() -> None:
     parts = tuple(f'{n:03} «ü"\\»' * 20 for n in range(100))
     long = make_entry(
         node="a",
-        said=BoardReportKind.WORSE,
+        kind=BoardReportKind.WORSE,
         at=AT,
-        candidate=BoardUpdate(parts=parts, like="ü" * 9000),
+        update=BoardUpdate(parts=parts, node_group="ü" * 9000),
         why="𝄞" * 9000,
     )
     text = serialize_entry(long)
-    assert 2000 < len(text.encode()) <= MAX_BYTES
+    assert 2000 < len(text.encode()) <= MAX_ENTRY_BYTES
     (read,) = parse_board({"node.a": text}, "7").entries
-    assert read.candidate.parts
-    assert read.candidate.parts == parts[: len(read.candidate.parts)]
+    assert read.update.parts
+    assert read.update.parts == parts[: len(read.update.parts)]
     assert read.why.endswith("𝄞…")
 
 
@@ -193,12 +193,12 @@ WORDS = st.text(st.characters(categories=("L", "N", "P", "S")), min_size=1, max_
 ENTRIES = st.builds(
     make_entry,
     node=WORDS,
-    said=st.sampled_from(BoardReportKind),
+    kind=st.sampled_from(BoardReportKind),
     at=st.datetimes().map(lambda time: f"{time.replace(microsecond=0).isoformat()}Z"),
-    candidate=st.builds(
+    update=st.builds(
         BoardUpdate,
         parts=st.lists(WORDS, min_size=1, max_size=12, unique=True).map(sorted).map(tuple),
-        like=st.from_regex(r"[0-9a-f]{12}(\.[0-9a-f]{1,12})?", fullmatch=True),
+        node_group=st.from_regex(r"[0-9a-f]{12}(\.[0-9a-f]{1,12})?", fullmatch=True),
     ),
     why=WORDS | st.just(""),
 )

@@ -6,7 +6,7 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.rollout.board import BoardSettings, Budget
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.board.board_format import parse_board
-from trialboot.features.fleet.rules.board.board_settings import find_recalled_change_part
+from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 
 
@@ -110,8 +110,8 @@ def test_list_settings_are_split_at_commas_and_newlines() -> None:
 def test_recall_is_understood_as_people_type_it(text: str) -> None:
     board = parse_board({"recall": text}, "1")
     assert not board.unread
-    assert find_recalled_change_part(board.rules, ["kernel 6.12.9-amd64 #1 SMP"])
-    assert not find_recalled_change_part(board.rules, ["kernel 6.120.9-amd64 #1 SMP"])
+    assert find_recalled_part(board.rules, ["kernel 6.12.9-amd64 #1 SMP"])
+    assert not find_recalled_part(board.rules, ["kernel 6.120.9-amd64 #1 SMP"])
 
 
 @pytest.mark.parametrize("text", ["[w1, w[23]]", "w1;w[23]", '"w1", "w[23]" # canaries'])

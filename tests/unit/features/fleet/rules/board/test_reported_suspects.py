@@ -23,17 +23,17 @@ from trialboot.features.fleet.rules.trials.turn_decision import decide_permissio
 from trialboot.features.fleet.rules.turns.turn_reservation import is_second_trial_armed
 
 NEW, BOTH, MERGED = update(KERNEL), update(KERNEL, NIC), "firmware x20 ab"
-ALONE = BoardUpdate(parts=(KERNEL,), like="ice", cni=("cni cilium 1",))
+ALONE = BoardUpdate(parts=(KERNEL,), node_group="ice", cni=("cni cilium 1",))
 
 
 def report(trial, *parts, number=0):
     failed = trial.condemned[number]
     candidate = replace(ALONE, parts=parts or failed.blame.parts)
-    return build_failure_report(trial, failed, Trying(node="a", at=AT, candidate=candidate))
+    return build_failure_report(trial, failed, Trying(node="a", at=AT, update=candidate))
 
 
 def entry_after(before, trial):
-    this = OwnNodeFacts(node="a", trial=trial, claim=None, wanted=ALONE)
+    this = OwnNodeFacts(node="a", trial=trial, last_turn=None, wanted=ALONE)
     return build_own_entry(board(before), this, now=at(600))
 
 
@@ -51,7 +51,7 @@ def answer(found, node, candidate=ALONE):
     ],
 )
 def test_report_names_the_suspects(verdict, parts):
-    assert report(rolled_back(BOTH, verdict), MERGED, KERNEL).candidate.parts == parts
+    assert report(rolled_back(BOTH, verdict), MERGED, KERNEL).update.parts == parts
 
 
 def test_only_nodes_where_it_has_failed_try_the_kernel_without_the_firmware():
@@ -64,8 +64,8 @@ def test_only_nodes_where_it_has_failed_try_the_kernel_without_the_firmware():
         BoardAnswer.GO,
         BoardAnswer.FAILED,
     ]
-    assert entry_after(whole, passes(NEW, trial)).candidate.parts == (NIC,)
-    assert entry_after(whole, rolled_back(NEW, trial=trial)).candidate.parts == (KERNEL,)
+    assert entry_after(whole, passes(NEW, trial)).update.parts == (NIC,)
+    assert entry_after(whole, rolled_back(NEW, trial=trial)).update.parts == (KERNEL,)
     assert report(rolled_back(NEW, trial=trial), NIC) is None
 
 
@@ -88,7 +88,7 @@ def test_failure_of_a_deleted_node_ends_with_the_cni_of_the_asking_one():
 
 def test_failure_without_known_suspects_is_reported_whole():
     trial = rolled_back(replace(BOTH, update=None))
-    assert report(trial, NIC, KERNEL).candidate.parts == (NIC, KERNEL)
+    assert report(trial, NIC, KERNEL).update.parts == (NIC, KERNEL)
 
 
 @pytest.mark.parametrize(

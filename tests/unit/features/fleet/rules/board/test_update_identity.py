@@ -17,10 +17,10 @@ from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.modules_and_devices import Interface, ModuleFile
 from trialboot.features.fleet.rules.board.board_format import (
-    MAX_BYTES,
-    MAX_OF_A_KIND,
+    BYTES_BY_PART_KIND,
+    MAX_ENTRY_BYTES,
     MAX_PARTS_BYTES,
-    ROOM,
+    MAX_PARTS_OF_A_KIND,
     parse_board,
     serialize_entry,
 )
@@ -101,7 +101,7 @@ def test_firmware_change_is_listed_only_if_loaded_module_uses_the_file() -> None
 
 def test_many_firmware_changes_collapse_into_one_order_independent_part() -> None:
     blind = replace(USE, modules=Unknown("no permission"))
-    files = tuple((f"fw/{n:02}.bin", "5" * 64) for n in range(MAX_OF_A_KIND - 1))
+    files = tuple((f"fw/{n:02}.bin", "5" * 64) for n in range(MAX_PARTS_OF_A_KIND - 1))
     after = with_firmware(*files)
     (part,) = identify_changed_parts(BEFORE, after, list_boot_changes(BEFORE, after, blind))
     assert part.startswith("firmware x13 ")
@@ -171,14 +171,14 @@ def test_largest_candidate_is_printable_and_fits_in_board_entry() -> None:
     found = identify_changed_parts(BEFORE, after, list_boot_changes(BEFORE, after, used))
     assert len(found) == 24
     assert all(part.isprintable() for part in found)
-    assert sum(ROOM.values()) <= MAX_PARTS_BYTES
+    assert sum(BYTES_BY_PART_KIND.values()) <= MAX_PARTS_BYTES
     entry = make_entry(
         node="a",
-        said=BoardReportKind.SOUND,
+        kind=BoardReportKind.SOUND,
         at="2026-01-01T00:00:00Z",
-        candidate=BoardUpdate(parts=found, like="b"),
+        update=BoardUpdate(parts=found, node_group="b"),
     )
-    assert len(serialize_entry(entry).encode()) <= MAX_BYTES
+    assert len(serialize_entry(entry).encode()) <= MAX_ENTRY_BYTES
     assert parse_board({"node.a": serialize_entry(entry)}, "1").entries == (entry,)
 
 

@@ -32,7 +32,7 @@ from tests.unit.features.fleet.rules.samples import (
 )
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate, Gate, LastTakenTurn
-from trialboot.core.rollout.board_entries import ANY, Entry
+from trialboot.core.rollout.board_entries import ANY_UPDATE, Entry
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase, short_fingerprint
 from trialboot.core.trial.events import Retried, RolledBack
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -40,7 +40,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import Blame
 from trialboot.features.fleet.rules.board.board_format import (
-    MAX_BYTES,
+    MAX_ENTRY_BYTES,
     parse_board,
     serialize_entry,
 )
@@ -67,12 +67,12 @@ BLIND = trials.BLIND
 def say(
     trial: Trial,
     *entries: Entry,
-    claim: LastTakenTurn | None = CLAIM,
+    last_turn: LastTakenTurn | None = CLAIM,
     minute: int = 21,
     wanted: BoardUpdate | Unknown = BLIND,
     rules: BoardSettings | None = None,
 ) -> Entry | None:
-    this = OwnNodeFacts(node="me", trial=trial, claim=claim, wanted=wanted)
+    this = OwnNodeFacts(node="me", trial=trial, last_turn=last_turn, wanted=wanted)
     return build_own_entry(board(*entries, rules=rules), this, now=at(minute))
 
 
@@ -103,7 +103,7 @@ def test_trial_is_not_posted_to_board_if_gate_is_open_or_change_is_proven() -> N
 
 def test_entry_that_says_trying_is_removed_if_node_lacks_permission_or_candidate() -> None:
     for trial in (trials.STEADY, trials.WAITING, trials.TRYING, trials.BLESSED):
-        assert say(trial, TRYING, claim=None) is None
+        assert say(trial, TRYING, last_turn=None) is None
     assert say(trials.STEADY, TRYING) is None
     assert say(Trial(), TRYING) is None
 
@@ -130,7 +130,7 @@ def test_node_soaks_however_many_have_proven_the_change() -> None:
 
 
 def test_worse_verdict_during_soak_is_reported_until_sound_again() -> None:
-    broke = replace(mine(BoardReportKind.WORSE, 49), why="because worse", unwell=True)
+    broke = replace(mine(BoardReportKind.WORSE, 49), why="because worse", is_unhealthy=True)
     assert say(BROKEN, SOUND, minute=49) == broke
     assert say(BROKEN, broke, minute=700) == broke
     assert say(replace(BROKEN, judged=None), broke, minute=700) == broke
@@ -153,7 +153,7 @@ def test_entry_for_earlier_candidate_is_replaced_by_new_result() -> None:
 
 def test_node_without_entry_still_reports_worse_verdict_during_soak() -> None:
     told = say(BROKEN, *others(BoardReportKind.SOUND), minute=39)
-    assert told == replace(mine(BoardReportKind.WORSE, 39), why="because worse", unwell=True)
+    assert told == replace(mine(BoardReportKind.WORSE, 39), why="because worse", is_unhealthy=True)
 
 
 # --- worse --------------------------------------------------------------------------------------
@@ -161,7 +161,7 @@ def test_node_without_entry_still_reports_worse_verdict_during_soak() -> None:
 
 @pytest.mark.parametrize("trial", [trials.BACK, trials.LEAVING, trials.RECOVERED, trials.STRANDED])
 def test_failed_candidate_is_reported_as_worse(trial: Trial) -> None:
-    expected = replace(BAD, unwell=trial.phase is Phase.CONDEMNED)
+    expected = replace(BAD, is_unhealthy=trial.phase is Phase.CONDEMNED)
     assert say(trial, TRYING) == say(trial, BAD, minute=700) == expected
 
 
@@ -170,7 +170,9 @@ def test_failure_is_not_written_if_node_group_has_enough_failures() -> None:
     assert say(trials.RECOVERED, *bad) is None
     assert say(trials.RECOVERED, *bad, rules=BoardSettings(failures=20)) == BAD
     assert say(trials.RECOVERED, *bad, BAD) == BAD
-    assert say(trials.RECOVERED, *bad[1:], says("x", BoardReportKind.WORSE, like="mlx5")) == BAD
+    assert (
+        say(trials.RECOVERED, *bad[1:], says("x", BoardReportKind.WORSE, node_group="mlx5")) == BAD
+    )
     assert say(trials.RECOVERED, *bad[1:], says("x", BoardReportKind.WORSE, 0, FIRMWARE)) == BAD
     assert say(trials.RECOVERED, *bad[1:], mine(BoardReportKind.WORSE, 0, FIRMWARE, KERNEL)) == BAD
 
@@ -179,7 +181,7 @@ def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed(
     failed = replace(trials.condemned(trials.OTHER), at=at(10), release="2")
     trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     booted = short_fingerprint(trials.OTHER.boot_set.fingerprint)
-    assert say(trial, TRYING) == replace(BAD, at=at(10), boot_set=booted, unwell=True)
+    assert say(trial, TRYING) == replace(BAD, at=at(10), boot_set=booted, is_unhealthy=True)
     earlier = flat_replace(trial, condemned=(replace(failed, at=at(9)),), phase=Phase.STEADY)
     assert say(earlier, TRYING) is None
     proven = replace(BLESSED, condemned=(failed,))
@@ -189,15 +191,15 @@ def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed(
 # --- another candidate after a failure ----------------------------------------------------------
 
 REARMED = flat_replace(trials.RECOVERED, phase=Phase.ARMED, candidate=trials.OTHER)
-BOTH = replace(CLAIM, candidate=BoardUpdate(parts=(FIRMWARE, KERNEL), like="ice"))
+BOTH = replace(CLAIM, update=BoardUpdate(parts=(FIRMWARE, KERNEL), node_group="ice"))
 
 
 def test_failure_entry_omits_parts_shared_with_next_candidate() -> None:
-    fixed = BoardUpdate(parts=(FIRMWARE, "kernel 3"), like="ice")
-    assert say(REARMED, claim=BOTH, wanted=fixed) == BAD
-    assert say(REARMED, claim=BOTH) == replace(BAD, candidate=BOTH.candidate)
+    fixed = BoardUpdate(parts=(FIRMWARE, "kernel 3"), node_group="ice")
+    assert say(REARMED, last_turn=BOTH, wanted=fixed) == BAD
+    assert say(REARMED, last_turn=BOTH) == replace(BAD, update=BOTH.update)
     held = flat_replace(REARMED, phase=Phase.RECOVERED)
-    assert say(held, claim=BOTH, wanted=fixed) == replace(BAD, candidate=BOTH.candidate)
+    assert say(held, last_turn=BOTH, wanted=fixed) == replace(BAD, update=BOTH.update)
 
 
 def test_failure_entry_is_kept_if_new_candidate_has_same_parts() -> None:
@@ -205,9 +207,9 @@ def test_failure_entry_is_kept_if_new_candidate_has_same_parts() -> None:
 
 
 def test_failure_does_not_block_others_from_trying_same_change_plus_possible_fix() -> None:
-    told = say(REARMED, BAD, wanted=BOTH.candidate)
+    told = say(REARMED, BAD, wanted=BOTH.update)
     assert told == replace(BAD, unless=(FIRMWARE,))
-    assert decide_permission(board(told), "other", BOTH.candidate, now=at(30)).claims
+    assert decide_permission(board(told), "other", BOTH.update, now=at(30)).must_report_turn
     assert decide_permission(board(told), "other", NEW, now=at(30)).answer is BoardAnswer.FAILED
     more = replace(NEW, parts=("argument quiet", KERNEL))
     assert decide_permission(board(told), "other", more, now=at(30)).answer is BoardAnswer.FAILED
@@ -218,15 +220,15 @@ def test_failure_does_not_block_others_from_trying_same_change_plus_possible_fix
 
 def test_reboot_request_entry_is_kept_for_two_days_while_candidate_waits() -> None:
     called = says("me", BoardReportKind.NEXT, 21)
-    assert say(trials.WAITING, called, claim=None) == called
-    assert say(trials.WAITING, called, claim=None, minute=10) == called
-    assert say(trials.STEADY, called, claim=None) is None
-    waiting = OwnNodeFacts(node="me", trial=trials.WAITING, claim=None)
+    assert say(trials.WAITING, called, last_turn=None) == called
+    assert say(trials.WAITING, called, last_turn=None, minute=10) == called
+    assert say(trials.STEADY, called, last_turn=None) is None
+    waiting = OwnNodeFacts(node="me", trial=trials.WAITING, last_turn=None)
     assert build_own_entry(board(called), waiting, now="2026-01-03T00:21:00Z") is None
 
 
 def test_own_malformed_entry_is_rewritten_or_removed() -> None:
-    unread = make_entry(node="me", said=BoardReportKind.TRYING, at="", candidate=ANY)
+    unread = make_entry(node="me", kind=BoardReportKind.TRYING, at="", update=ANY_UPDATE)
     assert say(trials.TRYING, unread) == TRYING
     assert say(trials.STEADY, unread) is None
 
@@ -239,7 +241,10 @@ SHOWN = RehearsalResult(
     fingerprint=trials.NEW.boot_set.fingerprint, release="", programs="", at="", refused=(PROGRAM,)
 )
 REFUSING = replace(
-    NEXT_BOOT, changes=list_rehearsal_failures_as_changes(SHOWN), parts=NEW.parts, like=NEW.like
+    NEXT_BOOT,
+    changes=list_rehearsal_failures_as_changes(SHOWN),
+    parts=NEW.parts,
+    node_group=NEW.node_group,
 )
 REFUSED = replace(trials.STEADY, refused=trials.REFUSED)
 
@@ -270,8 +275,8 @@ def test_refusal_is_reported_only_for_failed_rehearsal_of_wanted_boot_set(
 
 # --- what still holds beside it -----------------------------------------------------------------
 
-NEWER = BoardUpdate(parts=("kernel 3",), like="ice")
-SECOND = LastTakenTurn(fingerprint=trials.OTHER.boot_set.fingerprint, candidate=NEWER, at=at(60))
+NEWER = BoardUpdate(parts=("kernel 3",), node_group="ice")
+SECOND = LastTakenTurn(fingerprint=trials.OTHER.boot_set.fingerprint, update=NEWER, at=at(60))
 TRYING_NEWER = replace(
     says("me", BoardReportKind.TRYING, 60, "kernel 3"),
     boot_set=short_fingerprint(SECOND.fingerprint),
@@ -280,13 +285,13 @@ FAILED = flat_replace(trials.RECOVERED, phase=trials.WAITING.phase, candidate=tr
 """The first candidate has failed, and another one is armed."""
 
 
-def me(trial: Trial, claim: LastTakenTurn | None) -> OwnNodeFacts:
-    return OwnNodeFacts(node="me", trial=trial, claim=claim)
+def me(trial: Trial, last_turn: LastTakenTurn | None) -> OwnNodeFacts:
+    return OwnNodeFacts(node="me", trial=trial, last_turn=last_turn)
 
 
 def goes(trial: Trial, *said: Entry, size: int = 0) -> Entry:
     """Give what a node says that has permission for the second candidate."""
-    this = replace(me(trial, CLAIM), wanted=SECOND.candidate)
+    this = replace(me(trial, CLAIM), wanted=SECOND.update)
     entry = build_entry_for_permitted_trial(replace(board(*said), size=size), this, SECOND)
     assert entry is not None
     return entry
@@ -331,37 +336,37 @@ def test_soak_failure_is_kept_until_failed_boot_set_is_sound_again() -> None:
 
 
 def test_operator_rollback_turns_earlier_success_into_failure() -> None:
-    other = altered(TRYING_NEWER, said=BoardReportKind.WORSE, earlier=(SOUND,))
+    other = altered(TRYING_NEWER, kind=BoardReportKind.WORSE, earlier=(SOUND,))
     wish = RolledBack(at=at(90), boot=BootId(BLESSED.boot), why="dns is slow")
     trial = step(replace(BLESSED, condemned=(trials.condemned(trials.OTHER),)), wish, trials.ARMED)
     words = "rolled back by the operator: dns is slow"
-    assert replace(mine(BoardReportKind.WORSE, 90), why=words, unwell=True) in later(
+    assert replace(mine(BoardReportKind.WORSE, 90), why=words, is_unhealthy=True) in later(
         trial.trial, other
     )
 
 
 def test_new_result_replaces_earlier_entry_for_same_change() -> None:
     """The operator had it tried again with another initrd."""
-    again = replace(SECOND, candidate=NEW)
+    again = replace(SECOND, update=NEW)
     entry = build_entry_for_permitted_trial(
         board(BAD), replace(me(FAILED, CLAIM), wanted=NEW), again
     )
     assert entry is not None
-    assert [each.said for each in entry.all_reports] == [
+    assert [each.kind for each in entry.all_reports] == [
         BoardReportKind.TRYING,
         BoardReportKind.WORSE,
     ]
     good = flat_replace(BLESSED, known_good=trials.OTHER.boot_set, running=trials.OTHER)
     said = build_own_entry(board(entry), me(good, again), now=at(90))
     assert said is not None
-    assert [each.said for each in said.all_reports] == [BoardReportKind.SOUND]
+    assert [each.kind for each in said.all_reports] == [BoardReportKind.SOUND]
 
 
 def test_rehearsal_refusal_does_not_replace_failure_entry() -> None:
     refused = replace(says("", BoardReportKind.REFUSED, 80), why="its kernel refused a program")
     said = build_own_entry(board(BAD), replace(me(FAILED, SECOND), refused=refused), now=at(90))
     assert said is not None
-    assert [each.said for each in said.all_reports] == [
+    assert [each.kind for each in said.all_reports] == [
         BoardReportKind.WORSE,
         BoardReportKind.REFUSED,
     ]
@@ -409,11 +414,11 @@ def test_oversized_entry_is_trimmed_in_favour_of_newest_failures() -> None:
     proofs = [says("me", BoardReportKind.SOUND, 100 + n, f"kernel {n}") for n in range(5)]
     entry = merge_reports_into_entry(TRYING, *proofs, *failures)
     assert entry is not None
-    assert len(serialize_entry(entry).encode()) <= MAX_BYTES
-    kept = [each for each in entry.all_reports if each.said is BoardReportKind.WORSE]
+    assert len(serialize_entry(entry).encode()) <= MAX_ENTRY_BYTES
+    kept = [each for each in entry.all_reports if each.kind is BoardReportKind.WORSE]
     assert kept == failures[::-1][: len(kept)]
     assert 10 < len(kept) < 20
-    assert entry.said is BoardReportKind.TRYING
+    assert entry.kind is BoardReportKind.TRYING
 
 
 def test_entry_with_earlier_reports_survives_round_trip() -> None:
@@ -438,6 +443,8 @@ def test_failure_of_another_update_is_not_held_against_the_permitted_one(
 ) -> None:
     failed = replace(trials.condemned(trials.OTHER), at=at(10), release=release, blame=blame)
     trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
-    claim = replace(CLAIM, candidate=replace(CLAIM.candidate, parts=(part,)))
-    entry = build_own_entry(board(), OwnNodeFacts(node="me", trial=trial, claim=claim), now=at(60))
+    last_turn = replace(CLAIM, update=replace(CLAIM.update, parts=(part,)))
+    entry = build_own_entry(
+        board(), OwnNodeFacts(node="me", trial=trial, last_turn=last_turn), now=at(60)
+    )
     assert (entry is not None) is is_reported

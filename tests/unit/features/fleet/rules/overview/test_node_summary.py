@@ -31,7 +31,7 @@ from trialboot.features.fleet.rules.overview.node_summary import (
     parse_summary,
 )
 
-CHANGED = replace(NEXT_BOOT, parts=NEW.parts, like=NEW.like)
+CHANGED = replace(NEXT_BOOT, parts=NEW.parts, node_group=NEW.node_group)
 LABEL_VALUE = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")
 
 
@@ -63,7 +63,7 @@ def test_without_a_summary_all_labels_are_empty() -> None:
 def test_summary_of_armed_node_includes_fields_needed_to_decide_permission() -> None:
     trial = flat_replace(WAITING, armed_at=at(5))
     summary = build_node_summary(trial, CHANGED, late=60.0)
-    assert (summary.candidate, summary.since, summary.late) == (NEW, at(5), 60)
+    assert (summary.update, summary.since, summary.late) == (NEW, at(5), 60)
     assert (summary.held, summary.alone) == ("", False)
     assert parse_summary(format_summary_annotation(summary)) == summary
 
@@ -86,10 +86,10 @@ def test_summary_omits_parts_if_wanted_boot_set_is_not_the_candidate() -> None:
 
 def test_summary_includes_local_holds_exemptions_and_failures() -> None:
     assert build_node_summary(HELD, CHANGED).held == "the operator holds it (freeze)"
-    assert build_node_summary(WAITING, CHANGED, in_vain="in vain").held == "in vain"
+    assert build_node_summary(WAITING, CHANGED, why_no_more_reboots="in vain").held == "in vain"
     assert build_node_summary(WAITING, CHANGED, has_lock=True).alone
     exempt = flat_replace(WAITING, alone=trials.NEW.boot_set.fingerprint)
-    summary = build_node_summary(exempt, CHANGED, in_vain="in vain")
+    summary = build_node_summary(exempt, CHANGED, why_no_more_reboots="in vain")
     assert (summary.held, summary.alone) == ("", True)
     assert build_node_summary(RECOVERED, CHANGED).failure == "bad"
     assert build_node_summary(CRASHED, CHANGED).failure

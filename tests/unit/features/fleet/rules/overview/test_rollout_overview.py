@@ -41,14 +41,14 @@ from trialboot.features.fleet.rules.overview.rollout_overview import (
 )
 from trialboot.features.fleet.rules.overview.update_progress import (
     UpdateProgress,
-    summarize_changes,
+    summarize_updates,
 )
 
 
 def read(sample: Sample) -> tuple[list[NodeRolloutStatus], list[UpdateProgress]]:
     board = None if sample.board is None else parse_board(sample.board, "1")
     found = derive_node_statuses([*map(parse_node, sample.nodes)], board, NOW)
-    return found, summarize_changes(found, board, NOW)
+    return found, summarize_updates(found, board, NOW)
 
 
 def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> NodeRolloutStatus:
@@ -121,7 +121,7 @@ def test_soaking_node_counts_as_recalled_at_once() -> None:
 
 def test_node_whose_application_fails_after_its_soak_is_unhealthy() -> None:
     found = standing(
-        node("w1", BLESSED), report("w1", BoardReportKind.SOUND, 5, unwell=True, why="a/b")
+        node("w1", BLESSED), report("w1", BoardReportKind.SOUND, 5, is_unhealthy=True, why="a/b")
     )
     assert (found.stage, found.why) == ("unhealthy", "a/b")
 

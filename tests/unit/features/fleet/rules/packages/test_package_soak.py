@@ -98,7 +98,7 @@ def test_other_new_versions_do_not_wait_unless_the_list_may_lack_them(is_complet
 
 
 def test_nobody_waits_for_a_first_node_that_has_failed():
-    report = replace(failed("a", version="vim@2"), unwell=True)
+    report = replace(failed("a", version="vim@2"), is_unhealthy=True)
     assert wait(fresh(replace(upgrading("a"), earlier=(report,))), ASKS) is None
 
 
@@ -204,20 +204,24 @@ def test_application_that_crashes_ends_the_soak_and_stops_the_versions():
     assert (node.asked.soak_trouble, node.asked.failing_applications) == (f"{FALL}d", ("d",))
     assert node.asked.package_wait.is_stopped, "its drain would hide the failure"
     node.poll(70)
-    assert (node.failure.doubts, node.failure.blamed, node.asked.soak_trouble) == (1, (), "")
+    assert (node.failure.inconclusive_count, node.failure.blamed, node.asked.soak_trouble) == (
+        1,
+        (),
+        "",
+    )
 
 
 def test_application_that_has_failed_after_a_boot_goes_on_counting_against_reboots():
     node = Node(turn=None, watch=replace(WATCH, booted=PLAN))
     node.poll(52, broken("d"))
     node.poll(70)
-    assert (node.failure.doubts, bool(node.failure.blamed)) == (1, True)
+    assert (node.failure.inconclusive_count, bool(node.failure.blamed)) == (1, True)
 
 
 def test_application_that_fails_later_holds_the_versions_only_while_it_fails():
     node = Node(turn=None, watch=VITAL)
     node.poll(200, broken("d"))
-    assert (node.failure.unwell, node.failure.blamed) == (True, ())
+    assert (node.failure.is_unhealthy, node.failure.blamed) == (True, ())
     assert node.poll(210) == []
 
 
@@ -385,9 +389,9 @@ def test_node_polls_while_its_soak_or_a_failure_may_change(facts, is_failing, ho
     known = LocalFleetState(
         trial=HEALTHY,
         wanted=None,
-        membership=BoardMembership(seen=True, looked_at=now),
+        membership=BoardMembership(seen=True, polled_at=now),
         asked=found.asked,
-        last=found.looked,
+        last=found.poll_state,
         share=0.9,
         packages=facts,
         has_failing_application=is_failing,
@@ -403,9 +407,9 @@ def test_node_polls_soon_after_a_failing_application_has_come_or_gone(minutes, p
     known = LocalFleetState(
         trial=HEALTHY,
         wanted=None,
-        membership=BoardMembership(seen=True, looked_at=now),
+        membership=BoardMembership(seen=True, polled_at=now),
         asked=found.asked,
-        last=found.looked,
+        last=found.poll_state,
         share=0.9,
         packages=facts,
         failures_changed_at=at(1000 - minutes),

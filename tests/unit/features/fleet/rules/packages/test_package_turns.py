@@ -50,7 +50,7 @@ from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.fleet.rules.board.board_format import (
-    MAX_BYTES,
+    MAX_ENTRY_BYTES,
     parse_board,
     serialize_entry,
 )
@@ -70,7 +70,7 @@ from trialboot.features.fleet.rules.polls.poll_times import (
 )
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turns.etcd_quorum import new_control_plane_turn
-from trialboot.features.fleet.rules.turns.free_turn import ask_for_place
+from trialboot.features.fleet.rules.turns.free_turn import ask_for_turn
 
 REPLACED = replace(FAILURE, suspects=("systemd@1", "tzdata@2"))
 BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])
@@ -98,7 +98,7 @@ def test_reboot_waits_for_the_first_verdict_on_an_upgrade():
 
 @BOTH_WAYS
 def test_no_more_nodes_go_than_the_budget(facts):
-    rebooting = Rebooting(node="b", at=NOW, candidate=REBOOT, boot="b")
+    rebooting = Rebooting(node="b", at=NOW, update=REBOOT, boot="b")
     assert wait(fleet(upgrading("a")), facts) is None
     found = poll(fleet(upgrading("a"), rebooting), facts)
     assert (found.entry, found.upgrade_turn) == (None, None)
@@ -114,14 +114,14 @@ def test_silent_nodes_keep_counting_against_everything():
     )
     asks = PackageFacts(request=UpgradeRequest(at=later, plan=PLAN))
     assert "a (not reporting)" in wait(silent, asks, now=later).why
-    assert ask_for_place(silent, "x", later).budget
+    assert ask_for_turn(silent, "x", later).budget
     assert not decide_permission(
         fleet(upgrading("a"), upgrading("b")), "x", NEW, now=NOW
     ).is_granted
 
 
 def test_nodes_that_only_lack_load_delay_no_upgrade():
-    idle = [Proven(node=name, at=at(0), candidate=NEW, idle=True) for name in "ab"]
+    idle = [Proven(node=name, at=at(0), update=NEW, idle=True) for name in "ab"]
     assert wait(fleet(*idle, rules=replace(TWO, soak=60)), ASKS) is None
 
 
@@ -129,7 +129,7 @@ def test_node_that_has_its_turn_or_is_broken_may_fetch_its_fix():
     full = (upgrading("a"), upgrading("b"))
     assert poll(fleet(*full), replace(ASKS, turn=TURN)).upgrade_turn == TURN
     assert wait(fleet(*full), replace(ASKS, turn=TURN)) is None
-    broken = Broken(node="x", at=at(0), candidate=REBOOT, why="no runc")
+    broken = Broken(node="x", at=at(0), update=REBOOT, why="no runc")
     faulty = replace(STEADY, judged=WORSE, broken="no runc")
     on = fleet(*full, broken, servers=frozenset("ax"))
     assert wait(on, ASKS, faulty, is_control_plane=True) is None
@@ -178,7 +178,9 @@ def test_newer_version_of_one_suspect_frees_no_other_on_any_node(facts, node):
     assert wait(fleet(report), with_failures(facts, REPLACED)).package == "tzdata"
 
 
-HOLD = replace(failed("a"), unwell=True, serves=True, applications=True, failing=("0123abcd",))
+HOLD = replace(
+    failed("a"), is_unhealthy=True, is_in_service=True, applications=True, failing=("0123abcd",)
+)
 
 
 def test_failing_application_holds_upgrades_but_needs_a_control_to_hold_reboots():
@@ -225,17 +227,13 @@ def test_reboot_for_a_repair_and_an_unarmed_node_never_wait(trial, failures):
 
 
 def test_no_trial_boots_with_a_suspect_even_if_nobody_has_asked():
-    claim = LastTakenTurn(
-        fingerprint=WAITING.candidate.boot_set.fingerprint, candidate=NEW, at=NOW
-    )
+    claim = LastTakenTurn(fingerprint=WAITING.candidate.boot_set.fingerprint, update=NEW, at=NOW)
     permission, entry = decide_shutdown(fleet(failed("a")), this(HAS, WAITING), claim)
     assert (permission.is_granted, entry) == (False, None)
 
 
 def test_trial_keeps_the_nodes_reports_on_packages():
-    claim = LastTakenTurn(
-        fingerprint=WAITING.candidate.boot_set.fingerprint, candidate=NEW, at=NOW
-    )
+    claim = LastTakenTurn(fingerprint=WAITING.candidate.boot_set.fingerprint, update=NEW, at=NOW)
     facts = PackageFacts(results=PackageResults(failures=(FAILURE,)), turn=TURN)
     _, entry = decide_shutdown(fleet(), this(facts, WAITING), claim)
     assert {upgrading("x", 10), failed("x")} < set(entry.all_reports)
@@ -246,7 +244,7 @@ def test_trial_keeps_the_nodes_reports_on_packages():
     [
         (fleet(), HEALTHY, True),
         (fleet(), WAITING, False),
-        (fleet(Failed(node="c", at=at(0), candidate=NEW)), WAITING, True),
+        (fleet(Failed(node="c", at=at(0), update=NEW)), WAITING, True),
         (fleet(failed("a", 1)), WAITING, True),
         (fleet(rules=BoardSettings()), HEALTHY, False),
     ],
@@ -259,9 +257,9 @@ def test_which_reboots_with_new_packages_are_reserved(on, trial, must):
 
 
 def test_trials_and_boards_without_a_budget_keep_their_pace():
-    busy = [Rebooting(node=name, at=NOW, candidate=REBOOT, boot="b") for name in "ab"]
+    busy = [Rebooting(node=name, at=NOW, update=REBOOT, boot="b") for name in "ab"]
     assert wait(fleet(*busy), HAS, WAITING) is None
-    assert wait(fleet(*busy, Failed(node="c", at=at(0), candidate=NEW)), HAS, WAITING)
+    assert wait(fleet(*busy, Failed(node="c", at=at(0), update=NEW)), HAS, WAITING)
     assert wait(fleet(*busy, rules=BoardSettings()), HAS) is None
 
 
@@ -343,11 +341,11 @@ def test_unknown_plan_takes_a_turn_unless_a_version_is_stopped(days):
     [
         (FAILURE, "", failed("x")),
         (replace(FAILURE, in_doubt=True), "", failed("x", 1)),
-        (replace(FAILURE, losses=("routes",)), "", replace(failed("x"), unwell=True)),
+        (replace(FAILURE, losses=("routes",)), "", replace(failed("x"), is_unhealthy=True)),
         (
             replace(FAILURE, losses=("gpu",), digests=("1",), is_certain=False, stops_work=False),
             "",
-            replace(failed("x"), unwell=True, serves=True, failing=("1",)),
+            replace(failed("x"), is_unhealthy=True, is_in_service=True, failing=("1",)),
         ),
         (FAILURE, at(5), None),
     ],
@@ -365,7 +363,7 @@ def test_largest_reports_fit_the_board_and_are_read_as_written():
     facts = PackageFacts(results=PackageResults(failures=failures), turn=replace(TURN, plan=many))
     entry = poll(fleet(), facts).entry
     text = serialize_entry(entry)
-    assert (len(entry.all_reports), len(text) <= MAX_BYTES) == (4, True)
+    assert (len(entry.all_reports), len(text) <= MAX_ENTRY_BYTES) == (4, True)
     assert all(many[0] in each.suspects for each in entry.all_reports)
     assert not any(each.complete for each in entry.all_reports)
     assert parse_board({"node.x": text}, "").entries == (entry,)
@@ -375,7 +373,7 @@ def test_nodes_are_counted_for_an_upgrade_and_for_a_reboot_if_the_budget_is_in_u
     asks, has = (replace(this(x), wanted=Unknown("nothing is armed")) for x in (ASKS, HAS))
     assert must_list_nodes(fleet(), asks, NOW)
     assert must_list_nodes(fleet(upgrading("a")), has, NOW)
-    assert not must_list_nodes(fleet(Proven(node="a", at=at(0), candidate=NEW)), has, NOW)
+    assert not must_list_nodes(fleet(Proven(node="a", at=at(0), update=NEW)), has, NOW)
 
 
 def seconds_to_poll(on, facts, later=None):
@@ -383,9 +381,9 @@ def seconds_to_poll(on, facts, later=None):
     known = LocalFleetState(
         trial=HEALTHY,
         wanted=None,
-        membership=BoardMembership(seen=True, looked_at=NOW),
+        membership=BoardMembership(seen=True, polled_at=NOW),
         asked=found.asked,
-        last=found.looked,
+        last=found.poll_state,
         share=0.9,
         packages=later or replace(facts, turn=found.upgrade_turn),
     )
@@ -405,12 +403,12 @@ def test_node_polls_while_others_wait_for_it_and_at_once_with_news():
 def test_loss_that_a_working_server_has_not_accepted_holds_no_upgrade():
     turn = new_control_plane_turn("a", STEADY, NOW)
     assert wait(fleet(turn), ASKS, is_control_plane=True)
-    assert wait(fleet(replace(turn, serves=True)), ASKS, is_control_plane=True) is None
+    assert wait(fleet(replace(turn, is_in_service=True)), ASKS, is_control_plane=True) is None
 
 
 @pytest.mark.parametrize(("minute", "is_stopped"), [(5, True), (20, False)])
 def test_node_that_is_deleted_after_a_later_trial_counts_against_no_package(minute, is_stopped):
-    soak = Proven(node="a", at=at(minute), candidate=NEW)
+    soak = Proven(node="a", at=at(minute), update=NEW)
     on = fleet(replace(upgrading("a"), earlier=(soak,)), failed("b", 1), gone=frozenset("ab"))
     assert bool(find_upgrade_stops(on)) is is_stopped
 
@@ -418,7 +416,7 @@ def test_node_that_is_deleted_after_a_later_trial_counts_against_no_package(minu
 def test_server_that_works_with_a_loss_uses_none_of_the_budget():
     turn = new_control_plane_turn("a", STEADY, NOW)
     assert wait(fleet(turn, upgrading("b")), ASKS)
-    assert wait(fleet(replace(turn, serves=True), upgrading("b")), ASKS) is None
+    assert wait(fleet(replace(turn, is_in_service=True), upgrading("b")), ASKS) is None
 
 
 def test_stopped_k3s_holds_no_upgrade_even_if_its_plan_is_unknown():

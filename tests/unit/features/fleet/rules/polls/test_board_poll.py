@@ -34,9 +34,9 @@ from trialboot.features.fleet.rules.polls.board_poll import (
 )
 from trialboot.features.fleet.rules.polls.poll_state import PollState, has_own_entry_changed
 
-WAITING = OwnNodeFacts(node="me", trial=trials.WAITING, claim=None, wanted=NEW, since=at(0))
-TOLD = OwnNodeFacts(node="me", trial=BLESSED, claim=CLAIM)
-CALLING = replace(WAITING, must_call=True)
+WAITING = OwnNodeFacts(node="me", trial=trials.WAITING, last_turn=None, wanted=NEW, since=at(0))
+TOLD = OwnNodeFacts(node="me", trial=BLESSED, last_turn=CLAIM)
+CALLING = replace(WAITING, needs_reboot_request=True)
 ALONE = flat_replace(trials.WAITING, alone=trials.NEW.boot_set.fingerprint)
 NEXT = says("me", BoardReportKind.NEXT, 60)
 LAPSED = int(NEXT_LASTS / 60)
@@ -73,8 +73,8 @@ def test_poll_grants_or_denies_permission_based_on_board_entries() -> None:
 
 def test_own_failure_no_longer_blocks_after_retry() -> None:
     failed = says("me", BoardReportKind.WORSE, 10)
-    assert look(replace(WAITING, claim=CLAIM), failed).permission.answer is BoardAnswer.FAILED
-    forgiven = replace(WAITING, trial=replace(trials.WAITING, forgiven_at=at(30)), claim=CLAIM)
+    assert look(replace(WAITING, last_turn=CLAIM), failed).permission.answer is BoardAnswer.FAILED
+    forgiven = replace(WAITING, trial=replace(trials.WAITING, forgiven_at=at(30)), last_turn=CLAIM)
     found = look(forgiven, failed)
     assert (found.entry, found.permission.is_granted) == (None, True)
 
@@ -87,14 +87,14 @@ def test_unidentified_change_gets_no_permission_and_no_board_entry() -> None:
 
 
 def test_poll_without_waiting_change_only_updates_own_entry() -> None:
-    blessed = replace(WAITING, trial=BLESSED, claim=CLAIM, must_call=True)
+    blessed = replace(WAITING, trial=BLESSED, last_turn=CLAIM, needs_reboot_request=True)
     finding = look(blessed, TRYING, minute=20)
     assert (finding.entry, finding.permission.why) == (soaking(20), "no change waits here")
-    assert not finding.calls
+    assert not finding.requests_reboot
 
 
 def test_node_with_corrupt_record_leaves_its_entry_unchanged() -> None:
-    lost = replace(WAITING, trial=Trial(report_only="half a record"), claim=CLAIM)
+    lost = replace(WAITING, trial=Trial(report_only="half a record"), last_turn=CLAIM)
     assert look(lost, TRYING).entry == TRYING
     assert look(lost).entry is None
 
@@ -104,32 +104,32 @@ def test_node_with_corrupt_record_leaves_its_entry_unchanged() -> None:
 
 def test_node_that_needs_reboot_requests_it_and_announces_that_on_board() -> None:
     finding = look(CALLING)
-    assert (finding.entry, finding.calls) == (NEXT, True)
+    assert (finding.entry, finding.requests_reboot) == (NEXT, True)
     again = look(CALLING, NEXT, minute=90)
-    assert (again.entry, again.calls) == (NEXT, True)
+    assert (again.entry, again.requests_reboot) == (NEXT, True)
 
 
 def test_reboot_request_of_other_node_blocks_own_request_but_not_permission() -> None:
     finding = look(CALLING, says("worker-1", BoardReportKind.NEXT, 50))
     assert finding.permission.is_granted
-    assert (finding.entry, finding.calls) == (None, False)
+    assert (finding.entry, finding.requests_reboot) == (None, False)
 
 
 def test_node_without_permission_does_not_request_reboot() -> None:
     finding = look(CALLING, says("worker-1", BoardReportKind.TRYING), NEXT)
-    assert (finding.entry, finding.calls) == (NEXT, False)
+    assert (finding.entry, finding.requests_reboot) == (NEXT, False)
 
 
 def test_reboot_for_widely_proven_change_is_requested_without_board_entry() -> None:
     finding = look(CALLING, *others(BoardReportKind.SOUND))
-    assert (finding.entry, finding.calls) == (None, True)
+    assert (finding.entry, finding.requests_reboot) == (None, True)
 
 
 def test_expired_reboot_request_is_withdrawn_before_being_renewed() -> None:
     now = late(60 + LAPSED)
     lapsed = decide_entry_and_permission(board(NEXT), CALLING, now=now)
-    assert (lapsed.entry, lapsed.calls) == (None, False)
-    assert decide_entry_and_permission(board(), CALLING, now=now).calls
+    assert (lapsed.entry, lapsed.requests_reboot) == (None, False)
+    assert decide_entry_and_permission(board(), CALLING, now=now).requests_reboot
 
 
 def test_reboot_request_entry_is_updated_to_match_armed_candidate() -> None:
@@ -140,27 +140,27 @@ def test_reboot_request_entry_is_updated_to_match_armed_candidate() -> None:
 
 def test_failure_is_listed_before_reboot_request_in_entry() -> None:
     failed = flat_replace(trials.WAITING, candidate=trials.OTHER, condemned=trials.BACK.condemned)
-    claim = replace(CLAIM, candidate=replace(NEW, parts=(FIRMWARE,)))
-    finding = look(replace(CALLING, trial=failed, claim=claim))
+    claim = replace(CLAIM, update=replace(NEW, parts=(FIRMWARE,)))
+    finding = look(replace(CALLING, trial=failed, last_turn=claim))
     assert finding.entry is not None
-    assert ([each.said for each in finding.entry.all_reports], finding.calls) == (
+    assert ([each.kind for each in finding.entry.all_reports], finding.requests_reboot) == (
         [BoardReportKind.WORSE, BoardReportKind.NEXT],
         True,
     )
 
 
 def test_no_reboot_is_requested_if_node_already_has_trial_permission() -> None:
-    finding = look(replace(CALLING, claim=CLAIM), TRYING, minute=11)
-    assert (finding.entry, finding.calls) == (TRYING, False)
+    finding = look(replace(CALLING, last_turn=CLAIM), TRYING, minute=11)
+    assert (finding.entry, finding.requests_reboot) == (TRYING, False)
 
 
 # --- between two looks --------------------------------------------------------------------------
 
 STATES = {
-    "blessed": replace(WAITING, trial=BLESSED, claim=CLAIM),
-    "worse within the soak": replace(WAITING, trial=BROKEN, claim=CLAIM),
-    "condemned": replace(WAITING, trial=trials.BACK, claim=CLAIM),
-    "on trial": replace(WAITING, trial=trials.TRYING, claim=CLAIM),
+    "blessed": replace(WAITING, trial=BLESSED, last_turn=CLAIM),
+    "worse within the soak": replace(WAITING, trial=BROKEN, last_turn=CLAIM),
+    "condemned": replace(WAITING, trial=trials.BACK, last_turn=CLAIM),
+    "on trial": replace(WAITING, trial=trials.TRYING, last_turn=CLAIM),
     "waiting": WAITING,
     "calling": CALLING,
     "without a fleet so far": replace(WAITING, trial=trials.STEADY),
@@ -181,7 +181,7 @@ def test_node_has_nothing_new_to_publish_after_a_poll(
     seen: Board = board(*entries, rules=BoardSettings(soak=60.0))
     finding = decide_entry_and_permission(seen, member, now=at(12))
     last = build_state_for_next_poll(seen, member, finding, boot=trials.HERE, now=at(12))
-    assert (last.boot, last.calls) == (trials.HERE, finding.calls)
+    assert (last.boot, last.requests_reboot) == (trials.HERE, finding.requests_reboot)
     nameless = replace(member, node="")  # between two looks nobody asks for the node's name
     for minute in (12, 13, 100):
         assert not has_own_entry_changed(last, nameless, now=at(minute))
@@ -193,7 +193,7 @@ def test_trial_result_needs_publishing_but_running_trial_does_not() -> None:
         for trial in (BLESSED, BROKEN, trials.BACK):
             assert has_own_entry_changed(last, replace(TOLD, trial=trial), now=at(12))
         assert not has_own_entry_changed(last, replace(TOLD, trial=trials.TRYING), now=at(12))
-    assert not has_own_entry_changed(before, replace(TOLD, claim=None), now=at(12))
+    assert not has_own_entry_changed(before, replace(TOLD, last_turn=None), now=at(12))
     back = replace(TOLD, trial=trials.BACK)
     assert has_own_entry_changed(replace(before, entry=SOUND), back, now=at(30))
 
@@ -234,7 +234,9 @@ def test_armed_candidate_needs_explicit_permission_once_board_was_seen(
     [
         pytest.param(CALLING, id="it has asked for its reboot"),
         pytest.param(replace(WAITING, is_control_plane=False), id="it goes before the servers"),
-        pytest.param(OwnNodeFacts(node="me", trial=RECALLED, claim=None), id="it is to roll back"),
+        pytest.param(
+            OwnNodeFacts(node="me", trial=RECALLED, last_turn=None), id="it is to roll back"
+        ),
     ],
 )
 def test_node_that_cannot_be_drained_gives_up_its_place_but_may_still_reboot(this) -> None:
@@ -244,7 +246,9 @@ def test_node_that_cannot_be_drained_gives_up_its_place_but_may_still_reboot(thi
     assert after == replace(before, entry=None)
 
 
-@pytest.mark.parametrize("this", [CALLING, OwnNodeFacts(node="me", trial=RECALLED, claim=None)])
+@pytest.mark.parametrize(
+    "this", [CALLING, OwnNodeFacts(node="me", trial=RECALLED, last_turn=None)]
+)
 def test_server_that_cannot_be_drained_leaves_the_turn_to_the_others(this) -> None:
     server = replace(this, is_control_plane=True)
     assert look(server).entry

@@ -48,7 +48,7 @@ def test_reservation_is_taken_only_with_permission_and_ends_with_a_failure():
 
 def test_soaking_node_observes_its_work_and_others_wait_for_it():
     result = poll(board(), this_node(BLESSED))
-    assert (result.asked.candidate, do_others_wait_for_own_report(result.looked)) == (NEW, True)
+    assert (result.asked.update, do_others_wait_for_own_report(result.poll_state)) == (NEW, True)
     assert must_read_pods_for_soak(board(), this_node(BLESSED), at(5))
     assert not must_read_pods_for_soak(board(), waiting_node(), at(5))
 

@@ -22,7 +22,7 @@ from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.rules.polls.poll_times import (
     RARELY,
-    SHORTEST,
+    SHORTEST_POLL_PAUSE,
     SOON,
     LocalFleetState,
     jitter_fraction,
@@ -32,7 +32,7 @@ from trialboot.features.fleet.rules.polls.poll_times import (
 )
 from trialboot.features.fleet.rules.turns.turn_reservation import TurnReservation
 
-SEEN = BoardMembership(seen=True, looked_at=at(60))
+SEEN = BoardMembership(seen=True, polled_at=at(60))
 IDLE = LocalFleetState(
     trial=trials.STEADY, wanted=None, membership=SEEN, asked=None, last=None, share=0.5
 )
@@ -49,7 +49,7 @@ def test_idle_node_polls_daily_at_node_specific_time() -> None:
             seconds=seconds_until_next_poll(known, now=now.strftime("%Y-%m-%dT%H:%M:%SZ"))
         )
         looks.append((now - midnight) / timedelta(days=1))
-        looked = replace(SEEN, looked_at=now.strftime("%Y-%m-%dT%H:%M:%SZ"))
+        looked = replace(SEEN, polled_at=now.strftime("%Y-%m-%dT%H:%M:%SZ"))
         known = replace(known, membership=looked)
     assert looks == [1.5, 2.5, 3.5, 4.5, 5.5]  # the first look was at one o'clock
 
@@ -62,9 +62,9 @@ def test_missed_daily_poll_runs_immediately() -> None:
     assert seconds_until_next_poll(IDLE, now="2026-01-09T07:00:00Z") == 0
 
 
-@pytest.mark.parametrize("looked_at", ["", "2027-01-01T00:00:00Z"])
-def test_node_polls_immediately_if_last_poll_is_missing_or_in_future(looked_at: str) -> None:
-    known = replace(IDLE, membership=BoardMembership(looked_at=looked_at))
+@pytest.mark.parametrize("polled_at", ["", "2027-01-01T00:00:00Z"])
+def test_node_polls_immediately_if_last_poll_is_missing_or_in_future(polled_at: str) -> None:
+    known = replace(IDLE, membership=BoardMembership(polled_at=polled_at))
     assert seconds_until_next_poll(known, now=at(60)) == 0
 
 
@@ -83,7 +83,7 @@ def test_waiting_node_polls_every_ten_minutes_but_hourly_if_change_has_failed() 
     assert seconds_until_next_poll(WAITING, now=at(67)) == 3 * MINUTE
     assert seconds_until_next_poll(WAITING, now=at(70)) == 0
     assert seconds_until_next_poll(WAITING, now=at(50)) == SOON  # the clock was set back
-    ahead = replace(SEEN, looked_at="2036-01-01T00:00:00Z")
+    ahead = replace(SEEN, polled_at="2036-01-01T00:00:00Z")
     assert seconds_until_next_poll(replace(WAITING, membership=ahead), now=at(60)) == 0
     failed = replace(WAITING, asked=FAILED)
     assert seconds_until_next_poll(failed, now=at(60)) == RARELY
@@ -97,9 +97,9 @@ def test_armed_node_without_board_keeps_daily_poll_interval() -> None:
 
 
 def test_trial_result_triggers_immediate_poll_only_if_board_exists() -> None:
-    blessed = replace(IDLE, trial=BLESSED, membership=replace(SEEN, claim=CLAIM))
+    blessed = replace(IDLE, trial=BLESSED, membership=replace(SEEN, last_turn=CLAIM))
     assert seconds_until_next_poll(blessed, now=at(60)) == 0
-    without = replace(blessed, membership=replace(SEEN, claim=CLAIM, seen=False))
+    without = replace(blessed, membership=replace(SEEN, last_turn=CLAIM, seen=False))
     assert seconds_until_next_poll(without, now=at(60)) > DAY / 2
 
 
@@ -113,7 +113,7 @@ def test_daily_poll_times_are_spread_evenly_by_node_identity() -> None:
 
 # --- FleetLock ----------------------------------------------------------------------------------
 
-PROVEN = replace(IDLE, trial=BLESSED, membership=BoardMembership(claim=CLAIM, looked_at=at(1)))
+PROVEN = replace(IDLE, trial=BLESSED, membership=BoardMembership(last_turn=CLAIM, polled_at=at(1)))
 
 
 def until_back(known: LocalFleetState, uptime: float = 1800.0) -> float | None:
@@ -130,8 +130,8 @@ def test_fleetlock_slot_is_released_once_per_boot_after_30_minutes() -> None:
 def test_slot_is_released_after_cancelled_reboot() -> None:
     given = replace(PROVEN, last=PollState(boot=trials.HERE), asked=replace(GO, at=at(2)))
     assert until_back(given) == 0
-    assert until_back(replace(given, membership=replace(SEEN, looked_at=at(2)))) is None
-    ahead = replace(SEEN, looked_at="2036-01-01T00:00:00Z")
+    assert until_back(replace(given, membership=replace(SEEN, polled_at=at(2)))) is None
+    ahead = replace(SEEN, polled_at="2036-01-01T00:00:00Z")
     assert until_back(replace(given, membership=ahead)) == 0
 
 
@@ -195,7 +195,7 @@ def pause_with(report: Entry, soak: float, now: str) -> float:
     """Return the pause after a poll of a node that has accepted the change."""
     report = replace(report, boot=boot_id_on_board(BLESSED))
     last = PollState(boot=BLESSED.boot, entry=report, soak=soak)
-    membership = BoardMembership(seen=True, looked_at=now, claim=CLAIM)
+    membership = BoardMembership(seen=True, polled_at=now, last_turn=CLAIM)
     return seconds_until_next_poll(
         replace(IDLE, trial=BLESSED, membership=membership, last=last), now=now
     )
@@ -205,7 +205,7 @@ def pause_with(report: Entry, soak: float, now: str) -> float:
     ("report", "soak", "now", "pause"),
     [
         (soaking(20), 1800, at(45), 300),
-        (soaking(20), 1800, at(50), SHORTEST),
+        (soaking(20), 1800, at(50), SHORTEST_POLL_PAUSE),
         (soaking(20), 1800, at(54), 240),
         (replace(SOUND, idle=True), 300, at(25), 100),
         (replace(SOUND, idle=True), 300, at(70), 300),
@@ -233,7 +233,7 @@ def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
     known = replace(
         IDLE,
         trial=BLESSED,
-        membership=replace(SEEN, claim=CLAIM),
+        membership=replace(SEEN, last_turn=CLAIM),
         last=PollState(boot=BLESSED.boot, entry=entry),
     )
     assert seconds_until_next_poll(known, now=at(60)) == RARELY
@@ -243,7 +243,7 @@ def test_node_with_a_failing_application_keeps_polling_after_its_soak() -> None:
 
 def test_node_that_has_given_an_update_up_answers_the_others_each_hour() -> None:
     now = "2026-03-01T12:00:00Z"
-    seen = replace(SEEN, looked_at=now, claim=replace(CLAIM, fingerprint="given up"))
+    seen = replace(SEEN, polled_at=now, last_turn=replace(CLAIM, fingerprint="given up"))
     assert seconds_until_next_poll(replace(IDLE, membership=seen), now=now) == RARELY
 
 
@@ -252,7 +252,7 @@ def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
     updated = replace(
         IDLE,
         trial=BLESSED,
-        membership=replace(SEEN, claim=CLAIM),
+        membership=replace(SEEN, last_turn=CLAIM),
         last=PollState(boot=BLESSED.boot, entry=SOUND),
     )
     for known in (WAITING, updated):
@@ -263,5 +263,5 @@ def test_spacing_stretches_the_polls_of_waiting_and_updated_nodes() -> None:
 def test_node_that_watches_a_success_polls_even_before_its_verdict_after_a_reset(report) -> None:
     last = PollState(boot="the boot before", entry=replace(report, boot="its digest"))
     trial = replace(BLESSED, judged=None)
-    known = replace(IDLE, trial=trial, membership=replace(SEEN, claim=CLAIM), last=last)
+    known = replace(IDLE, trial=trial, membership=replace(SEEN, last_turn=CLAIM), last=last)
     assert seconds_until_next_poll(known, now=at(60)) == 0

@@ -33,11 +33,11 @@ NOW = at(60)
 FREE = replace(board(), rules=BoardSettings(budget=Budget(2)))
 PAUSED = replace(FREE, rules=replace(FREE.rules, gate=Gate.CLOSED))
 OPEN = replace(FREE, rules=replace(FREE.rules, gate=Gate.OPEN))
-IN_SOAK = FREE.with_entry("a", Soaking(node="a", at=NOW, candidate=NEW))
-B_UPGRADES = FREE.with_entry("b", Upgrading(node="b", at=NOW, candidate=UPGRADE))
+IN_SOAK = FREE.with_entry("a", Soaking(node="a", at=NOW, update=NEW))
+B_UPGRADES = FREE.with_entry("b", Upgrading(node="b", at=NOW, update=UPGRADE))
 
-IDLE = OwnNodeFacts(node="a", trial=replace(trials.STEADY, judged=trials.SOUND), claim=None)
-WATCHING = replace(IDLE, claim=CLAIM)
+IDLE = OwnNodeFacts(node="a", trial=replace(trials.STEADY, judged=trials.SOUND), last_turn=None)
+WATCHING = replace(IDLE, last_turn=CLAIM)
 ARMED = replace(IDLE, trial=trials.WAITING, wanted=NEW)
 RECALLED = replace(IDLE, trial=flat_replace(IDLE.trial, wants_reboot="recalled"))
 ASKING = replace(IDLE, packages=PackageFacts(request=UpgradeRequest(at=NOW, plan=("pam@2",))))
@@ -60,13 +60,13 @@ def reads(this, on=FREE, last=WHOLE, age=0, *, is_asked=False):
     [
         pytest.param(IDLE, FREE, id="at rest"),
         pytest.param(
-            replace(IDLE, claim=replace(CLAIM, at=add_seconds(NOW, -WATCH_LASTS))),
+            replace(IDLE, last_turn=replace(CLAIM, at=add_seconds(NOW, -WATCH_LASTS))),
             FREE,
             id="at rest again",
         ),
         pytest.param(ARMED, FREE, id="its turn for a trial"),
         pytest.param(ASKING, FREE, id="its turn for an upgrade"),
-        pytest.param(replace(RECALLED, claim=CLAIM), PAUSED, id="a rollback"),
+        pytest.param(replace(RECALLED, last_turn=CLAIM), PAUSED, id="a rollback"),
     ],
 )
 def test_poll_that_may_give_a_yes_reads_unless_the_gate_is_open(this, on):

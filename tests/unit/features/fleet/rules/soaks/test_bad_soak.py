@@ -29,18 +29,18 @@ from trialboot.features.fleet.rules.trials.turn_decision import decide_permissio
 
 POLICY = replace(trials.ARMED, second_trial=True)
 STALLED = SOUND.as_kind(Stalled, boot=boot_id_on_board(BLESSED), why="pods crash")
-LOCKUP = replace(mine(BoardReportKind.WORSE, 50), why="lockup", doubts=1)
+LOCKUP = replace(mine(BoardReportKind.WORSE, 50), why="lockup", inconclusive_count=1)
 SOAKS = {
     "applications fail": (STALLED, BLESSED, True),
     "not long enough": (replace(STALLED, at=at(21)), BLESSED, None),
-    "for the second time": (replace(STALLED, doubted=at(1)), BLESSED, False),
+    "for the second time": (replace(STALLED, inconclusive_at=at(1)), BLESSED, False),
     "after they had worked": (replace(STALLED, relapsed=True), BLESSED, None),
     "of another boot set": (replace(STALLED, boot_set="0"), BLESSED, None),
     "the verdict is unsure": (STALLED, NOT_SURE, None),
     "worse, but inconclusive": (LOCKUP, BROKEN, True),
-    "worse with proof": (replace(LOCKUP, doubts=0), BROKEN, False),
+    "worse with proof": (replace(LOCKUP, inconclusive_count=0), BROKEN, False),
     "worse, perhaps elsewhere": (replace(TRYING, why="no peer"), BROKEN, True),
-    "a crash is left to the probation": (replace(LOCKUP, doubts=0), CRASHED, None),
+    "a crash is left to the probation": (replace(LOCKUP, inconclusive_count=0), CRASHED, None),
 }
 
 
@@ -67,7 +67,11 @@ def test_node_asks_for_its_reboot_and_reports_an_inconclusive_failure():
     assert trial.known_good == trials.GOOD.boot_set
     assert trial.wants_reboot.endswith("has failed its soak: pods crash")
     found = decide_entry_and_permission(board(STALLED), this_node(trial), now=at(81))
-    assert (found.entry.doubts, found.entry.retries, found.entry.unwell) == (1, True, True)
+    assert (found.entry.inconclusive_count, found.entry.retries, found.entry.is_unhealthy) == (
+        1,
+        True,
+        True,
+    )
     assert found.return_turn.is_granted
 
 
@@ -77,9 +81,12 @@ def test_second_trial_is_not_armed_before_the_node_is_back():
 
 
 def test_board_remembers_the_inconclusive_failure_through_the_second_trial_until_retry():
-    second = board(replace(TRYING, doubts=1, doubted=at(5)))
-    for trial, doubted in ((BLESSED, at(5)), (replace(BLESSED, forgiven_at=at(6)), "")):
-        assert build_own_entry(second, this_node(trial), now=at(20)).doubted == doubted
+    second = board(replace(TRYING, inconclusive_count=1, inconclusive_at=at(5)))
+    for trial, inconclusive_at in ((BLESSED, at(5)), (replace(BLESSED, forgiven_at=at(6)), "")):
+        assert (
+            build_own_entry(second, this_node(trial), now=at(20)).inconclusive_at
+            == inconclusive_at
+        )
 
 
 def test_broken_node_goes_back_before_healthy_ones_reboot_and_after_other_broken_ones():
@@ -117,7 +124,7 @@ LATE = replace(RESET, at=at(80))
 RESETS = {
     "soon": (BEFORE, RESET, True),
     "after a long silence": (BEFORE, LATE, True),
-    "in the second trial": (replace(BEFORE, doubted=at(1)), RESET, False),
+    "in the second trial": (replace(BEFORE, inconclusive_at=at(1)), RESET, False),
     "before its first poll": (TRYING, LATE, True),
     "while it was cordoned": (replace(BEFORE, boot="", why="cordoned"), LATE, True),
     "before it was cordoned": (replace(BEFORE, boot="", at=at(80)), RESET, None),
@@ -152,25 +159,30 @@ def test_reset_after_the_soak_restarts_the_age_of_a_success():
 
 EMPTY = SoakObservation(missing_work="no application runs here")
 IDLE = replace(SOUND, boot=STALLED.boot, idle=True)
-OTHER = Failed(node="a", at=at(80), candidate=NEW, doubts=1, unwell=True, blamed=("db",))
+OTHER = Failed(
+    node="a", at=at(80), update=NEW, inconclusive_count=1, is_unhealthy=True, blamed=("db",)
+)
 LOADED = replace(SOUND, node="c")
 FOLLOWERS = {
     "it has soaked without load": ([IDLE, OTHER], True),
     "it still soaks": ([IDLE.as_kind(Soaking, at=at(90)), OTHER], True),
     "it has begun in spite of that": ([IDLE.as_kind(Soaking, at=at(100)), OTHER], False),
-    "the other is back": ([IDLE, replace(OTHER, unwell=False)], False),
+    "the other is back": ([IDLE, replace(OTHER, is_unhealthy=False)], False),
     "no application has failed": ([IDLE, replace(OTHER, blamed=())], False),
-    "in its second trial": ([replace(IDLE, doubted=at(1)), OTHER], False),
-    "after a final failure": ([replace(IDLE, doubted=at(1)), replace(OTHER, doubts=0)], True),
+    "in its second trial": ([replace(IDLE, inconclusive_at=at(1)), OTHER], False),
+    "after a final failure": (
+        [replace(IDLE, inconclusive_at=at(1)), replace(OTHER, inconclusive_count=0)],
+        True,
+    ),
     "a drain has passed it by": ([replace(IDLE, rechecked=True), OTHER, LOADED], True),
     "the budget has room for a later one": (
         [IDLE, OTHER, replace(IDLE, node="c", at=at(21))],
         False,
     ),
     "which has gone back": ([IDLE, OTHER, replace(OTHER, node="c", blamed=())], False),
-    "another update": ([IDLE, replace(OTHER, candidate=replace(NEW, parts=("x",)))], False),
+    "another update": ([IDLE, replace(OTHER, update=replace(NEW, parts=("x",)))], False),
     "another node group": (
-        [IDLE, LOADED, replace(OTHER, candidate=replace(NEW, like="x"))],
+        [IDLE, LOADED, replace(OTHER, update=replace(NEW, node_group="x"))],
         False,
     ),
 }

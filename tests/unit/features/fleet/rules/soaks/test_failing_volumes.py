@@ -24,7 +24,7 @@ from trialboot.features.fleet.rules.soaks.soak_checks import (
 STUCK = tuple(map(pulling, apps("d", has_volumes=True, bound_at=at(60))))
 TOLD = replace(PROOF, node="a", proven=(), unmounted=(DB,), unmounted_at=at(60))
 NEXT_DAY = add_seconds(at(60), 86400)
-HOLD = replace(failed("a"), unwell=True, applications=True, failing=(DB,))
+HOLD = replace(failed("a"), is_unhealthy=True, applications=True, failing=(DB,))
 
 
 def list_unmounted(node):
@@ -44,7 +44,7 @@ def test_node_tells_of_volumes_that_do_not_attach_and_is_not_drained_itself():
     ("trial", "entries"),
     [
         (replace(HEALTHY, forgiven_at=at(65)), []),
-        (HEALTHY, [Failed(node="x", at=at(1), candidate=NEW, blamed=(DB,))]),
+        (HEALTHY, [Failed(node="x", at=at(1), update=NEW, blamed=(DB,))]),
         (HEALTHY, [replace(TOLD, node=f"n{number}") for number in range(ENOUGH)]),
     ],
     ids=["after retry", "its kernel is to blame", "enough others tell"],
@@ -77,10 +77,10 @@ def test_one_application_holds_trials_for_a_day_unless_a_package_is_suspect(on, 
     ("entry", "is_blamed"),
     [
         (TOLD, False),
-        (RebootRequested(node="a", at=at(1), candidate=NEW, earlier=(TOLD,)), False),
-        (Failed(node="a", at=at(1), candidate=NEW, earlier=(TOLD,)), False),
-        (Failed(node="a", at=at(1), candidate=NEW, unwell=True, earlier=(TOLD,)), True),
-        (Proven(node="a", at=at(1), candidate=NEW, earlier=(TOLD,)), True),
+        (RebootRequested(node="a", at=at(1), update=NEW, earlier=(TOLD,)), False),
+        (Failed(node="a", at=at(1), update=NEW, earlier=(TOLD,)), False),
+        (Failed(node="a", at=at(1), update=NEW, is_unhealthy=True, earlier=(TOLD,)), True),
+        (Proven(node="a", at=at(1), update=NEW, earlier=(TOLD,)), True),
         (replace(TOLD, node=this_node(BLESSED).node), True),
     ],
 )

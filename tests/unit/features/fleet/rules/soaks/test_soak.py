@@ -130,8 +130,8 @@ def test_pod_problems_or_unsure_verdict_delay_soak_confirmation(
 
 def test_worse_verdict_is_a_failure_only_until_soak_is_confirmed() -> None:
     broken = replace(BLESSED, judged=trials.WORSE)
-    assert poll(BEGUN, 600, trial=broken).said is BoardReportKind.WORSE
-    assert poll(CONFIRMED, 600, WELL, broken) == replace(CONFIRMED, unwell=True)
+    assert poll(BEGUN, 600, trial=broken).kind is BoardReportKind.WORSE
+    assert poll(CONFIRMED, 600, WELL, broken) == replace(CONFIRMED, is_unhealthy=True)
 
 
 def test_increasing_soak_time_resets_confirmed_soak_to_unconfirmed() -> None:
@@ -147,14 +147,16 @@ def test_crash_after_confirmed_soak_still_blocks_the_fleet() -> None:
     assert next_node(crashed, 600).answer is BoardAnswer.FAILED
     assert "has crashed once" in crashed.why
     assert poll(crashed, 700, trial=CRASHED) == crashed
-    moved_on = this_node(CRASHED, claim=None)
-    assert build_own_entry(board(crashed), moved_on, now=at(700)) == replace(crashed, unwell=False)
+    moved_on = this_node(CRASHED, last_turn=None)
+    assert build_own_entry(board(crashed), moved_on, now=at(700)) == replace(
+        crashed, is_unhealthy=False
+    )
 
 
 def test_permission_granted_before_retry_creates_no_board_entry() -> None:
     retried = this_node(replace(WAITING, forgiven_at=at(14)), wanted=NEW)
     assert build_own_entry(board(), retried, now=at(15)) is None
-    permitted_again = replace(retried, claim=replace(CLAIM, at=at(15)))
+    permitted_again = replace(retried, last_turn=replace(CLAIM, at=at(15)))
     assert build_own_entry(board(), permitted_again, now=at(15)) is not None
 
 
@@ -175,7 +177,7 @@ def test_next_poll_is_scheduled_no_later_than_end_of_soak(
     known = LocalFleetState(
         trial=trial,
         wanted=None,
-        membership=BoardMembership(seen=True, looked_at=at(minute), claim=CLAIM),
+        membership=BoardMembership(seen=True, polled_at=at(minute), last_turn=CLAIM),
         asked=None,
         last=PollState(boot=BLESSED.boot, entry=entry),
         share=0.5,
@@ -215,7 +217,7 @@ def test_node_says_for_as_long_as_all_its_applications_fail() -> None:
 def test_idle_node_soaks_again_when_load_comes() -> None:
     assert poll(IDLE, 70) == replace(BEGUN, at=at(70), since=IDLE.at)
     assert (
-        poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).said is BoardReportKind.WORSE
+        poll(IDLE, 70, trial=replace(BLESSED, judged=trials.WORSE)).kind is BoardReportKind.WORSE
     )
 
 
@@ -269,7 +271,9 @@ def test_worse_verdict_without_proof_is_an_inconclusive_failure_until_proof_come
     for trial in (replace(BLESSED, judged=trials.WORSE), CRASHED):
         assert next_node(poll(inconclusive, 40, trial=trial), 600).answer is BoardAnswer.FAILED
     strict = this_node(locked_up, second_trial=False)
-    assert build_own_entry(board(BEGUN), strict, now=at(30)) == replace(inconclusive, doubts=0)
+    assert build_own_entry(board(BEGUN), strict, now=at(30)) == replace(
+        inconclusive, inconclusive_count=0
+    )
 
 
 @pytest.mark.parametrize("trial", [BLESSED, replace(BLESSED, judged=trials.WORSE)])
@@ -280,12 +284,12 @@ def test_retry_withdraws_trouble_that_lasts(trial: Trial) -> None:
 
 
 def test_days_in_another_node_group_do_not_widen_this_one() -> None:
-    other = replace(says("a", BoardReportKind.SOUND, like="mlx"), days=6)
+    other = replace(says("a", BoardReportKind.SOUND, node_group="mlx"), days=6)
     assert why_third(other, says("b", BoardReportKind.TRYING, 590)) == "b tries it first"
 
 
 def test_trouble_outlasts_a_drain_and_the_next_update() -> None:
-    stalled, moved_on = poll(BEGUN, 50, STUCK), this_node(BLESSED, claim=None)
+    stalled, moved_on = poll(BEGUN, 50, STUCK), this_node(BLESSED, last_turn=None)
     assert poll(stalled, 60, CORDONED) == stalled
     failure = replace(says("me", BoardReportKind.WORSE, 20), why=STUCK.trouble)
     for before in (stalled, failure):
@@ -301,14 +305,14 @@ LACKS_ROUTE = replace(BLESSED, judged=replace(trials.WORSE, is_bearable=True, is
 
 
 def test_mere_loss_fails_the_first_soak() -> None:
-    assert poll(BEGUN, 30, trial=LACKS_ROUTE).said is BoardReportKind.WORSE
+    assert poll(BEGUN, 30, trial=LACKS_ROUTE).kind is BoardReportKind.WORSE
 
 
 @pytest.mark.parametrize("success", [CONFIRMED, IDLE])
 def test_mere_loss_after_the_soak_does_not_stop_the_days(success: Entry) -> None:
     seen, later = EMPTY if success.idle else WELL, "2026-01-02T12:00:00Z"
     found = watch(success, seen, later, LACKS_ROUTE)
-    assert (found, found.days, found.unwell) == (watch(success, seen, later), 1, False)
+    assert (found, found.days, found.is_unhealthy) == (watch(success, seen, later), 1, False)
 
 
 def test_mere_loss_does_not_fail_the_soak_with_which_an_idle_node_gets_its_load() -> None:

@@ -15,11 +15,11 @@ STALLED = altered(says("me", BoardReportKind.SOUND), soaking=True, boot="b", why
     ("report", "trouble"),
     [
         (STALLED, "db fails"),
-        (altered(STALLED, soaking=False, unwell=True), "db fails"),
+        (altered(STALLED, soaking=False, is_unhealthy=True), "db fails"),
         (altered(STALLED, boot="", why="it is cordoned"), ""),
         (altered(STALLED, node="other"), ""),
         (
-            altered(STALLED, candidate=says("me", BoardReportKind.SOUND, 0, "kernel 1").candidate),
+            altered(STALLED, update=says("me", BoardReportKind.SOUND, 0, "kernel 1").update),
             "",
         ),
     ],

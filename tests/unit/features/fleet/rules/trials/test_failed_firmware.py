@@ -33,16 +33,16 @@ ALONE, BOTH = (
 )
 
 
-def answer(found, *parts, like="ice", **more):
+def answer(found, *parts, node_group="ice", **more):
     return decide_permission(
-        found, "me", BoardUpdate(parts=parts, like=like), now=at(600), **more
+        found, "me", BoardUpdate(parts=parts, node_group=node_group), now=at(600), **more
     ).answer
 
 
-def proofs(count, *parts, like="ice"):
-    tried = BoardUpdate(parts=parts or (KERNEL,), like=like, loads_firmware=True)
+def proofs(count, *parts, node_group="ice"):
+    tried = BoardUpdate(parts=parts or (KERNEL,), node_group=node_group, loads_firmware=True)
     return [
-        altered(says(f"{like}{n}", BoardReportKind.SOUND, n), candidate=tried)
+        altered(says(f"{node_group}{n}", BoardReportKind.SOUND, n), update=tried)
         for n in range(count)
     ]
 
@@ -53,13 +53,13 @@ def proofs(count, *parts, like="ice"):
         (ALONE, [(True, "")]),
         (says("a", BoardReportKind.WORSE, 0, "initrd 1 ab", CPU), [(True, "")]),
         (BOTH, [(False, "2")]),
-        (altered(ALONE, doubts=1), [(False, "")]),
+        (altered(ALONE, inconclusive_count=1), [(False, "")]),
         (says("a", BoardReportKind.TRYING, 0, CPU), [(False, "")]),
         (says("a", BoardReportKind.TRYING, 599, CPU), []),
         (altered(ALONE, shared=True), []),
         (altered(ALONE, node="me"), []),
-        (altered(ALONE, candidate=BoardUpdate(parts=(), like="")), []),
-        (altered(BOTH, said=BoardReportKind.REFUSED), []),
+        (altered(ALONE, update=BoardUpdate(parts=(), node_group="")), []),
+        (altered(BOTH, kind=BoardReportKind.REFUSED), []),
         (says("a", BoardReportKind.WORSE), []),
     ],
 )
@@ -73,16 +73,23 @@ def test_failures_and_silences_with_firmware_are_listed(report, found):
     [(ALONE, 16, 1, False), (ALONE, 15, 2, False), (ALONE, 16, 2, True), (BOTH, 1, 1, False)],
 )
 def test_successes_clear_firmware_for_their_own_kind(report, count, limit, is_cleared):
-    entries = (*proofs(count, FIRMWARE), *proofs(1, FIRMWARE, like="b"), *proofs(1, CPU, like="c"))
-    idle = altered(*proofs(1, FIRMWARE, like="d"), idle=True)
-    unloaded = says("e", BoardReportKind.SOUND, 0, FIRMWARE, like="e")
+    entries = (
+        *proofs(count, FIRMWARE),
+        *proofs(1, FIRMWARE, node_group="b"),
+        *proofs(1, CPU, node_group="c"),
+    )
+    idle = altered(*proofs(1, FIRMWARE, node_group="d"), idle=True)
+    unloaded = says("e", BoardReportKind.SOUND, 0, FIRMWARE, node_group="e")
     found = board(report, idle, unloaded, *entries, rules=BoardSettings(failures=limit))
     (failure,) = list_firmware_failures(found, "me", at(600))
     assert failure.works_on == ("b", "ice")[: 1 + is_cleared]
 
 
 def test_node_at_rest_looks_whether_those_who_clear_firmware_are_alive():
-    this, other = OwnNodeFacts(node="me", trial=Trial(), claim=None), proofs(1, FIRMWARE, like="b")
+    this, other = (
+        OwnNodeFacts(node="me", trial=Trial(), last_turn=None),
+        proofs(1, FIRMWARE, node_group="b"),
+    )
     assert must_list_nodes(board(ALONE, *other), this, at(600))
     assert not must_list_nodes(board(ALONE), this, at(600))
     assert not must_list_nodes(board(BOTH, *other), this, at(600))
@@ -99,7 +106,7 @@ def test_recalled_microcode_is_left_behind():
 def test_kernel_is_not_blamed_for_firmware_that_fails_alone():
     assert answer(board(ALONE, BOTH), KERNEL) is BoardAnswer.GO
     assert answer(board(BOTH), KERNEL) is BoardAnswer.FAILED
-    assert answer(board(altered(ALONE, doubts=1), BOTH), KERNEL) is BoardAnswer.FAILED
+    assert answer(board(altered(ALONE, inconclusive_count=1), BOTH), KERNEL) is BoardAnswer.FAILED
     assert (
         answer(board(altered(ALONE, unless=(KERNEL,)), BOTH), FIRMWARE, KERNEL)
         is BoardAnswer.FAILED
@@ -119,12 +126,12 @@ def test_firmware_that_failed_with_a_kernel_is_tried_alone_after_the_next_kernel
     assert answer(board(BOTH, later), FIRMWARE, KERNEL) is BoardAnswer.FAILED
     assert answer(board(ALONE, later), FIRMWARE) is BoardAnswer.FAILED
     assert (
-        answer(board(altered(BOTH, said=BoardReportKind.REFUSED), later), FIRMWARE)
+        answer(board(altered(BOTH, kind=BoardReportKind.REFUSED), later), FIRMWARE)
         is BoardAnswer.FAILED
     )
     for other in (
         altered(later, at=at(0)),
-        altered(later, said=BoardReportKind.NEXT),
+        altered(later, kind=BoardReportKind.NEXT),
         says("c", BoardReportKind.SOUND, 9),
     ):
         assert answer(board(BOTH, other), FIRMWARE) is BoardAnswer.FAILED
@@ -132,10 +139,10 @@ def test_firmware_that_failed_with_a_kernel_is_tried_alone_after_the_next_kernel
 
 def test_own_failure_keeps_its_firmware_while_that_waits_for_its_trial():
     trial = flat_trial(phase=Phase.ARMED, candidate=target("new"))
-    this = OwnNodeFacts(node="b", trial=trial, claim=None, wanted=ALONE.candidate)
+    this = OwnNodeFacts(node="b", trial=trial, last_turn=None, wanted=ALONE.update)
     later = says("c", BoardReportKind.SOUND, 9, "kernel 3")
     assert build_own_entry(board(BOTH, later), this, now=at(600)) == BOTH
-    assert build_own_entry(board(BOTH), this, now=at(600)).candidate.parts == (KERNEL,)
+    assert build_own_entry(board(BOTH), this, now=at(600)).update.parts == (KERNEL,)
 
 
 def test_deleted_node_does_not_hold_back_mended_firmware():
@@ -156,7 +163,7 @@ def test_microcode_does_not_ride_on_a_proven_kernel(said, expected):
 
 
 def test_released_nodes_read_their_own_kind_in_a_new_entry():
-    entry = says("a", BoardReportKind.WORSE, like="ice.xeon")
+    entry = says("a", BoardReportKind.WORSE, node_group="ice.xeon")
     text = serialize_entry(entry)
     assert json.loads(text)["like"] == "ice"
     assert parse_board({"node.a": text}, "1").entries == (entry,)
@@ -167,21 +174,28 @@ def test_released_nodes_read_their_own_kind_in_a_new_entry():
     [("ice.xeon", "ice", True), ("ice", "ice.xeon", True), ("ice.xeon", "ice.epyc", False)],
 )
 def test_failure_without_known_hardware_counts_for_any(own, failed, counts):
-    found = board(*proofs(3, like=own), says("a", BoardReportKind.WORSE, like=failed))
-    assert answer(found, KERNEL, like=own) is (BoardAnswer.FAILED if counts else BoardAnswer.GO)
+    found = board(*proofs(3, node_group=own), says("a", BoardReportKind.WORSE, node_group=failed))
+    assert answer(found, KERNEL, node_group=own) is (
+        BoardAnswer.FAILED if counts else BoardAnswer.GO
+    )
 
 
-@pytest.mark.parametrize("like", ["ice", "ice.epyc"])
-def test_other_or_unknown_hardware_vouches_for_no_second_node(like):
-    found = board(*proofs(16, like=like), says("a", BoardReportKind.TRYING, 599, like="ice.xeon"))
-    assert answer(found, KERNEL, like="ice.xeon") is BoardAnswer.WAIT
+@pytest.mark.parametrize("node_group", ["ice", "ice.epyc"])
+def test_other_or_unknown_hardware_vouches_for_no_second_node(node_group):
+    found = board(
+        *proofs(16, node_group=node_group),
+        says("a", BoardReportKind.TRYING, 599, node_group="ice.xeon"),
+    )
+    assert answer(found, KERNEL, node_group="ice.xeon") is BoardAnswer.WAIT
 
 
 def test_worker_with_other_hardware_still_goes_before_the_control_plane():
-    worker = altered(says("w", BoardReportKind.NEXT, 599, like="ice.epyc"), volunteers=True)
-    asks = {"like": "ice.xeon", "control_plane": True}
+    worker = altered(says("w", BoardReportKind.NEXT, 599, node_group="ice.epyc"), is_offer=True)
+    asks = {"node_group": "ice.xeon", "control_plane": True}
     assert answer(board(worker), KERNEL, **asks) is BoardAnswer.WAIT
-    assert answer(board(worker, *proofs(1, like="ice.epyc")), KERNEL, **asks) is BoardAnswer.GO
+    assert (
+        answer(board(worker, *proofs(1, node_group="ice.epyc")), KERNEL, **asks) is BoardAnswer.GO
+    )
 
 
 def test_kind_has_processor_disk_controller_and_gpu_but_no_other_card():

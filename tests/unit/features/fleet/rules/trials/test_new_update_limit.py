@@ -15,13 +15,11 @@ from trialboot.features.fleet.rules.trials.turn_decision import decide_permissio
 GO, WAIT, FAILED = BoardAnswer.GO, BoardAnswer.WAIT, BoardAnswer.FAILED
 NOW, LAST_WEEK = at(600), "2025-12-25T00:00:00Z"
 NEARLY_THREE_HOURS_AGO = at(421)
-GPU = replace(NEW, like="gpu")
+GPU = replace(NEW, node_group="gpu")
 
 
 def passed(names, when=NEARLY_THREE_HOURS_AGO, **values):
-    return [
-        Proven(**{"node": n, "at": when, "candidate": NEW, "boot": "b", **values}) for n in names
-    ]
+    return [Proven(**{"node": n, "at": when, "update": NEW, "boot": "b", **values}) for n in names]
 
 
 def cluster(entries, gone="", down="", budget=Budget(2), soak=1800.0):  # noqa: B008  it is frozen
@@ -40,9 +38,9 @@ ROWS = {
     "a larger budget": (passed("abcd"), {"budget": Budget(3)}, GO),
     "no budget": (passed("abcd"), {"budget": None}, GO),
     "a shorter soak": (passed("abcd"), {"soak": 600.0}, GO),
-    "they are of several groups": ([*passed("ab"), *passed("cd", candidate=GPU)], {}, WAIT),
+    "they are of several groups": ([*passed("ab"), *passed("cd", update=GPU)], {}, WAIT),
     "it has lasted in another group only": (
-        [*passed("abcd"), replace(OLD[0], candidate=GPU)],
+        [*passed("abcd"), replace(OLD[0], update=GPU)],
         {},
         WAIT,
     ),
@@ -61,7 +59,7 @@ ROWS = {
     "three are deleted": (DEAD[:3], {"gone": "abc"}, GO),
     "all four are": (DEAD, {"gone": "abcd"}, FAILED),
     "all four of this group are": (
-        [*DEAD, replace(DAY_OLD[0], candidate=GPU)],
+        [*DEAD, replace(DAY_OLD[0], update=GPU)],
         {"gone": "abcd"},
         FAILED,
     ),
@@ -87,7 +85,7 @@ def test_answers_name_a_node():
 
 
 def test_next_kernel_starts_anew_although_it_shares_the_firmware():
-    dead = passed("abcd", LAST_WEEK, candidate=replace(NEW, parts=(FIRMWARE, KERNEL)))
+    dead = passed("abcd", LAST_WEEK, update=replace(NEW, parts=(FIRMWARE, KERNEL)))
     wanted = replace(NEW, parts=(FIRMWARE, "kernel 3"))
     assert decide_permission(cluster(dead, gone="abcd"), "x", wanted, now=NOW).is_granted
 
@@ -99,12 +97,12 @@ def test_crowded_board_and_one_without_a_budget_keep_no_such_success():
 
 
 def test_node_that_has_rolled_back_does_not_count():
-    back = DEAD[3].as_kind(Failed, doubts=1)
+    back = DEAD[3].as_kind(Failed, inconclusive_count=1)
     assert decide_permission(cluster([*passed("abc"), back]), "x", NEW, now=NOW).is_granted
 
 
 @pytest.mark.parametrize(
-    ("others", "names"), [([], []), ([replace(DAY_OLD[0], candidate=GPU)], []), (DAY_OLD, ["a"])]
+    ("others", "names"), [([], []), ([replace(DAY_OLD[0], update=GPU)], []), (DAY_OLD, ["a"])]
 )
 def test_success_of_a_deleted_node_stays_until_its_group_has_outlived_it(others, names):
     assert find_obsolete_entries(cluster([DEAD[0], *others], gone="a"), NOW) == names

@@ -58,7 +58,7 @@ def going(node: str) -> Entry:
 
 def returned(count: int) -> list[Entry]:
     return [
-        altered(going(f"back-{number}"), said=BoardReportKind.SOUND) for number in range(count)
+        altered(going(f"back-{number}"), kind=BoardReportKind.SOUND) for number in range(count)
     ]
 
 
@@ -101,7 +101,7 @@ def test_recall_is_refused_if_previous_known_good_has_same_kernel() -> None:
 
 def test_second_recalled_node_waits_until_first_is_rolled_back_and_sound() -> None:
     first = going("a")
-    assert [each.said for each in first.all_reports] == [BoardReportKind.NEXT]
+    assert [each.kind for each in first.all_reports] == [BoardReportKind.NEXT]
     assert may_go(poll("a", first))
     assert not may_go(poll("b", first))
     assert poll("a", first, trial=replace(BACK, judged=None)).entry == first
@@ -145,7 +145,7 @@ def test_may_reboot_command_refuses_until_recalled_node_has_its_turn() -> None:
 
 
 def test_recalled_node_polls_immediately_and_then_frequently() -> None:
-    membership = BoardMembership(seen=True, looked_at=at(60))
+    membership = BoardMembership(seen=True, polled_at=at(60))
     known = LocalFleetState(
         trial=RECALLED, wanted=None, membership=membership, asked=None, last=None, share=0.5
     )
@@ -168,14 +168,14 @@ def test_turn_to_go_back_lasts_until_the_node_is_back_and_sound(trial: Trial) ->
 
 
 def test_return_is_dated_once_and_counts_for_a_week() -> None:
-    back = altered(going("a"), said=BoardReportKind.SOUND, at=at(90))
+    back = altered(going("a"), kind=BoardReportKind.SOUND, at=at(90))
     assert poll("a", going("a"), trial=BACK, now=at(90)).entry == back
     assert poll("a", back, trial=BACK, now="2026-01-08T00:00:00Z").entry == back
     assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
 
 
 @pytest.mark.parametrize(
-    "own", [says("a", BoardReportKind.NEXT), altered(going("a"), said=BoardReportKind.SOUND)]
+    "own", [says("a", BoardReportKind.NEXT), altered(going("a"), kind=BoardReportKind.SOUND)]
 )
 def test_neither_a_request_nor_an_earlier_return_is_a_turn_to_go_back(own: Entry) -> None:
     assert not may_go(poll("a", own, going("b")))

@@ -23,15 +23,15 @@ from trialboot.core.rollout.board import (
     NodeObjectFacts,
     Permission,
 )
-from trialboot.core.rollout.board_entries import ANY, Entry, Failed, Stalled
+from trialboot.core.rollout.board_entries import ANY_UPDATE, Entry, Failed, Stalled
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
-from trialboot.features.fleet.rules.board.evidence_on_update import reports_for_change_parts
+from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
 from trialboot.features.fleet.rules.trials.turn_decision import (
     decide_permission,
     grant_by_operator_override,
 )
 
-BOTH = BoardUpdate(parts=(FIRMWARE, KERNEL), like="ice")
+BOTH = BoardUpdate(parts=(FIRMWARE, KERNEL), node_group="ice")
 
 
 def answer(
@@ -40,8 +40,11 @@ def answer(
     return decide_permission(board(*entries, rules=rules), "me", candidate, now=at(600))
 
 
-def proofs(count: int, minute: int = 0, like: str = "ice") -> list[Entry]:
-    return [says(f"{like}-{n}", BoardReportKind.SOUND, minute, like=like) for n in range(count)]
+def proofs(count: int, minute: int = 0, node_group: str = "ice") -> list[Entry]:
+    return [
+        says(f"{node_group}-{n}", BoardReportKind.SOUND, minute, node_group=node_group)
+        for n in range(count)
+    ]
 
 
 def wait(why: str) -> Permission:
@@ -53,13 +56,13 @@ def failed(why: str) -> Permission:
 
 
 def turn(why: str) -> Permission:
-    return Permission(answer=BoardAnswer.GO, why=why, claims=True)
+    return Permission(answer=BoardAnswer.GO, why=why, must_report_turn=True)
 
 
 def test_reports_for_a_change_include_earlier_results_of_a_node() -> None:
     before = says("a", BoardReportKind.WORSE, 0, KERNEL)
     now = replace(says("a", BoardReportKind.TRYING, 5, FIRMWARE), earlier=(before,))
-    assert reports_for_change_parts(
+    assert list_reports_on_parts(
         board(now, says("b", BoardReportKind.SOUND, 1, FIRMWARE)), (KERNEL,)
     ) == (before,)
 
@@ -107,15 +110,17 @@ def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
 
 
 def test_each_node_group_starts_with_a_single_node() -> None:
-    elsewhere = proofs(ENOUGH + 1, like="mlx5")
+    elsewhere = proofs(ENOUGH + 1, node_group="mlx5")
     assert answer(*elsewhere) == turn("passed on 17: this node is next")
     assert answer(*elsewhere, says("a", BoardReportKind.TRYING, 590)) == wait("a tries it first")
-    assert answer(*elsewhere, says("a", BoardReportKind.TRYING, 590, like="mlx5")).claims
+    assert answer(
+        *elsewhere, says("a", BoardReportKind.TRYING, 590, node_group="mlx5")
+    ).must_report_turn
 
 
 def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
     firmware = [says(f"{n}", BoardReportKind.SOUND, 0, FIRMWARE) for n in range(ENOUGH)]
-    kernel = says("other", BoardReportKind.TRYING, 590, like="mlx5")
+    kernel = says("other", BoardReportKind.TRYING, 590, node_group="mlx5")
     assert answer(*firmware, candidate=BOTH) == turn("this node tries it first")
     assert answer(*firmware, kernel, candidate=BOTH) == wait("other tries it first")
     assert answer(says("a", BoardReportKind.SOUND, 0, FIRMWARE, KERNEL)).why == (
@@ -124,8 +129,8 @@ def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
 
 
 def test_first_node_of_node_group_gets_turn_even_if_its_change_has_extra_part() -> None:
-    busy = [says(f"busy-{n}", BoardReportKind.TRYING, 590, like="mlx5") for n in range(3)]
-    assert answer(*proofs(4, like="mlx5"), *busy, candidate=BOTH).claims
+    busy = [says(f"busy-{n}", BoardReportKind.TRYING, 590, node_group="mlx5") for n in range(3)]
+    assert answer(*proofs(4, node_group="mlx5"), *busy, candidate=BOTH).must_report_turn
 
 
 def test_entries_for_unrelated_changes_are_ignored() -> None:
@@ -137,9 +142,9 @@ def test_entries_for_unrelated_changes_are_ignored() -> None:
 
 
 def test_node_is_not_blocked_by_its_own_trial_or_success_entry() -> None:
-    assert answer(says("me", BoardReportKind.TRYING, 590)).claims
-    assert answer(says("me", BoardReportKind.SOUND, 599)).claims
-    assert answer(*proofs(ENOUGH - 1), says("me", BoardReportKind.SOUND)).claims
+    assert answer(says("me", BoardReportKind.TRYING, 590)).must_report_turn
+    assert answer(says("me", BoardReportKind.SOUND, 599)).must_report_turn
+    assert answer(*proofs(ENOUGH - 1), says("me", BoardReportKind.SOUND)).must_report_turn
 
 
 # --- failures -----------------------------------------------------------------------------------
@@ -154,31 +159,33 @@ def test_failure_blocks_candidates_that_share_any_part() -> None:
 
 
 def test_failure_in_other_node_group_blocks_until_own_node_group_has_a_success() -> None:
-    bad = says("a", BoardReportKind.WORSE, like="mlx5")
-    assert answer(*proofs(9, like="e1000"), bad) == failed("it failed on a")
-    assert answer(*proofs(1), bad).claims
+    bad = says("a", BoardReportKind.WORSE, node_group="mlx5")
+    assert answer(*proofs(9, node_group="e1000"), bad) == failed("it failed on a")
+    assert answer(*proofs(1), bad).must_report_turn
 
 
-@pytest.mark.parametrize("like", ["ice", "mlx5"])
-def test_failed_soak_holds_all_node_groups_until_its_node_is_back_or_deleted(like) -> None:
-    bad = says("a", BoardReportKind.WORSE, like=like).as_kind(
-        Failed, why="db is down", doubts=1, blamed=("db",), unwell=True
+@pytest.mark.parametrize("node_group", ["ice", "mlx5"])
+def test_failed_soak_holds_all_node_groups_until_its_node_is_back_or_deleted(node_group) -> None:
+    bad = says("a", BoardReportKind.WORSE, node_group=node_group).as_kind(
+        Failed, why="db is down", inconclusive_count=1, blamed=("db",), is_unhealthy=True
     )
     assert answer(*proofs(2), bad) == wait("a has got it, and is unhealthy: db is down")
-    assert answer(*proofs(2), replace(bad, unwell=False)).is_granted
+    assert answer(*proofs(2), replace(bad, is_unhealthy=False)).is_granted
     gone = replace(board(*proofs(2), bad), nodes=NodeObjectFacts(gone=frozenset("a")))
     assert decide_permission(gone, "me", NEW, now=at(600)).is_granted
 
 
 @pytest.mark.parametrize("relapsed", [False, True])
 def test_agent_that_fails_a_soak_holds_all_node_groups_unless_it_had_passed(relapsed) -> None:
-    soaking = says("a", BoardReportKind.SOUND, like="mlx5")
+    soaking = says("a", BoardReportKind.SOUND, node_group="mlx5")
     bad = soaking.as_kind(Stalled, boot="b", why="the agent is gone", relapsed=relapsed)
     assert answer(*proofs(2), bad).is_granted is relapsed
 
 
 def test_nodes_that_await_their_rollbacks_do_not_hold_each_other() -> None:
-    bad = says("a", BoardReportKind.WORSE).as_kind(Failed, doubts=1, blamed=("db",), unwell=True)
+    bad = says("a", BoardReportKind.WORSE).as_kind(
+        Failed, inconclusive_count=1, blamed=("db",), is_unhealthy=True
+    )
     assert answer(*proofs(2), bad, replace(bad, node="me")).is_granted
 
 
@@ -195,34 +202,34 @@ def test_widely_proven_change_is_stopped_only_at_failure_limit() -> None:
 def test_failed_rehearsal_blocks_until_own_node_group_has_a_success() -> None:
     refused = replace(says("a", BoardReportKind.REFUSED), why="one program")
     assert answer(refused) == failed("a rehearsal on a refused it: one program")
-    assert answer(*proofs(1), refused).claims
+    assert answer(*proofs(1), refused).must_report_turn
 
 
 def test_node_does_not_retry_its_own_failed_change() -> None:
     bad = replace(says("me", BoardReportKind.WORSE), why="no route")
     assert answer(bad) == failed("it failed on this node: no route; «trialboot retry» forgives it")
-    assert answer(bad, candidate=BOTH).claims
+    assert answer(bad, candidate=BOTH).must_report_turn
 
 
 # --- entries that do not say all ----------------------------------------------------------------
 
 
 def test_entry_with_unknown_candidate_matches_every_change() -> None:
-    unread = make_entry(node="a", said=BoardReportKind.TRYING, at="", candidate=ANY)
+    unread = make_entry(node="a", kind=BoardReportKind.TRYING, at="", update=ANY_UPDATE)
     assert answer(unread) == wait("a may be trying it: its entry does not say what it tries")
-    assert answer(*proofs(2), unread).claims
+    assert answer(*proofs(2), unread).must_report_turn
     assert (
-        answer(altered(unread, said=BoardReportKind.WORSE), *proofs(2)).answer
+        answer(altered(unread, kind=BoardReportKind.WORSE), *proofs(2)).answer
         is BoardAnswer.FAILED
     )
 
 
 def test_handwritten_note_without_node_group_can_block_but_not_fully_prove_a_change() -> None:
-    assert answer(*proofs(3), says("note.x", BoardReportKind.WORSE, like="")) == failed(
+    assert answer(*proofs(3), says("note.x", BoardReportKind.WORSE, node_group="")) == failed(
         "it failed on note.x"
     )
-    good = [says(f"note.{n}", BoardReportKind.SOUND, like="") for n in range(ENOUGH)]
-    assert answer(*good).claims
+    good = [says(f"note.{n}", BoardReportKind.SOUND, node_group="") for n in range(ENOUGH)]
+    assert answer(*good).must_report_turn
 
 
 # --- who follows others -------------------------------------------------------------------------
@@ -236,7 +243,7 @@ def test_node_configured_to_go_late_waits_until_a_success_is_old_enough() -> Non
     follows = wait("this node follows others (fleet.late_seconds), and no success is old enough")
     assert late() == follows
     assert late(*proofs(ENOUGH, 541)) == follows
-    assert late(*proofs(1, 540, like="mlx5")).claims
+    assert late(*proofs(1, 540, node_group="mlx5")).must_report_turn
     assert late(*proofs(ENOUGH, 540)) == Permission(
         answer=BoardAnswer.GO, why="passed on 16 nodes of this group"
     )
@@ -245,7 +252,7 @@ def test_node_configured_to_go_late_waits_until_a_success_is_old_enough() -> Non
 def test_node_configured_to_go_late_stops_waiting_for_others_after_its_delay() -> None:
     assert late(since=at(541)).answer is BoardAnswer.WAIT
     assert late(since=at(540)) == turn("this node tries it first")
-    assert decide_permission(board(), "me", NEW, now=at(600), since=at(601)).claims, (
+    assert decide_permission(board(), "me", NEW, now=at(600), since=at(601)).must_report_turn, (
         "its clock was set back"
     )
 
@@ -259,8 +266,8 @@ def test_reboot_request_blocks_other_reboot_requests_for_48_hours_but_not_trials
 ) -> None:
     called = board(replace(says("a", BoardReportKind.NEXT), at="2026-01-01T00:00:00Z"))
     now = f"2026-01-{1 + hours // 24:02}T{hours % 24:02}:00:00Z"
-    assert decide_permission(called, "me", NEW, now=now).claims
-    asked = decide_permission(called, "me", NEW, now=now, calls=True)
+    assert decide_permission(called, "me", NEW, now=now).must_report_turn
+    asked = decide_permission(called, "me", NEW, now=now, requests_reboot=True)
     assert asked == (
         wait("a is to be rebooted first") if waits else turn("this node tries it first")
     )

@@ -32,7 +32,7 @@ from trialboot.features.fleet.rules.overview.parse_node_objects import (
     parse_node_table,
 )
 from trialboot.features.fleet.rules.overview.rollout_overview import derive_node_statuses
-from trialboot.features.fleet.rules.overview.update_progress import summarize_changes
+from trialboot.features.fleet.rules.overview.update_progress import summarize_updates
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.board_poll import (
     build_entry_for_plain_reboot,
@@ -49,7 +49,7 @@ from trialboot.features.fleet.rules.polls.poll_times import (
 )
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turns.broken_nodes import build_boot_reports
-from trialboot.features.fleet.rules.turns.free_turn import ask_for_place
+from trialboot.features.fleet.rules.turns.free_turn import ask_for_turn
 
 TWO = BoardSettings(budget=Budget(2))
 HEALTHY, FAULTY = (
@@ -59,15 +59,15 @@ HEALTHY, FAULTY = (
 
 
 def broken(node):
-    return Broken(node=node, at=at(0), candidate=REBOOT, why="no runc")
+    return Broken(node=node, at=at(0), update=REBOOT, why="no runc")
 
 
 def rebooting(node, minute=0):
-    return Rebooting(node=node, at=at(minute), candidate=REBOOT, boot="b")
+    return Rebooting(node=node, at=at(minute), update=REBOOT, boot="b")
 
 
 def stranded(node, **more):
-    return Failed(node=node, at=at(0), candidate=NEW, shared=True, doubts=1, **more)
+    return Failed(node=node, at=at(0), update=NEW, shared=True, inconclusive_count=1, **more)
 
 
 def cluster(*entries, rules=TWO, down="", gone="", count=10):
@@ -76,10 +76,10 @@ def cluster(*entries, rules=TWO, down="", gone="", count=10):
 
 
 def this(trial=HEALTHY, **more):
-    return OwnNodeFacts(node="x", trial=trial, claim=None, **more)
+    return OwnNodeFacts(node="x", trial=trial, last_turn=None, **more)
 
 
-TURN = ControlPlaneTurn(node="b", at=at(0), candidate=QUORUM)
+TURN = ControlPlaneTurn(node="b", at=at(0), update=QUORUM)
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ TURN = ControlPlaneTurn(node="b", at=at(0), candidate=QUORUM)
         (cluster(broken("a"), broken("b"), broken("x")), False),
         (cluster(broken("a"), rules=BoardSettings(budget=Budget(0))), True),
         (cluster(stranded("a"), stranded("b")), True),
-        (cluster(stranded("a"), stranded("b", serves=True)), False),
+        (cluster(stranded("a"), stranded("b", is_in_service=True)), False),
         (cluster(broken("a"), rebooting("b", 19)), True),
         (cluster(broken("a"), rebooting("b", 19), gone="b"), False),
         (cluster(broken("a"), TURN), True),
@@ -108,12 +108,12 @@ TURN = ControlPlaneTurn(node="b", at=at(0), candidate=QUORUM)
     ],
 )
 def test_reboot_needs_room_in_the_budget_once_a_node_is_broken(found, waits):
-    assert bool(ask_for_place(found, "x", at(20)).budget) is waits
+    assert bool(ask_for_turn(found, "x", at(20)).budget) is waits
 
 
 def test_node_that_cannot_list_nodes_counts_a_reboot_after_an_hour():
     found = cluster(rebooting("a"), rebooting("b"), count=None)
-    assert [bool(ask_for_place(found, "x", at(minute)).budget) for minute in (59, 60)] == [
+    assert [bool(ask_for_turn(found, "x", at(minute)).budget) for minute in (59, 60)] == [
         False,
         True,
     ]
@@ -197,7 +197,7 @@ def test_report_of_a_reboot_keeps_the_nodes_other_reports():
     assert [type(one) for one in entry.all_reports] == [Failed, Rebooting]
 
 
-@pytest.mark.parametrize("entry", [broken("a"), rebooting("a"), stranded("a", serves=True)])
+@pytest.mark.parametrize("entry", [broken("a"), rebooting("a"), stranded("a", is_in_service=True)])
 def test_reports_pass_through_the_boards_text(entry):
     assert parse_board({"node.a": serialize_entry(entry)}, "").entries == (entry,)
     assert do_others_wait_for_own_report(PollState(boot=LATER, entry=entry)) is not isinstance(
@@ -210,7 +210,7 @@ def pause_until_poll(trial, polled_in, reboot_waits=""):
     known = LocalFleetState(
         trial=trial,
         wanted=None,
-        membership=BoardMembership(seen=True, looked_at=at(0)),
+        membership=BoardMembership(seen=True, polled_at=at(0)),
         asked=LastBoardAnswer(at=at(0), permission=permission, reboot_waits=reboot_waits),
         last=PollState(boot=polled_in),
         share=0.9,
@@ -236,7 +236,7 @@ def test_plugin_shows_broken_nodes_and_those_that_are_not_back():
         ("steady", ""),
         ("steady", ""),
     ]
-    assert summarize_changes(statuses, found, at(20)) == []
+    assert summarize_updates(statuses, found, at(20)) == []
 
 
 def test_cordoned_node_is_ready_but_not_in_service():
@@ -251,8 +251,8 @@ def test_cordoned_node_is_ready_but_not_in_service():
 @pytest.mark.parametrize(
     ("more", "answer"),
     [
-        ({"serves": True, "retries": True}, BoardAnswer.GO),
-        ({"serves": True}, BoardAnswer.FAILED),
+        ({"is_in_service": True, "retries": True}, BoardAnswer.GO),
+        ({"is_in_service": True}, BoardAnswer.FAILED),
         ({"shared": False, "retries": True}, BoardAnswer.FAILED),
     ],
 )

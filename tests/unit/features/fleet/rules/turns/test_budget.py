@@ -27,7 +27,7 @@ from trialboot.features.fleet.rules.board.board_format import (
     serialize_entry,
 )
 from trialboot.features.fleet.rules.board.board_settings import SHIPPED, find_missing_settings
-from trialboot.features.fleet.rules.board.evidence_on_update import DAY, reports_for_change_parts
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY, list_reports_on_parts
 from trialboot.features.fleet.rules.entries.board_entry import CROWDED, build_own_entry
 from trialboot.features.fleet.rules.overview.parse_node_objects import parse_node_table
 from trialboot.features.fleet.rules.polls.board_poll import derive_node_facts, must_list_nodes
@@ -42,7 +42,7 @@ PROOFS = [replace(each, boot="b") for each in others(BoardReportKind.SOUND)]
 
 def report(kind, node="a", **values):
     soak = {"boot": "b"} if issubclass(kind, Passed) else {}
-    return kind(**{"node": node, "at": at(590), "candidate": NEW, **soak, **values})
+    return kind(**{"node": node, "at": at(590), "update": NEW, **soak, **values})
 
 
 def proven(node="a", **values):
@@ -94,23 +94,23 @@ def test_missing_settings_are_recommended_and_invalid_wait_is_a_day():
 DOWN, GONE = {"down": "a"}, {"gone": "a"}
 RISKS = {
     "on trial": ([report(Trying)], DOWN, "trying"),
-    "with another change": ([report(Trying, candidate=OLD)], {}, "trying"),
+    "with another change": ([report(Trying, update=OLD)], {}, "trying"),
     "not back": ([report(Trying, at=at(585))], DOWN, "not reporting"),
-    "never back": ([report(Trying, at=LONG_AGO, candidate=OLD)], {}, "not reporting"),
+    "never back": ([report(Trying, at=LONG_AGO, update=OLD)], {}, "not reporting"),
     "soaking": ([report(Soaking)], {}, "soaking"),
     "hung in its soak": ([report(Soaking)], DOWN, "not reporting"),
     "cordoned": ([report(Soaking, boot="", why="cordoned")], {}, "soaking"),
     "cordoned for good": ([report(Soaking, boot="", why="cordoned", at=LONG_AGO)], {}, None),
     "stalled": ([report(Stalled, why="w")], {}, "unhealthy"),
     "stalled after days": ([report(Stalled, why="w", days=2)], {}, None),
-    "rolling back": ([report(Failed, unwell=True)], {}, "unhealthy"),
+    "rolling back": ([report(Failed, is_unhealthy=True)], {}, "unhealthy"),
     "back": ([report(Failed)], {}, None),
     "proven": ([proven()], {}, None),
     "proven by an old release, just now": ([report(Proven, boot="")], {}, "soaking"),
-    "worse after its soak": ([proven(unwell=True)], {}, "unhealthy"),
+    "worse after its soak": ([proven(is_unhealthy=True)], {}, "unhealthy"),
     "hung after its soak": ([proven(at=LONG_AGO)], DOWN, "not reporting"),
-    "hung on another recent change": ([proven(candidate=OLD)], DOWN, "not reporting"),
-    "long off": ([proven(at=LONG_AGO, candidate=OLD)], DOWN, None),
+    "hung on another recent change": ([proven(update=OLD)], DOWN, "not reporting"),
+    "long off": ([proven(at=LONG_AGO, update=OLD)], DOWN, None),
     "off after two good days": ([proven(days=2)], DOWN, None),
     "all its applications fail": ([proven(idle=True), proven("b")], {}, "without load"),
     "they have for a day": ([proven(idle=True, at=YESTERDAY)], {}, None),
@@ -125,8 +125,8 @@ def test_node_at_risk(entries, facts, expected):
 
 
 def test_budget_holds_over_all_changes_however_many_have_proven_this_one():
-    first, second = report(Trying), report(Soaking, "b", candidate=OLD)
-    assert ask(cluster(*PROOFS, first)).claims
+    first, second = report(Trying), report(Soaking, "b", update=OLD)
+    assert ask(cluster(*PROOFS, first)).must_report_turn
     full = cluster(*PROOFS, first, second)
     assert ask(full).why == "the budget is in use by a (trying), b (soaking): 2 of 2"
     assert ask(full, reserved=True).is_granted
@@ -141,11 +141,11 @@ def test_each_success_lets_one_more_go_whatever_its_age():
 
 def test_no_more_reboots_are_requested_than_the_budget_has_room_for():
     found = cluster(*PROOFS, report(RebootRequested), report(Trying, "b"))
-    assert (ask(found).answer, ask(found, calls=True).answer) == (GO, WAIT)
+    assert (ask(found).answer, ask(found, requests_reboot=True).answer) == (GO, WAIT)
 
 
 def test_broken_nodes_that_fill_the_budget_may_try_a_fix_but_not_all_at_once():
-    broken = [report(Stalled, name, candidate=OLD, why="w") for name in "abx"]
+    broken = [report(Stalled, name, update=OLD, why="w") for name in "abx"]
     assert ask(cluster(*broken[:2])).answer is WAIT
     assert ask(cluster(*broken)).answer is GO
     assert ask(cluster(*PROOFS, *broken, report(Trying, "c"), report(Trying, "d"))).answer is WAIT
@@ -166,13 +166,13 @@ def test_dead_node_vouches_for_nothing(facts):
 
 
 def test_inconclusive_failures_on_node_after_node_stop_an_update_although_second_trials_pass():
-    series = [proven(f"d{n}", doubted=at(60 * n)) for n in range(3)]
+    series = [proven(f"d{n}", inconclusive_at=at(60 * n)) for n in range(3)]
     assert ask(cluster(*series[:2])).answer is GO
     assert ask(cluster(*series)).why == "its first trial was inconclusive on d0, and on 2 more"
     assert ask(cluster(*series, budget="20")).answer is FAILED
     assert ask(cluster(*series, *PROOFS)).answer is FAILED
     assert ask(cluster(*series, *PROOFS, budget="20")).answer is GO
-    assert ask(cluster(*(replace(each, doubted=at(0)) for each in series))).answer is GO
+    assert ask(cluster(*(replace(each, inconclusive_at=at(0)) for each in series))).answer is GO
 
 
 @pytest.mark.parametrize(
@@ -192,7 +192,7 @@ def test_only_a_minority_of_servers_soaks_even_an_old_update(servers, change, an
 
 
 def test_success_without_load_does_not_outweigh_the_failure_of_another_kind():
-    failed = report(Failed, "b", candidate=replace(NEW, like="gpu"))
+    failed = report(Failed, "b", update=replace(NEW, node_group="gpu"))
     assert [ask(cluster(failed, proven(idle=idle))).answer for idle in (True, False)] == [
         FAILED,
         GO,
@@ -200,14 +200,18 @@ def test_success_without_load_does_not_outweigh_the_failure_of_another_kind():
 
 
 def test_second_trial_without_load_does_not_answer_its_inconclusive_failure():
-    second = report(Failed, "x", doubts=1, retries=True)
-    found = [ask(cluster(second, proven(doubted=at(0), idle=idle))) for idle in (True, False)]
+    second = report(Failed, "x", inconclusive_count=1, retries=True)
+    found = [
+        ask(cluster(second, proven(inconclusive_at=at(0), idle=idle))) for idle in (True, False)
+    ]
     assert [each.answer for each in found] == [FAILED, GO]
 
 
 def test_one_outage_in_two_soaks_leaves_both_their_second_trial():
-    doubts = [report(Failed, name, doubts=1, retries=True) for name in "ax"]
-    assert ask(cluster(*doubts)).answer is GO
+    inconclusive_count = [
+        report(Failed, name, inconclusive_count=1, retries=True) for name in "ax"
+    ]
+    assert ask(cluster(*inconclusive_count)).answer is GO
 
 
 def test_nodes_that_an_autoscaler_took_in_their_soak_stop_a_proven_change_for_a_day_only():
@@ -220,9 +224,9 @@ def test_nodes_that_an_autoscaler_took_in_their_soak_stop_a_proven_change_for_a_
 
 
 AGED = proven("w", at=YESTERDAY, days=1)
-MISSED = replace(AGED, node="v", candidate=OLD)
+MISSED = replace(AGED, node="v", update=OLD)
 HAD = replace(MISSED, node="x")
-GPU = replace(MISSED, candidate=replace(NEW, parts=("firmware gpu 2",)))
+GPU = replace(MISSED, update=replace(NEW, parts=("firmware gpu 2",)))
 MAJORITIES = {
     "one of three": ([proven("w")], {}, GO),
     "two of three": ([proven("a")], {}, WAIT),
@@ -237,7 +241,7 @@ MAJORITIES = {
         {},
         GO,
     ),
-    "the other has another young change": ([proven("a", candidate=OLD)], {}, WAIT),
+    "the other has another young change": ([proven("a", update=OLD)], {}, WAIT),
     "the only server follows a worker": ([proven("w")], {"servers": "x"}, WAIT),
     "or nobody": ([], {"servers": "x"}, GO),
     "load has made it soak again": ([proven("a", since=YESTERDAY, at=at(0))], {}, WAIT),
@@ -248,7 +252,7 @@ MAJORITIES = {
         [
             proven("w"),
             MISSED,
-            replace(HAD, candidate=replace(NEW, parts=("kernel 0",)), since=LONG_AGO, at=at(0)),
+            replace(HAD, update=replace(NEW, parts=("kernel 0",)), since=LONG_AGO, at=at(0)),
         ],
         {"servers": "x"},
         GO,
@@ -260,7 +264,7 @@ MAJORITIES = {
     "it was the last minority": ([HAD], {}, WAIT),
     "and has not run that for a day": ([replace(HAD, days=0)], {}, GO),
     "but is named first": ([HAD], {"first": "x"}, GO),
-    "but needs a fix": ([replace(HAD, unwell=True)], {}, GO),
+    "but needs a fix": ([replace(HAD, is_unhealthy=True)], {}, GO),
     "but no other server comes": ([replace(HAD, at=LONG_AGO)], {}, GO),
     "only one server is behind": ([HAD, replace(HAD, node="a")], {}, GO),
     "a shorter wait": ([proven("a")], {"servers_wait": "10h"}, GO),
@@ -314,7 +318,7 @@ def test_unreadable_entry_holds_nobody_once_its_node_is_deleted(ready, answer):
     found = replace(found, nodes=derive_node_facts(found, waiting_node(), ready, NOW))
     assert decide_permission(found, "me", NEW, now=NOW).answer is answer
     assert bool(find_nodes_at_risk(found, NEW, NOW)) is (answer is WAIT)
-    assert bool(reports_for_change_parts(found, NEW.parts)) is (answer is WAIT)
+    assert bool(list_reports_on_parts(found, NEW.parts)) is (answer is WAIT)
     assert found.unread == ("node.a: it is not JSON",)
 
 
@@ -327,6 +331,6 @@ def test_spare_success_leaves_the_board_after_two_days_and_does_not_soak_again()
     assert entry(board(*older, own)) is entry(board(*older), last=own) is None
     assert entry(board(*older[1:], own)) == entry(board(*PROOFS, own)) == own
     assert entry(board(*older, own), is_control_plane=True) == own
-    for needed in (replace(own, days=1), replace(own, doubted=at(1))):
+    for needed in (replace(own, days=1), replace(own, inconclusive_at=at(1))):
         assert entry(board(*older, needed)) == needed
     assert entry(replace(board(*older, replace(own, days=0)), size=CROWDED + 1)) is None

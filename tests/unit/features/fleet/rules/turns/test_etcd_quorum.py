@@ -39,11 +39,11 @@ from trialboot.features.fleet.rules.turns.etcd_quorum import (
     why_control_plane_node_must_wait,
 )
 
-IDLE = this_node(BLESSED, claim=None, is_control_plane=True)
+IDLE = this_node(BLESSED, last_turn=None, is_control_plane=True)
 WAITING = waiting_node(is_control_plane=True)
 GOING = {
-    "no change": replace(IDLE, leaves=True),
-    "flag": replace(WAITING, must_call=True),
+    "no change": replace(IDLE, is_about_to_reboot=True),
+    "flag": replace(WAITING, needs_reboot_request=True),
     "recall": replace(IDLE, trial=RECALLED),
 }
 HELD = new_control_plane_turn("me", BLESSED, at(100))
@@ -129,7 +129,7 @@ def test_node_objects_show_servers_that_took_no_turn(nodes: NodeObjectFacts, why
 def test_server_polls_each_minute_with_the_turn_and_at_once_after_a_boot() -> None:
     result = decide_entry_and_permission(board(HELD), IDLE, now=at(100))
     last = build_state_for_next_poll(board(HELD), IDLE, result, boot=BLESSED.boot, now=at(100))
-    membership = BoardMembership(seen=True, looked_at=at(100))
+    membership = BoardMembership(seen=True, polled_at=at(100))
     known = LocalFleetState(
         trial=BLESSED, wanted=None, membership=membership, asked=GO, last=last, share=0
     )
@@ -161,7 +161,7 @@ def test_server_that_waits_for_its_reboot_does_not_write_its_turn_again() -> Non
 def test_turn_of_a_server_that_nobody_reboots_expires_even_with_an_open_gate(going: str) -> None:
     start, this = board(rules=BoardSettings(gate=Gate.OPEN)), GOING[going]
     result = decide_entry_and_permission(start, this, now=at(100))
-    assert [each.said for each in result.entry.all_reports] == [
+    assert [each.kind for each in result.entry.all_reports] == [
         BoardReportKind.NEXT,
         BoardReportKind.TRYING,
     ]
@@ -207,8 +207,8 @@ def test_server_that_works_with_a_loss_holds_reboots_but_no_upgrades(trial, hold
     "trial", [replace(REBOOTED, running=None, judged=None), trials.TRYING], ids=["boots", "tries"]
 )
 def test_server_with_a_loss_holds_upgrades_again_in_its_next_boot(trial):
-    before = board(replace(HELD, serves=True))
-    assert not keep_control_plane_turn(before, "me", trial, at(900), is_due=False).serves
+    before = board(replace(HELD, is_in_service=True))
+    assert not keep_control_plane_turn(before, "me", trial, at(900), is_due=False).is_in_service
 
 
 def test_server_that_merely_lacks_a_route_gives_the_turn_back():

@@ -12,7 +12,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
 from trialboot.core.rollout.board import BoardSettings, Budget, Gate, NodeObjectFacts
 from trialboot.core.rollout.board_entries import (
-    PACKAGES,
+    PACKAGES_FAILED,
     REBOOT,
     UPGRADE,
     Broken,
@@ -51,18 +51,20 @@ EVERY_REBOOT = pytest.mark.parametrize("trial", [HEALTHY, WAITING, RECALLED, ALO
 
 def poll(trial, volume, *, node="a", on=EMPTY, renews=True, **more):
     volumes = volume if isinstance(volume, Unknown) else (volume,)
-    this = OwnNodeFacts(node=node, trial=trial, claim=None, wanted=NEW, volumes=volumes, **more)
+    this = OwnNodeFacts(
+        node=node, trial=trial, last_turn=None, wanted=NEW, volumes=volumes, **more
+    )
     return decide_poll(on, this, None, renews=renews, boot=HERE, clock=at(1), now=at(1))
 
 
 @EVERY_REBOOT
 @pytest.mark.parametrize("is_server", [False, True])
 def test_last_replica_waits_and_keeps_no_turn(trial, is_server):
-    found = poll(trial, DEGRADED, is_control_plane=is_server, must_call=True)
+    found = poll(trial, DEGRADED, is_control_plane=is_server, needs_reboot_request=True)
     assert "the last good replica of Longhorn's volume shop/db" in found.asked.storage_waits
     assert any(list_cluster_holds(trial, found.asked))
     assert (found.entry, found.reservation, found.asked.reserved_at) == (None, None, "")
-    assert not found.looked.calls
+    assert not found.poll_state.requests_reboot
 
 
 def test_play_sees_the_wait_as_the_answer_of_the_board():
@@ -110,7 +112,7 @@ def test_only_one_of_two_broken_nodes_gets_a_yes():
     ],
 )
 def test_reboot_without_the_waiting_update_is_announced(trial, other):
-    on = EMPTY.with_entry("c", other(node="c", at=at(0), candidate=NEW))
+    on = EMPTY.with_entry("c", other(node="c", at=at(0), update=NEW))
     found = poll(trial, WHOLE, on=on)
     assert not found.asked.permission.is_granted
     assert (type(found.entry), found.asked.reserved_at) == (Rebooting, at(1))
@@ -133,18 +135,18 @@ def test_refused_node_announces_no_reboot():
     assert isinstance(poll(ALONE, WHOLE, on=closed).entry, Rebooting)
     full = EMPTY
     for name in "xy":
-        full = full.with_entry(name, Broken(node=name, at=at(0), candidate=REBOOT, why="no runc"))
+        full = full.with_entry(name, Broken(node=name, at=at(0), update=REBOOT, why="no runc"))
     assert poll(HEALTHY, WHOLE, on=full).entry is None
 
 
 def test_node_that_is_up_with_a_fault_does_not_count_as_leaving():
-    faulty = Trying(node="b", at=at(0), candidate=NEW, why="its applications fail")
+    faulty = Trying(node="b", at=at(0), update=NEW, why="its applications fail")
     assert not poll(RECALLED, WHOLE, on=EMPTY.with_entry("b", faulty)).asked.storage_waits
 
 
 @pytest.mark.parametrize("trial", [HEALTHY, WAITING])
 def test_only_a_worker_with_replicas_reserves_each_reboot(trial):
-    this = OwnNodeFacts(node="a", trial=trial, claim=None)
+    this = OwnNodeFacts(node="a", trial=trial, last_turn=None)
     for volumes, must in (((WHOLE,), True), ((), False), (Unknown("no right"), False)):
         found = replace(this, volumes=volumes)
         assert (
@@ -155,7 +157,7 @@ def test_only_a_worker_with_replicas_reserves_each_reboot(trial):
 
 @pytest.mark.parametrize("trial", [WAITING, RECALLED])
 def test_shutdown_is_refused_its_turn_for_the_last_replica(trial):
-    this = OwnNodeFacts(node="a", trial=trial, claim=None, wanted=NEW, volumes=(DEGRADED,))
+    this = OwnNodeFacts(node="a", trial=trial, last_turn=None, wanted=NEW, volumes=(DEGRADED,))
     permission, entry = decide_shutdown(EMPTY, this, CLAIM)
     assert (permission.is_granted, entry) == (False, None)
     assert "shop/db" in permission.why
@@ -187,7 +189,7 @@ def test_error_of_longhorn_holds_any_reboot_but_a_repair(trial, is_held):
 # --- upgrades -----------------------------------------------------------------------------------
 
 ASKS = PackageFacts(request=UpgradeRequest(at=at(1), plan=("systemd@2",)))
-TURN_OF_B = Upgrading(node="b", at=at(0), candidate=UPGRADE, suspects=("systemd@2",))
+TURN_OF_B = Upgrading(node="b", at=at(0), update=UPGRADE, suspects=("systemd@2",))
 
 
 def upgrade(volume, trial=HEALTHY, packages=ASKS, **more):
@@ -279,6 +281,6 @@ def test_turn_that_never_ends_stops_holding_a_whole_volume(age, is_held):
     ("node", "after", "is_held"), [("b", 30, False), ("b", -30, True), ("c", 30, True)]
 )
 def test_upgrade_that_has_failed_leaves_the_answer_to_longhorn(node, after, is_held):
-    failed = PackagesFailed(node=node, at=add_seconds(at(0), after), candidate=PACKAGES)
+    failed = PackagesFailed(node=node, at=add_seconds(at(0), after), update=PACKAGES_FAILED)
     on = replace(EMPTY, entries=(TURN_OF_B, failed))
     assert bool(poll(RECALLED, WHOLE, on=on).asked.storage_waits) is is_held

@@ -14,7 +14,7 @@ from trialboot.features.fleet.rules.trials.turn_decision import decide_permissio
 from trialboot.features.fleet.rules.turns.turn_reservation import (
     count_shutdown_without_board_answer,
     expects_no_fleet_answer_at_shutdown,
-    has_reboot_skipped_candidate,
+    has_reboot_skipped_update,
     release_reservation,
     renew_reservation,
     reservation_for_this_boot,
@@ -47,9 +47,11 @@ def test_reservation_ends_on_blessing_or_new_candidate_or_retry() -> None:
 
 
 def test_other_nodes_wait_until_reserved_turn_ends() -> None:
-    entry = decide_entry_and_permission(board(), replace(RESERVED, claim=CLAIM), now=at(10)).entry
+    entry = decide_entry_and_permission(
+        board(), replace(RESERVED, last_turn=CLAIM), now=at(10)
+    ).entry
     assert entry is not None
-    assert [each.said for each in entry.all_reports] == [BoardReportKind.TRYING]
+    assert [each.kind for each in entry.all_reports] == [BoardReportKind.TRYING]
     assert decide_permission(board(entry), "other", NEW, now=at(50)).why == "me tries it first"
     assert decide_entry_and_permission(board(entry), waiting_node(), now=at(71)).entry is None
 
@@ -76,9 +78,9 @@ def test_reboot_requests_stop_after_two_reservations_lead_to_no_trial() -> None:
         reservation_for_this_boot(release_reservation(again), THIRD)
     )
     result = decide_entry_and_permission(
-        board(), waiting_node(in_vain=IN_VAIN, must_call=True), now=at(40)
+        board(), waiting_node(why_no_more_reboots=IN_VAIN, needs_reboot_request=True), now=at(40)
     )
-    assert (result.permission.why, result.calls) == (IN_VAIN, False)
+    assert (result.permission.why, result.requests_reboot) == (IN_VAIN, False)
 
 
 def test_node_stops_expecting_fleet_answer_at_shutdown_after_unanswered_requests() -> None:
@@ -94,11 +96,11 @@ def test_node_stops_expecting_fleet_answer_at_shutdown_after_unanswered_requests
 
 def test_candidate_still_armed_from_earlier_boot_counts_as_skipped_by_reboot() -> None:
     armed = flat_replace(WAITING, armed_at=at(0))
-    assert [has_reboot_skipped_candidate(armed, at(10), uptime) for uptime in (599, 600)] == [
+    assert [has_reboot_skipped_update(armed, at(10), uptime) for uptime in (599, 600)] == [
         True,
         False,
     ]
-    assert not has_reboot_skipped_candidate(flat_replace(armed, phase=Phase.TRIAL), at(10), 5)
+    assert not has_reboot_skipped_update(flat_replace(armed, phase=Phase.TRIAL), at(10), 5)
 
 
 def test_renewed_reservation_counts_from_now_and_in_this_boot() -> None:
