@@ -136,6 +136,18 @@ def test_reboot_has_a_whole_soak_after_the_verdict():
     assert is_reboot_due_for_new_pods(HEALTHY, node.asked)
 
 
+def test_poll_before_the_versions_of_a_run_are_known_does_not_shorten_that_soak():
+    node = Node(watch=replace(WATCH, versions=()), unbooted=(), passed_turn="")
+    node.poll(52)
+    known = replace(node.facts.results, watch=VITAL, unbooted=RESULTS.unbooted)
+    node.facts = replace(node.facts, results=known)
+    node.poll(54)
+    node.facts = replace(node.facts, results=replace(known, passed_turn=TURN.at))
+    for minute in (58, 87):
+        node.poll(minute)
+    assert is_reboot_due_for_new_pods(HEALTHY, node.asked)
+
+
 OWN = replace(EMPTY, node="x")
 
 

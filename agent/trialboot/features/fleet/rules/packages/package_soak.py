@@ -245,7 +245,7 @@ def _advance_soak(
     after = advance_soak(report, this.trial, seen, rules, now, has_passed=has_passed)
     if isinstance(after, Proven) and not has_passed:
         after = report
-    if may_reboot and not (has_passed or report.boot):  # it begins when the reboot is allowed
+    if may_reboot and not has_passed:  # it begins when the reboot is allowed
         after = replace(after, boot="")
     if isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR:
         return replace(turn, new=(), soak=None)
