@@ -19,6 +19,7 @@ from trialboot.core.rollout.packages.package_results import (
     find_open_turn,
     name_version,
 )
+from trialboot.core.rollout.packages.turn_states import TURN_MOVES, TurnState
 from trialboot.core.rollout.packages.upgrade_stops import (
     UpgradeStops,
     find_remembered_stop,
@@ -54,6 +55,7 @@ class UpgradingMember(CommandMember):
     _turn: UpgradeTurn | None = None
     _request: UpgradeRequest | None = None
     _learned_at = NEVER
+    _turn_state = TurnState.NONE
 
     def _start_daemon(self) -> None:
         agenda = self._agenda
@@ -92,7 +94,9 @@ class UpgradingMember(CommandMember):
         self._runs.journal += (run,)
         self.learns(self.read_pods()[0])  # as the last routine verification has
         self._store_work()
+        self._check_move_of_turn()
         self._tracker.follow_journal()
+        self._check_move_of_turn()
         self._poll_soon()
 
     @property
@@ -117,6 +121,7 @@ class UpgradingMember(CommandMember):
             write(self.root, "/proc/uptime", f"{self._agenda.seconds - self.started:.2f} 0.00\n")
             self._history.record(self.trial, None)
         self._agenda.record(self.name, "packages", self._tracker._results)
+        self._check_move_of_turn()
         if self._tracker._results != before:
             self._polled = ()
 
@@ -161,6 +166,7 @@ class UpgradingMember(CommandMember):
         return kind if kind == self.name else (kind, self._tracker._results)
 
     def _store_poll(self, found: PollResult) -> None:
+        self._check_move_of_turn()
         super()._store_poll(found)
         self._tracker.follow_poll(found.asked)
         if found.upgrade_turn is None and self._turn:
@@ -170,6 +176,12 @@ class UpgradingMember(CommandMember):
         self._turn = found.upgrade_turn
         self._agenda.record(self.name, "packages", self._tracker._results)
         self._agenda.record(self.name, "upgrade", (self._turn, self._request))
+        self._check_move_of_turn()
+
+    def _check_move_of_turn(self) -> None:
+        move = self._turn_state, self._known().packages.turn_state
+        assert move[0] is move[1] or move in TURN_MOVES, f"{self.name}: no such move: {move}"
+        self._turn_state = move[1]
 
     def _note_open_reports(self) -> None:
         super()._note_open_reports()

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tokenize
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
@@ -17,7 +17,10 @@ from pathlib import Path
 import pytest
 
 from tests.unit.recorded import compare_block
+from trialboot.core.rollout.packages.failure_states import FAILURE_MOVES
+from trialboot.core.rollout.packages.turn_states import TURN_MOVES
 from trialboot.core.trial.state_machine.transitions import LEGAL
+from trialboot.features.fleet.rules.turns.at_risk import RISK_RULES, AtRiskReason
 
 ROOT = Path(__file__).parents[2]
 AGENT = ROOT / "agent"
@@ -208,10 +211,42 @@ def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
     assert [name for name in (*for_workers, *unused) if name in modules_of(DAEMON)] == []
 
 
+def draw_states(first: str, moves: Iterable[tuple[str, str, str]]) -> str:
+    arrows = "".join(f"    {one} --> {other}: {label}\n" for one, other, label in moves)
+    return f"```mermaid\nstateDiagram-v2\n    [*] --> {first}\n{arrows}```\n"
+
+
 def test_documented_phase_diagram_matches_transition_table() -> None:
-    moves = "".join(f"    {one} --> {other}: {word}\n" for (one, other), word in LEGAL.items())
-    drawn = f"```mermaid\nstateDiagram-v2\n    [*] --> steady\n{moves}```\n"
-    compare_block(ROOT / "docs/dev/architecture.md", "phases", drawn)
+    moves = ((one, other, label) for (one, other), label in LEGAL.items())
+    compare_block(ROOT / "docs/dev/architecture.md", "phases", draw_states("steady", moves))
+
+
+def test_documented_diagram_of_a_package_failure_matches_its_table() -> None:
+    labels = defaultdict(list)
+    for state, row in FAILURE_MOVES.items():
+        for event, after in row.items():
+            if after is not state:
+                labels[state.value, after.value].append(event.value)
+    moves = ((*pair, ", or ".join(events)) for pair, events in labels.items())
+    compare_block(ROOT / "docs/dev/architecture.md", "failure", draw_states("none", moves))
+
+
+def test_documented_diagram_of_a_package_turn_matches_its_table() -> None:
+    moves = ((one.value, other.value, label) for (one, other), label in TURN_MOVES.items())
+    compare_block(ROOT / "docs/dev/architecture.md", "turn", draw_states("none", moves))
+
+
+def test_documented_diagram_of_nodes_at_risk_matches_its_table() -> None:
+    def draw_reason(reason: AtRiskReason | None) -> str:
+        return f'{reason.name}(["{reason}"])' if reason else 'NONE(["not at risk"])'
+
+    arrows = "".join(
+        f'    {kind.__name__} -- "({number}) {rule.label}" --> {draw_reason(rule.reason)}\n'
+        for number, rule in enumerate(RISK_RULES, 1)
+        for kind in rule.kinds
+    )
+    drawn = f"```mermaid\nflowchart LR\n{arrows}```\n"
+    compare_block(ROOT / "docs/dev/architecture.md", "at-risk", drawn)
 
 
 @pytest.mark.parametrize(
@@ -265,3 +300,44 @@ def test_rollout_has_the_old_words_only_as_stored_keys() -> None:
         if token.type == tokenize.NAME and old.intersection(token.string.lower().split("_"))
     }
     assert found == set()
+
+
+def count_parts(node: ast.AST) -> int:
+    """Return how many tests a condition has, with those of the conditions in its branches."""
+    match node:
+        case ast.BoolOp():
+            return sum(map(count_parts, node.values))
+        case ast.UnaryOp(op=ast.Not()):
+            return count_parts(node.operand)
+        case ast.IfExp():
+            nested = (x for x in (node.body, node.orelse) if isinstance(x, ast.IfExp | ast.BoolOp))
+            return count_parts(node.test) + sum(map(count_parts, nested))
+        case _:
+            return 1
+
+
+def test_no_condition_of_the_rollout_has_more_than_three_parts() -> None:
+    found = {
+        f"{module.name}:{node.lineno}"
+        for module in ROLLOUT
+        for node in ast.walk(ast.parse(module.read_text(encoding="utf-8")))
+        if count_parts(node) > 3
+    }
+    assert found == set()
+
+
+@pytest.mark.parametrize(
+    "folder",
+    [
+        *(f"core/{x}" for x in ("checks", "trial/state_machine", "trial/execution")),
+        *(f"features/fleet/rules/{x}" for x in ("entries", "packages", "polls")),
+        *(f"features/fleet/rules/{x}" for x in ("soaks", "trials", "turns")),
+    ],
+)
+def test_rules_name_no_older_release(folder: str) -> None:
+    """What a release has stored otherwise stands beside the stored form."""
+    texts = {x.name: x.read_text("utf-8") for x in (AGENT / "trialboot" / folder).rglob("*.py")}
+    assert texts
+    assert [
+        name for name, text in texts.items() if re.search(r"\b0[._]\d+[._]0\b(?!\.)", text)
+    ] == []

@@ -19,6 +19,7 @@ from trialboot.core.packages.repair_progress import (
 from trialboot.core.packages.repair_step import Downgrade, choose_repair_step
 from trialboot.core.packages.snapshot_archive import SOURCES_FILE
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.rollout.packages.failure_states import BLAMING, FailureState
 from trialboot.core.rollout.packages.package_failure_suspects import (
     find_start_of_failures,
     list_lasting_failures,
@@ -72,7 +73,7 @@ def _advise_by_records(
 ) -> RepairAdvice | None:
     outcome, others = require_present(state["verdict"])["outcome"], state["other_packages"]
     lasting = list_lasting_failures(failures, outcome)
-    ended = (each for each in failures if not (each.losses or each.in_doubt))
+    ended = (each for each in failures if each.state is FailureState.REPAIRED)
     blamed = list_downgrades_in_effect(journal, _split(x for each in ended for x in each.suspects))
     is_repaired = outcome == Outcome.SOUND
     if lasting or (others and is_verdict_worse(state)):
@@ -147,7 +148,9 @@ def _is_downgrade_far_fetched(
     others, verdict = state["other_packages"], state["verdict"]
     if others and has_cure_without_downgrade(others):
         return True
-    is_tied = progress.changed.likely or state["broken"] or any(x.is_certain for x in lasting)
+    is_tied = (
+        progress.changed.likely or state["broken"] or any(x.state in BLAMING for x in lasting)
+    )
     return bool(verdict and verdict["elsewhere"] and not is_tied)
 
 

@@ -204,13 +204,13 @@ class FleetPollScheduler:
 
     @property
     def refusal(self) -> str:
-        """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
+        """Why a reboot would not try the armed update; empty if it would, or none is armed."""
         needs_answer = self.is_member or self.needs_fleetlock_slot
         return find_fleet_refusal(self._present()[0].trial, self.last_answer, seen=needs_answer)
 
     @property
     def needs_fleetlock_slot(self) -> bool:
-        """Whether `may-reboot` needs a FleetLock slot, because a reboot missed the candidate."""
+        """Whether `may-reboot` needs a FleetLock slot, because a reboot missed the update."""
         trial, host = self._present()[0].trial, self._host
         if not self._current_config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
             return False

@@ -1,8 +1,8 @@
-"""trialboot-ask.service, at shutdown: asks whether this reboot may try the armed candidate.
+"""trialboot-ask.service, at shutdown: asks whether this reboot may try the armed update.
 
 It runs after the daemon has stopped, while the network still works. trialboot-take.service reads
 the answer and sets the one-shot. Without an answer or a reservation the known-good boots, and the
-candidate waits for another reboot. If this reboot tries the candidate, the node is cordoned now,
+update waits for another reboot. If this reboot tries the update, the node is cordoned now,
 because after the reboot pods would be scheduled before trialboot could cordon it. Any other reboot
 is only reported on the rollout board, so that the node counts if it never returns.
 """
@@ -83,7 +83,7 @@ class _UnreachedError(ClusterAwayError):
 
 
 def work(host: Host) -> None:
-    """Prepare the trial of an armed candidate, or report a reboot that tries nothing."""
+    """Prepare the trial of an armed update, or report a reboot that tries nothing."""
     fleet_records.PERMISSION.remove(host)
     _prepare_trial(host)
     asked = fleet_records.PERMISSION.load(host)
@@ -121,9 +121,9 @@ def _report_plain_reboot(host: Host) -> None:
 
 
 def _prepare_trial(host: Host) -> None:
-    """Request permission for the armed candidate if this host needs it, and store the answer.
+    """Request permission for the armed update if this host needs it, and store the answer.
 
-    Then cordon the node, if this reboot tries the candidate.
+    Then cordon the node, if this reboot tries the update.
     """
     decision = trial_records.read_decision(host)
     armed = find_armed_update_if_pinned(decision) if isinstance(decision, Decision) else None
@@ -263,7 +263,7 @@ def _store_answer_for_later_boots(
 ) -> LastBoardAnswer:
     """Store what the answer means for later boots. If that fails, there is no permission.
 
-    The candidate is stored as waiting before the claim is stored, because a claimed candidate that
+    The update is stored as waiting before the turn is stored, because a permitted update that
     is neither waiting nor running counts as failed.
     """
     membership = fleet_records.load_fleet_membership(host)

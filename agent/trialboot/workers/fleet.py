@@ -242,7 +242,7 @@ def _store_upgrade_turn(host: Host, before: UpgradeTurn | None, after: UpgradeTu
 
 
 def _query_admission_policy_support(api: ApiClient) -> bool | None:
-    """Return `supports_admission_policies`, or None on failure, which delays no candidate."""
+    """Return `supports_admission_policies`, or None on failure, which delays no update."""
     try:
         return supports_admission_policies(api)
     except ClusterError as error:
@@ -280,7 +280,7 @@ def _read_trial(host: Host) -> Trial:
 
 
 def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
-    """Answer `may-reboot` once a reboot has missed the candidate; return whether a slot is held.
+    """Answer `may-reboot` once a reboot has missed the update; return whether a slot is held.
 
     A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
     """

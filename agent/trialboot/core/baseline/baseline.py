@@ -99,6 +99,9 @@ class Baseline:
     """All items. Versioned on disk; the last three are kept.
 
     If a newer release wrote the baseline, a boot is compared with the parts this release knows.
+
+    Those of 0.3.0 and older have the routes of virtual addresses, and lack `node_ready`. Those of
+    0.2.0 and older also lack the route to the node's own pods.
     """
 
     STORED_AS: ClassVar[str] = "Contract"

@@ -105,7 +105,7 @@ def learn_usual_application_health(
         kept = (
             replace(one, revisions=one.revisions if one.works else (), has_just_crashed=False)
             for one in before.applications
-            if all(one.name != agent.kind for agent in agents)  # as releases up to 0.8.0 stored it
+            if all(one.name != agent.kind for agent in agents)  # an older record may list it
         )
         usual = replace(usual, at=before.at, applications=tuple(kept))
     return replace(usual, remembered=_remember_good_results(before, usual, now))

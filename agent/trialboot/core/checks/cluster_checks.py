@@ -122,7 +122,7 @@ def with_node_ready_item_if_unready(
 ) -> Baseline:
     """Return the baseline with the line «node: Ready» if the Node is known not to be Ready.
 
-    Baselines of 0.3.0 and older lack the line, but none was learned from such a Node.
+    An older baseline may lack the line, but none was learned from such a Node.
     """
     is_unready = isinstance(view, ClusterView) and view.unready
     return replace(baseline, node_ready=(NodeReady(),)) if is_unready else baseline

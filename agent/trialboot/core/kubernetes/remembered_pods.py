@@ -71,7 +71,10 @@ class Application:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UsualApplicationHealth:
-    """What a node ran while it was in service."""
+    """What a node ran while it was in service.
+
+    Releases up to 0.8.0 stored a node's agents among its applications.
+    """
 
     STORED_AS: ClassVar[str] = "UsualWork"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(

@@ -11,7 +11,10 @@ from trialboot.core.packages.vital_packages import is_c_library, is_vital_packag
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class PackageChange:
-    """One difference of the package database. An empty version means that it is not installed."""
+    """One difference of the package database. An empty version means that it is not installed.
+
+    Releases up to 0.8.0 recorded no source.
+    """
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"source", "source_before", "source_after"})
 

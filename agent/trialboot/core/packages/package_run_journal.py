@@ -323,7 +323,7 @@ def add_finished_run(journal: Journal, run: Transaction) -> Journal:
 
 
 def add_missing_sources(journal: Journal, installed: Iterable[Package]) -> Journal | None:
-    """Name the sources that releases up to 0.8.0 did not record, as the package list has them.
+    """Name the sources that an older record lacks, as the package list has them.
 
     Returns None if none is missing, because sources do not count when journals are compared.
     """

@@ -1,1 +1,1 @@
-"""Decides at shutdown, from the fleet's stored answer, whether the candidate is tried."""
+"""Decides at shutdown, from the fleet's stored answer, whether the update is tried."""

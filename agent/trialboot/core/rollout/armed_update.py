@@ -1,4 +1,4 @@
-"""Determines which candidate is armed on this node, and whether the fleet lets a reboot try it."""
+"""Determines which update is armed on this node, and whether the fleet lets a reboot try it."""
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import (
@@ -17,7 +17,7 @@ from trialboot.core.update.update import FailureDependency
 
 
 def find_armed_update_if_pinned(decision: Decision) -> BootSetWithEntry | None:
-    """Return the armed candidate; None if none is, or if the known-good is not pinned."""
+    """Return the armed update; None if none is, or if the known-good is not pinned."""
     return find_armed_update(decision.trial) if decision.trial.pinned else None
 
 
@@ -44,7 +44,7 @@ def is_awaiting_permission(
     *,
     asks: bool,
 ) -> bool:
-    """Return whether the armed candidate waits for a reboot with permission.
+    """Return whether the armed update waits for a reboot with permission.
 
     It also waits if the `OneShotAwaitingTurn` record is lost, provided that this node asks the
     fleet and never had permission for it: no reboot can have tried it, so it must not count as
@@ -64,12 +64,12 @@ def is_awaiting_permission(
 
 
 def find_armed_update(trial: Trial) -> BootSetWithEntry | None:
-    """Return the candidate that waits for a reboot; None if none does."""
+    """Return the update that waits for a reboot; None if none does."""
     return trial.candidate if trial.phase is Phase.ARMED else None
 
 
 def find_fleet_refusal(trial: Trial, asked: LastBoardAnswer | None, *, seen: bool) -> str:
-    """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
+    """Return why a reboot would not try the armed update; empty if it would, or none is armed.
 
     `seen` means that this node has seen a board, so a missing answer counts as a refusal. For a
     node that wants a reboot without a trial, this is why it is not its turn.
@@ -88,5 +88,5 @@ def find_fleet_refusal(trial: Trial, asked: LastBoardAnswer | None, *, seen: boo
 
 
 def has_board_answer_for_update(armed: BootSetWithEntry, asked: LastBoardAnswer | None) -> bool:
-    """Return whether the last answer is about this candidate."""
+    """Return whether the last answer is about this update."""
     return asked is not None and asked.fingerprint == armed.boot_set.fingerprint

@@ -1,7 +1,7 @@
 """Defines what the nodes of a fleet report to one another, and what this node remembers of it.
 
 The fleet's whole state is one ConfigMap, the board. It holds settings, and an entry for each node
-that tries a candidate or has a result.
+that tries an update or has a result.
 """
 
 from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
@@ -57,17 +57,17 @@ class BoardSettings:
     gate: Gate | Unknown = Gate.ASKS
     """While the gate is unknown, no node gets permission."""
     soak: float = 1800.0
-    """Seconds for which a node must run a change in service before it confirms its success."""
+    """Seconds for which a node must run an update in service before it confirms its success."""
     failures: int = 1
-    """The number of failures that stop a change proven by `ENOUGH` nodes. One stops any other."""
+    """The number of failures that stop an update proven by `ENOUGH` nodes. One stops any other."""
     first: tuple[str, ...] = ()
-    """Patterns for the names of the nodes that may try a change which no node has proven."""
+    """Patterns for the names of the nodes that may try an update which no node has proven."""
     recall: tuple[str, ...] = ()
     """The withdrawn parts, or their first words, such as `kernel 6.12.9-amd64`."""
     budget: Budget | None = None
     """None on a board without the key, where a rollout widens as it did up to 0.5.0."""
     servers_wait: float | None = None
-    """Seconds for which a change must have run before a majority of the control plane gets it."""
+    """Seconds for which an update must have run before a majority of the control plane gets it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,7 +150,7 @@ class Permission:
 
     @property
     def is_granted(self) -> bool:
-        """Whether this node may try its candidate now."""
+        """Whether this node may try its update now."""
         return self.answer in {BoardAnswer.GO, BoardAnswer.OFF}
 
     @property
@@ -164,7 +164,7 @@ class Permission:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LastTakenTurn:
-    """The last candidate for which this node had permission. It must report the result."""
+    """The last update for which this node had permission. It must report the result."""
 
     STORED_AS: ClassVar[str] = "Claim"
     STORED_KEYS: ClassVar[dict[str, str]] = {"update": "candidate"}
@@ -289,10 +289,10 @@ class LastBoardAnswer:
     at: Timestamp
     permission: Permission
     fingerprint: Fingerprint | None = None
-    """The candidate for which permission was requested; None if nothing waits."""
+    """The update for which permission was requested; None if nothing waits."""
     update: BoardUpdate | None = None
     entries: tuple[Entry, ...] = ()
-    """The fleet's reports on this candidate."""
+    """The fleet's reports on this update."""
     soak: float = 0.0
     """As in `BoardSettings`."""
     mistakes: tuple[str, ...] = ()
@@ -305,7 +305,7 @@ class LastBoardAnswer:
     reserved_at: Timestamp = NEVER
     """When the reservation was last renewed; empty without one."""
     was_missed: bool = False
-    """A reboot has not tried the candidate, so the next one needs a reservation in any case."""
+    """A reboot has not tried the update, so the next one needs a reservation in any case."""
     control_plane: bool = False
     """This is a control plane node, so each reboot needs the control plane's turn."""
     quorum_waits: str = ""
@@ -329,7 +329,7 @@ class LastBoardAnswer:
     tests_new_pods: bool = False
     """This node is one of the first with a vital version, and asks for a reboot to test it."""
     has_given_up: bool = False
-    """Reboots keep missing the candidate, so this node asks for no more."""
+    """Reboots keep missing the update, so this node asks for no more."""
     lacks_budget: bool = False
     """The board has no `budget`."""
     soak_trouble: str = ""

@@ -14,17 +14,17 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.update.update_on_board import BoardUpdate
 
 ANY_UPDATE: Final = BoardUpdate(parts=(), node_group="")
-"""The candidate of an entry that names no parts. It matches any candidate of any node."""
+"""The update of an entry that names no parts. It matches any update of any node."""
 QUORUM: Final = BoardUpdate(parts=("reboot of a control plane node",), node_group="")
 RETURN: Final = "return to "
-"""Reports on reboots that try nothing have the candidate `QUORUM`, or a part that begins so."""
+"""Reports on reboots that try nothing have the update `QUORUM`, or a part that begins so."""
 COMPARISON: Final = BoardUpdate(parts=("control group",), node_group="")
-"""The candidate of an `ApplicationComparisonReport`, which concerns no update of its author."""
+"""The update of an `ApplicationComparisonReport`, which concerns no update of its author."""
 REBOOT: Final = BoardUpdate(parts=("reboot without an update",), node_group="")
-"""The candidate of `Rebooting` and `Broken`."""
+"""The update of `Rebooting` and `Broken`."""
 UPGRADE: Final = BoardUpdate(parts=("upgrade of packages",), node_group="")
 PACKAGES_FAILED: Final = BoardUpdate(parts=("failure of packages",), node_group="")
-"""The candidates of `Upgrading` and `PackagesFailed`."""
+"""The updates of `Upgrading` and `PackagesFailed`."""
 _Kind = TypeVar("_Kind", bound="Entry | StoredEntry")
 
 
@@ -97,7 +97,10 @@ class StoredEntry:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Entry:
-    """What all kinds of reports have. A node's first report carries its earlier ones."""
+    """What all kinds of reports have. A node's first report carries its earlier ones.
+
+    Releases up to 0.2.0 read only the first, so that is the one for which nodes must wait.
+    """
 
     STORED_FORM: ClassVar[type] = StoredEntry
     kind: ClassVar[BoardReportKind]
@@ -109,9 +112,9 @@ class Entry:
     update: BoardUpdate
     why: str = ""
     boot_set: str = ""
-    """The first digits of the candidate's fingerprint, which is specific to that node."""
+    """The first digits of the update's fingerprint, which is specific to that node."""
     earlier: tuple[Entry, ...] = ()
-    """The node's reports on other candidates that are still valid."""
+    """The node's reports on other updates that are still valid."""
 
     @property
     def all_reports(self) -> tuple[Entry, ...]:
@@ -120,7 +123,7 @@ class Entry:
 
     @property
     def is_blank(self) -> bool:
-        """Whether it is a trial without a time and a change, as an unreadable entry is taken."""
+        """Whether it is a trial without a time and an update, as an unreadable entry is taken."""
         return self.is_under_way and not (self.at or self.update.parts)
 
     def as_kind(self, kind: type[_Kind], **changes: Any) -> _Kind:
@@ -139,7 +142,7 @@ class Entry:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RebootRequested(Entry):
-    """The node has asked for the reboot that tries the change."""
+    """The node has asked for the reboot that tries the update."""
 
     kind = BoardReportKind.NEXT
 
@@ -171,14 +174,14 @@ class Undecided(Entry):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Passed(Entry):
-    """What all reports on a change that has passed its trial have. The soak starts `at`."""
+    """What all reports on an update that has passed its trial have. The soak starts `at`."""
 
     kind = BoardReportKind.SOUND
 
     boot: str = ""
     """A digest of the boot in which the soak runs; empty while it has not begun."""
     days: int = 0
-    """The whole days for which the node has seen the change work, since its last reset."""
+    """The whole days for which the node has seen the update work, since its last reset."""
     inconclusive_at: Timestamp = NEVER
     """As in `Trying`."""
     since: Timestamp = NEVER
@@ -206,19 +209,25 @@ class Stalled(Soaking):
     """The node is in service, and does not do its work. That began one soak after `at`."""
 
     relapsed: bool = False
-    """It had done its work on the change before."""
+    """It had done its work on the update before."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Proven(Passed):
-    """The node has confirmed its soak."""
+    """The node has confirmed its soak.
+
+    Releases up to 0.3.0 confirm nothing, so a success also has to be as old as the soak.
+    """
 
     idle: bool = False
     """The soak has seen no application work, or not the node's usual work."""
     vacant: bool = False
     """For `idle`: the node has had no application for long, so none is expected."""
     rechecked: bool = False
-    """For `idle`: the node is empty, or lacks only its volumes. False if its applications fail."""
+    """For `idle`: the node is empty, or lacks only its volumes. False if its applications fail.
+
+    Releases up to 0.10.0 leave it false after any soak without load, until the next drain.
+    """
 
     @property
     def lacks_usual_work(self) -> bool:
@@ -228,24 +237,24 @@ class Proven(Passed):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rejected(Entry):
-    """What the reports against a change have."""
+    """What the reports against an update have."""
 
     unless: tuple[str, ...] = ()
-    """It does not apply to a candidate with all of these parts, like the one now armed there."""
+    """It does not apply to an update with all of these parts, like the one now armed there."""
     depends_on: tuple[str, ...] = ()
     """What the failed checks depended on besides the boot set, such as the CNI's image."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RehearsalFailed(Rejected):
-    """A rehearsal has refused the change."""
+    """A rehearsal has refused the update."""
 
     kind = BoardReportKind.REFUSED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failed(Rejected):
-    """The change has failed on the node."""
+    """The update has failed on the node."""
 
     kind = BoardReportKind.WORSE
 
@@ -260,7 +269,7 @@ class Failed(Rejected):
     is_in_service: bool = False
     """For `shared`: the node is back in service. Releases up to 0.7.0 do not say that."""
     is_unhealthy: bool = False
-    """The node is not back from the change yet."""
+    """The node is not back from the update yet."""
     blamed: tuple[str, ...] = ()
     """As in `Passed`, if the soak has failed."""
     contents: tuple[str, ...] = ()
@@ -272,7 +281,10 @@ class Failed(Rejected):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControlPlaneTurn(Entry):
-    """The node holds the control plane's turn."""
+    """The node holds the control plane's turn.
+
+    Servers with a release up to 0.4.0 do not write it, so their `Trying` has to count as one.
+    """
 
     kind = BoardReportKind.TRYING
     is_under_way = True

@@ -1,6 +1,6 @@
 """Decides what a shutdown corrects in the boot loader, and what it records for the next boot.
 
-Whether the reboot tries the candidate is decided in `turn_at_shutdown.py`.
+Whether the reboot tries the update is decided in `turn_at_shutdown.py`.
 """
 
 from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
@@ -30,7 +30,7 @@ from trialboot.core.trial.state_types import BootSetWithEntry
 
 
 def is_unreadable_loader_an_error(decision: Decision, *, asks: bool, waits: bool) -> bool:
-    """Return whether an unreadable boot loader is an error: a candidate needs permission."""
+    """Return whether an unreadable boot loader is an error: an update needs permission."""
     return find_armed_update_if_pinned(decision) is not None and (asks or waits)
 
 
@@ -62,7 +62,7 @@ def find_probation_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
 def does_probation_one_shot_load_known_good(trial: Trial, loads: BootSet | Unknown) -> bool:
     """Return whether that entry still loads the known-good.
 
-    If not, the one-shot would boot a change that is not armed: without a trial or permission.
+    If not, the one-shot would boot an update that is not armed: without a trial or permission.
     """
     guard = one_shot_for_probation(trial)
     return guard is not None and loads == guard.boot_set
@@ -71,7 +71,7 @@ def does_probation_one_shot_load_known_good(trial: Trial, loads: BootSet | Unkno
 def find_boot_entry_if_permitted(
     menu: Menu, armed: BootSetWithEntry, answer: LastBoardAnswer | None
 ) -> MenuEntry | Unknown:
-    """Return the candidate's entry if this reboot has permission; only then is it hashed."""
+    """Return the update's entry if this reboot has permission; only then is it hashed."""
     entry = _find_entry(menu, armed.entry)
     if entry is None:
         return Unknown(f"the boot menu has no entry «{armed.entry}» any more")
@@ -87,7 +87,7 @@ def should_keep_expected_boot_record(
 ) -> bool:
     """Return whether the prediction that led to this boot stays on disk.
 
-    It stays until the trial knows what runs, because it shows whether an armed candidate was
+    It stays until the trial knows what runs, because it shows whether an armed update was
     started.
     """
     is_entry_unknown = _running_entry_id(trial, boot) is None

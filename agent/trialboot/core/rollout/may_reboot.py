@@ -1,8 +1,8 @@
 """Decides whether a node may reboot now. Commands, screens and metrics all use this answer.
 
-If the known-good would boot and leave the change waiting, that counts as one reason against a
-reboot, whatever holds the change back: see `find_held_back_reason`. The setting
-`may_reboot.without_change` waives that reason for a change that is held or has failed. A node
+If the known-good would boot and leave the update waiting, that counts as one reason against a
+reboot, whatever holds the update back: see `find_held_back_reason`. The setting
+`may_reboot.without_change` waives that reason for an update that is held or has failed. A node
 that a boot has broken may always reboot, because its fix may need that.
 """
 
@@ -60,7 +60,7 @@ class RebootFacts:
     asked: LastBoardAnswer | None = None
     """The fleet's last answer in this boot; None if there is none."""
     is_member: bool = False
-    """This node asks the fleet's board before it tries a change."""
+    """This node asks the fleet's board before it tries an update."""
     needs_slot: bool = False
     """It asks a FleetLock server before it reboots."""
     drain: Drain | None = None
@@ -68,7 +68,7 @@ class RebootFacts:
 
     @property
     def no_permission(self) -> str:
-        """Why the fleet makes the candidate or the wanted reboot wait; empty if it does not."""
+        """Why the fleet makes the update or the wanted reboot wait; empty if it does not."""
         return find_fleet_refusal(self.trial, self.asked, seen=self.is_member or self.needs_slot)
 
     @property
@@ -145,7 +145,8 @@ def list_cluster_holds(
 
 def is_reboot_due_for_new_pods(trial: Trial, asked: LastBoardAnswer | None) -> bool:
     """Return whether a node asks for the reboot that tests new pods, and the cluster allows it."""
-    if not (asked and asked.tests_new_pods) or trial.phase not in AT_REST or trial.hold:
+    is_free = trial.phase in AT_REST and not trial.hold
+    if not (asked and asked.tests_new_pods and is_free):
         return False
     return not any(list_cluster_holds(trial, asked))
 
@@ -168,7 +169,7 @@ def _may_reboot_for_fix(trial: Trial) -> bool:
 
 
 def _verdict_obstacles(trial: Trial) -> Iterator[WaitReason]:
-    """Yield a reason if the known-good cannot be judged: neither could the candidate."""
+    """Yield a reason if the known-good cannot be judged: neither could the update."""
     verdict = trial.judged if trial.phase is Phase.ARMED else None
     if verdict and verdict.outcome is Outcome.UNSURE and not is_exempt_from_permission(trial):
         yield WaitReason(WaitKind.NO_VERDICT, summarize_verdict_reasons(verdict))
@@ -221,7 +222,7 @@ def _next_boot_obstacles(facts: RebootFacts) -> Iterator[WaitReason]:
 
 
 def _is_update_on_hold_or_failed(trial: Trial, next_boot: NextBoot) -> bool:
-    """Return whether a change that is held back is known, not refused, and not armed."""
+    """Return whether an update that is held back is known, not refused, and not armed."""
     wanted = next_boot.wanted
     if trial.phase is Phase.ARMED or isinstance(wanted, Unknown):
         return False

@@ -51,18 +51,18 @@ def find_new_foreign_one_shot(
 def defer_one_shot_until_turn(trial: Trial, *, asks: bool) -> OneShotAwaitingTurn | None:
     """Return the record to store instead of a one-shot; None if the boot loader gets it at once.
 
-    Only a candidate needs permission. The one-shot of a drill or a guard boots the known-good.
+    Only an update needs permission. The one-shot of a drill or a guard boots the known-good.
     """
     return make_deferred_one_shot(trial.candidate) if trial.candidate and asks else None
 
 
 def make_deferred_one_shot(armed: BootSetWithEntry) -> OneShotAwaitingTurn:
-    """Return the record that a candidate waits for a reboot with permission."""
+    """Return the record that an update waits for a reboot with permission."""
     return OneShotAwaitingTurn(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
 
 
 def should_keep_deferred_one_shot(trial: Trial) -> bool:
-    """Return whether that record stays. Only an armed candidate can wait."""
+    """Return whether that record stays. Only an armed update can wait."""
     return trial.phase is Phase.ARMED
 
 

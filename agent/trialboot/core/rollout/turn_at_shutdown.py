@@ -1,7 +1,7 @@
-"""Decides whether this reboot tries the candidate, or the candidate waits for a later one.
+"""Decides whether this reboot tries the update, or the update waits for a later one.
 
-On a node that asks the fleet, the candidate waits until a reboot has permission. Until then the
-boot loader has no one-shot for it, so any reset boots the known-good. On every node the candidate
+On a node that asks the fleet, the update waits until a reboot has permission. Until then the
+boot loader has no one-shot for it, so any reset boots the known-good. On every node the update
 also waits if the next boot is needed for other work, such as an offline update.
 """
 
@@ -24,19 +24,19 @@ class OneShotAction(TextEnum):
     STAY = "stay"
     """Leave the one-shot as it is."""
     TAKE = "take"
-    """Set the one-shot for the candidate, which stops waiting."""
+    """Set the one-shot for the update, which stops waiting."""
     TAKE_BACK = "take back"
-    """Delete the candidate's one-shot, so that it waits."""
+    """Delete the update's one-shot, so that it waits."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShutdownFacts:
-    """The facts that decide whether this reboot tries the candidate."""
+    """The facts that decide whether this reboot tries the update."""
 
     armed: bool | Unknown
     """The operator's mode."""
     asks: bool
-    """This node asks others before it tries a candidate."""
+    """This node asks others before it tries an update."""
     waits: bool
     """See `is_awaiting_permission`."""
     decision: Decision
@@ -51,7 +51,7 @@ class ShutdownFacts:
     needed_by: str = ""
     """The other work that needs the next boot, such as `an offline update`; or empty."""
     learned: bool = True
-    """The trial has seen the boot that is ending. If not, the candidate may be running."""
+    """The trial has seen the boot that is ending. If not, the update may be running."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,20 +63,22 @@ class ShutdownDecision:
 
 
 def is_one_shot_for_update(trial: Trial, once: EntryId) -> bool:
-    """Return whether a one-shot is for the armed candidate, or the one that it replaced."""
+    """Return whether a one-shot is for the armed update, or the one that it replaced."""
     armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
     return any(target is not None and target.entry == once for target in armed)
 
 
 def decide_trial_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
-    """Decide what this reboot does with the candidate, given the fleet, a hold and other work."""
+    """Decide what this reboot does with the update, given the fleet, a hold and other work."""
     armed, once = find_armed_update_if_pinned(now.decision), now.once
     needed = now.needed_by if now.armed is True and now.learned else ""
-    # A hold disarms the candidate at the next snapshot, but this reboot may come first.
+    # A hold disarms the update at the next snapshot, but this reboot may come first.
     held = "the operator holds it" if now.decision.trial.hold else ""
     has_say = bool(now.asks or held)
-    # A candidate that neither waits nor has a one-shot was booted: the trial must see that.
-    if armed is None or not (now.waits or needed or (has_say and once is not None)):
+    # An update that neither waits nor has a one-shot was booted: the trial must see that.
+    may_withdraw_one_shot = has_say and once is not None
+    has_choice = now.waits or needed or may_withdraw_one_shot
+    if armed is None or not has_choice:
         return ShutdownDecision(OneShotAction.STAY)
     new = armed.boot_set.release
     if isinstance(once, Unknown):
@@ -95,13 +97,13 @@ def decide_trial_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
         # Without an answer this may be a power-off rather than a reboot.
         head = "this reboot boots" if now.answer else "the next boot is"
         words = f"{head} the known-good {good.release}, and {words}"
-    # The other work may have replaced the one-shot. The candidate must wait in that case too.
+    # The other work may have replaced the one-shot. The update must wait in that case too.
     move = OneShotAction.TAKE_BACK if once is not None or needed else OneShotAction.STAY
     return ShutdownDecision(move, words)
 
 
 def _why_update_must_wait(now: ShutdownFacts, armed: BootSetWithEntry) -> str:
-    """Return why this reboot must not try the candidate, or an empty string."""
+    """Return why this reboot must not try the update, or an empty string."""
     if isinstance(now.armed, Unknown):
         return now.armed.why
     if not now.armed:

@@ -70,7 +70,7 @@ def is_caused_by_verifier(failed: Failure) -> bool:
 
 
 def list_kernel_errors(failed: Failure) -> tuple[str, ...]:
-    """Return the kernel's lines that count against a boot. 0.6.0 has only quoted them."""
+    """Return the kernel's lines that count against a boot. They may only be quoted."""
     quotes = (each for each in failed.reasons if each.startswith(KERNEL_REPORTS))
     return failed.kernel_errors or tuple(each.removeprefix(KERNEL_REPORTS) for each in quotes)
 

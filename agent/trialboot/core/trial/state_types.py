@@ -72,7 +72,10 @@ class Blame:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """The record of a failure, for this node, the board and the firmware that is held back."""
+    """The record of a failure, for this node, the board and the firmware that is held back.
+
+    0.6.0 has its `kernel_errors` only as quotes among the reasons.
+    """
 
     STORED_AS: ClassVar[str] = "Condemned"
 

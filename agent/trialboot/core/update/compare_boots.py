@@ -62,7 +62,7 @@ _NEWER_FOLDERS: Final = (
     "file /etc/firewalld/",
     "file /etc/sysconfig/network-scripts/",
 )
-"""Releases before 0.4.0 did not read these. Their files are not new after an upgrade of ours."""
+"""An older `BootSetDetails` lacks these. Their files are not new after an upgrade of ours."""
 
 
 def list_boot_changes(
@@ -282,7 +282,7 @@ def _host_config_changes_since_boot(
         is_same = (was and was.value) == (is_now and is_now.value)
         if is_same or f"{kind} {subject}".startswith((*_NOT_READ_AT_BOOT, *unread)):
             continue
-        if was and was.source.startswith("/run/"):  # releases up to 0.3.0 recorded these too
+        if was and was.source.startswith("/run/"):  # only an older record has these
             continue
         matters = (
             subject.replace("-", "_") in names

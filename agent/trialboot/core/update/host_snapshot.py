@@ -44,7 +44,11 @@ class Snapshot:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BootSetDetails:
-    """A boot set with the facts that are compared in detail."""
+    """A boot set with the facts that are compared in detail.
+
+    Releases up to 0.3.0 recorded the settings from /run too, and did not read some folders that
+    `compare_boots.py` lists.
+    """
 
     STORED_AS: ClassVar[str] = "BootDetail"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(

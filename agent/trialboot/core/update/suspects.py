@@ -102,7 +102,7 @@ def _convert_file_part(part: Part) -> Change:
 
 
 def is_new_kernel(change: Change) -> bool:
-    """Return whether a change switches the release. Records of 0.1.0 have no kinds."""
+    """Return whether a change switches the release. Its kind may be `NOT_RECORDED`."""
     return (change.area, change.subject) == (ChangeArea.KERNEL, "release")
 
 

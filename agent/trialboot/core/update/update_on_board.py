@@ -1,4 +1,4 @@
-"""Defines a candidate as other nodes know it."""
+"""Defines an update as other nodes know it."""
 
 from dataclasses import dataclass, field, replace
 from typing import ClassVar, Final
@@ -9,7 +9,12 @@ _MAX_STORED: Final = 1000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BoardUpdate:
-    """A changed boot set, named by values that are equal on all nodes with the same packages."""
+    """A changed boot set, named by values that are equal on all nodes with the same packages.
+
+    Nodes of older releases must get the same values. Up to 0.2.0 no node group has an
+    architecture, so x86-64 still has none. Up to 0.5.0 new microcode is only a new initrd, so it
+    still has that part too.
+    """
 
     STORED_AS: ClassVar[str] = "Candidate"
     STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}

@@ -43,7 +43,7 @@ def read_update_parts_and_node_group(
     except ConfigError:
         return None
     newest, has_cni = baselines[0] if baselines else None, read_cni_configuration(host) is not None
-    # Up to 0.2.0 no node named its architecture: x86-64 nodes still have to find each other.
+    # x86-64 has no name in a node group: see `BoardUpdate`.
     machine = "" if host.architecture is X86_64 else host.machine
     node_group = compute_node_group_id(
         taken.equipment.interfaces, newest, label, machine, has_cni=has_cni

@@ -1,4 +1,4 @@
-"""Formats the board's reports on a change, for `trialboot fleet` and `kubectl trialboot`."""
+"""Formats the board's reports on an update, for `trialboot fleet` and `kubectl trialboot`."""
 
 from collections.abc import Iterable, Mapping
 from typing import Final
@@ -38,7 +38,7 @@ _WITH_DIGEST: Final = (PartKind.KERNEL, PartKind.FIRMWARE, PartKind.INITRD, Part
 
 
 def format_update_part(part: str) -> str:
-    """Return a part of a candidate in readable form."""
+    """Return a part of an update in readable form."""
     found = parse_part(part)
     if found.merged:
         return f"{found.merged} changes of kind {found.kind}"
@@ -46,7 +46,7 @@ def format_update_part(part: str) -> str:
 
 
 def format_change(parts: Iterable[str]) -> str:
-    """Return all parts of a candidate in readable form, the kernel first."""
+    """Return all parts of an update in readable form, the kernel first."""
     ordered = sorted(parts, key=lambda part: parse_part(part).kind is not PartKind.KERNEL)
     return ", ".join(map(format_update_part, ordered))
 
@@ -78,7 +78,7 @@ def _render_report_row(entry: BoardEntryJson, fleet: FleetJson) -> tuple[Cell, .
 
 
 def _format_report_remarks(entry: BoardEntryJson, fleet: FleetJson) -> str:
-    """Return an entry's reason, and how its candidate or kind of node differs from ours."""
+    """Return an entry's reason, and how its update or kind of node differs from ours."""
     shorter, longer = sorted((entry["like"], fleet["like"]), key=len)
     common = [part for part in fleet["changes"] if part in entry["changes"]]
     is_partial = bool(common) and len(common) < len(fleet["changes"])

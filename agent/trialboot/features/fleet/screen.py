@@ -60,7 +60,7 @@ def _render_no_board_headline(state: StateJson, lock: str) -> Headline:
 
 
 def _is_answer_current(state: StateJson, fleet: FleetJson) -> bool:
-    """Return whether there is an answer, and it is not about a candidate armed earlier."""
+    """Return whether there is an answer, and it is not about an update armed earlier."""
     if not fleet["answer"]:
         return False
     armed = state["candidate"] if state["phase"] == Phase.ARMED else None

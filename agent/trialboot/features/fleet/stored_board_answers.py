@@ -53,7 +53,7 @@ def read_local_fleet_state(
 
 
 def read_reservation(host: Host, trial: Trial) -> TurnReservation | None:
-    """Return the reservation for the armed candidate; None if there is none."""
+    """Return the reservation for the armed update; None if there is none."""
     stored = RESERVATION.load(host)
     return None if isinstance(stored, Unknown) else reservation_for_this_boot(stored, trial)
 
@@ -80,7 +80,7 @@ def read_last_fleet_answer(host: Host) -> LastBoardAnswer | None:
 def read_armed_update_as_named_on_board(
     host: Host, armed: BootSetWithEntry
 ) -> BoardUpdate | Unknown:
-    """Return what the armed candidate changes, if the last snapshot was about the same one."""
+    """Return what the armed update changes, if the last snapshot was about the same one."""
     next_boot = next_and_past_boot_records.NEXT_BOOT.load(host)
     if not isinstance(next_boot, NextBoot):
         return next_boot or Unknown("what it changes was not read in this boot")

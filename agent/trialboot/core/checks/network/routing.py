@@ -80,7 +80,7 @@ def check_routes(case: ComparisonContext) -> Check:
     now = case.now.routes
     if isinstance(now, Unknown):
         return make_check(CheckName.ROUTES, undecided=[f"routes: {now.why}"])
-    # 0.3.0 and older learned the routes of virtual addresses.
+    # An older baseline may have the routes of virtual addresses.
     moving = kernel_routes_for_virtual_ips(case.network)
     lost, new = _find_lost_and_new_entries(case.baseline.routes, now)
     lost = [route for route in lost if (route.link, route.destination) not in moving]
@@ -99,7 +99,7 @@ def check_routes(case: ComparisonContext) -> Check:
         for route in lost
     ]
     failed, notes = split_failures_and_notes(case, missing)
-    # 0.2.0 and older did not learn the route to the node's own pods.
+    # An older baseline may lack the route to the node's own pods.
     new = [route for route in new if route.destination != OWN_PODS]
     notes += [f"new route {route}" for route in drop_ignored_items(case, new)]
     to_others = [*_find_lost_remote_routes(case), *_find_links_without_peer_routes(case, now)]

@@ -12,6 +12,7 @@ from trialboot.core.packages.suspect_packages import (
 )
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
+from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL, LASTING
 from trialboot.core.rollout.packages.package_results import PackageFailure, split_version
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -24,8 +25,8 @@ def list_lasting_failures(
     failures: Iterable[PackageFailure], outcome: str | None
 ) -> list[PackageFailure]:
     """Return the failures that the node still has. The record may lag behind a sound verdict."""
-    is_sound = outcome == Outcome.SOUND
-    return [each for each in failures if each.losses and (each.is_of_applications or not is_sound)]
+    states = APPLICATIONS_FAIL if outcome == Outcome.SOUND else LASTING
+    return [each for each in failures if each.state in states]
 
 
 def would_suspects_be_recorded(trial: Trial) -> bool:

@@ -1,7 +1,7 @@
 """Decides what counts against a package run, and what frees its versions again.
 
-A failure begins with a new loss after a run or at its first boot, and outlasts the repair. If the
-operator has put suspects back, the others are cleared. Any other recovery is inconclusive.
+A failure begins with a new loss after a run or at its first boot, and outlasts the repair. This
+module finds the events of a failure. What each of them does to it stands in `failure_states.py`.
 """
 
 from collections.abc import Collection, Iterable, Iterator
@@ -15,8 +15,18 @@ from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
 from trialboot.core.rollout.board import PackageFinding
-from trialboot.core.rollout.packages.losses_before_upgrade import (
-    with_last_losses_of_0_9_0,
+from trialboot.core.rollout.packages.failure_states import (
+    APPLICATIONS_FAIL,
+    BLAMING,
+    FAILURE_MOVES,
+    LASTING,
+    NODE_FAILS,
+    FailureEvent,
+    FailureState,
+    find_next_failure_state,
+)
+from trialboot.core.rollout.packages.older_package_results import (
+    with_losses_of_older_verdict,
     with_losses_that_older_release_missed,
 )
 from trialboot.core.rollout.packages.package_results import (
@@ -25,11 +35,12 @@ from trialboot.core.rollout.packages.package_results import (
     PackageResults,
     PackageWatch,
     UpgradeTurn,
+    find_turn_progress,
     get_source,
     list_versions,
     name_version,
     with_retry,
-    without_failures,
+    withdraw_failures,
 )
 from trialboot.core.rollout.packages.package_watch import update_watch
 from trialboot.core.rollout.packages.suspect_runs import (
@@ -55,6 +66,8 @@ _BRIEF: Final = 900.0
 _ANY_APPLICATION: Final = digest_text("any application")
 """The loss by which nodes compare an outage that has hit different applications on each."""
 _RECENT_RUNS: Final = 32
+_FIRST_EVENTS: Final = {state: event for event, state in FAILURE_MOVES[FailureState.NONE].items()}
+"""The event with which a failure begins in each state."""
 
 
 def list_losses(verdict: Verdict | None) -> set[str]:
@@ -69,7 +82,7 @@ def has_turn_brought_loss(
     results: PackageResults, turn: UpgradeTurn | None, verdict: Verdict
 ) -> bool:
     """Return whether a package run has used a turn, and the node has a new loss since."""
-    if turn is None or results.last_run < turn.at:
+    if turn is None or not find_turn_progress(turn, results).has_run:
         return False
     return not list_losses(verdict).issubset(turn.losses)
 
@@ -98,7 +111,7 @@ def with_package_runs(
     installed = list_versions(list_changed_packages(own, NEVER, last).rows)
     return replace(
         results,
-        failures=tuple(_with_put_back(each, journal) for each in results.failures),
+        failures=tuple(filter(None, (_with_put_back(x, journal) for x in results.failures))),
         unbooted=tuple(x for x in installed if not is_node_suspect(x)),  # those already run
         recent=tuple(sorted(set(_list_versions_of_runs(journal[-_RECENT_RUNS:])))),
         booted_run=_find_last_booted_run(journal, boot)
@@ -117,30 +130,24 @@ def _list_versions_of_runs(runs: Journal) -> Iterator[str]:
         yield from () if isinstance(run.changes, Unknown) else list_versions(run.changes)
 
 
-def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure:
+def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure | None:
+    """Return a failure with the suspects that later runs have replaced, or put back."""
     later = _list_versions_of_runs(tuple(run for run in journal if run.time > failure.at))
     now = {get_source(version): version for version in later}
-    replaced = (
-        each
-        for each in failure.suspects
-        if each in failure.replaced or _is_newer(now.get(get_source(each), each), each)
+    installed = {each: now.get(get_source(each), each) for each in failure.suspects}
+    replaced = (x for x in failure.suspects if x in failure.replaced or _is_newer(installed[x], x))
+    put_back = tuple(
+        x for x in failure.suspects if x in failure.put_back or _is_put_back(x, installed[x])
     )
     failure = replace(failure, replaced=tuple(replaced))
-    put_back = (
-        each
-        for each in failure.suspects
-        if each in failure.put_back or _is_put_back(each, now.get(get_source(each), each))
-    )
-    if failure.losses:
-        return replace(failure, put_back=tuple(put_back))
+    if failure.state in LASTING:
+        return replace(failure, put_back=put_back)
     # A downgrade after the recovery still says what the operator blames. A removal may be routine.
     present = {source for source, x in now.items() if x != name_version(source, "")}
-    blamed = tuple(x for x in put_back if failure.in_doubt and get_source(x) in present)
-    return _narrow_to(failure, blamed) if blamed else failure
-
-
-def _narrow_to(failure: PackageFailure, put_back: tuple[str, ...]) -> PackageFailure:
-    return replace(failure, suspects=put_back, put_back=put_back, is_complete=True, in_doubt=False)
+    downgraded = tuple(each for each in put_back if get_source(each) in present)
+    if downgraded and failure.state is FailureState.INCONCLUSIVE:
+        return replace(failure, put_back=downgraded).after(FailureEvent.PUT_BACK)
+    return failure
 
 
 def _is_put_back(suspect: str, now: str) -> bool:
@@ -167,7 +174,7 @@ def with_package_verdict(
 
     `last_start` is when a container has last started on the node.
     """
-    results = with_last_losses_of_0_9_0(results, list_losses(trial.judged))
+    results = with_losses_of_older_verdict(results, list_losses(trial.judged))
     if trial.phase is Phase.TRIAL or is_network_drill_active(trial):
         return results
     # What a run has changed is known only after its end, which another verdict follows.
@@ -195,14 +202,24 @@ def with_package_verdict(
         )
     # A run that has only failed may fail each night, so it must not keep its turn for good.
     is_unfinished = is_half_installed and any(map(was_cut_short, journal[-1:]))
-    has_failed = any(each.losses and not each.is_of_applications for each in results.failures)
-    is_unused = turn and results.last_run < turn.at
-    if is_blind or has_failed or is_unused or is_unfinished:
+    has_failed = any(each.state in NODE_FAILS for each in results.failures)
+    if is_blind or has_failed or is_unfinished:
         return replace(results, sound_since=NEVER)
-    since = min(results.sound_since, event.at)  # the clock may have been set back
-    is_due = turn and turn.at != results.passed_turn
-    if turn and is_due and not (since and seconds_between(since, event.at) >= turn.sound_for):
-        return replace(results, sound_since=since or event.at)
+    return _with_sound_verdict(results, turn, event, journal)
+
+
+def _with_sound_verdict(
+    results: PackageResults, turn: UpgradeTurn | None, event: Judgement, journal: Journal
+) -> PackageResults:
+    """Pass a turn once the node has been without a new loss for long enough since its upgrade."""
+    if turn:
+        progress = find_turn_progress(turn, results)
+        if not progress.has_run:
+            return replace(results, sound_since=NEVER)
+        since = min(results.sound_since, event.at)  # the clock may have been set back
+        has_lasted = since and seconds_between(since, event.at) >= turn.sound_for
+        if not (progress.has_passed or has_lasted):
+            return replace(results, sound_since=since or event.at)
     return replace(
         results,
         failures=tuple(_clear_suspects(results.failures, journal, event.boot)),
@@ -246,11 +263,12 @@ def _with_new_losses(
         is_complete=not changed.why_incomplete,
         losses=losses,
         digests=tuple(digest_text(x) for x in losses if x not in symptoms),
-        is_certain=does_work_fail(verdict) or (has_own_loss(verdict) and not results.old_losses),
         stops_work=does_work_fail(verdict) or NO_VERDICT in new,
         followed_boot=any(run.boot != event.boot for run in runs),
     )
-    return _add_failure(results, failure)
+    is_clear = does_work_fail(verdict) or (has_own_loss(verdict) and not results.old_losses)
+    kind = FailureEvent.CLEAR_LOSS if is_clear else FailureEvent.UNCLEAR_LOSS
+    return _add_failure(results, failure, kind)
 
 
 def _with_onsets(results: PackageResults, digests: Iterable[str], at: Timestamp) -> PackageResults:
@@ -258,29 +276,36 @@ def _with_onsets(results: PackageResults, digests: Iterable[str], at: Timestamp)
     return replace(results, onsets=onsets[-2 * MAX_FAILING :])
 
 
-def _add_failure(results: PackageResults, new: PackageFailure) -> PackageResults:
+def _add_failure(
+    results: PackageResults, found: PackageFailure, event: FailureEvent
+) -> PackageResults:
     """Add a failure, or join it to one with the same suspects. None is ever dropped."""
-    others = []
+    new, others = found.with_state(find_next_failure_state(FailureState.NONE, event)), []
     for old in results.failures:
-        if {*old.suspects} != {*new.suspects} or old.is_of_applications != new.is_of_applications:
-            others.append(old)
-        elif old.losses or old.in_doubt:
-            new = replace(
-                old if old.is_certain and old.losses else new,
-                losses=tuple(sorted({*old.losses, *new.losses})),
-                digests=tuple(sorted({*old.digests, *new.digests})),
-                is_certain=old.is_certain or new.is_certain,
-                stops_work=old.stops_work or new.stops_work,
-            )
+        is_same = {*old.suspects} == {*new.suspects}
+        is_same = is_same and old.is_of_applications == new.is_of_applications
+        if is_same and old.state is not FailureState.REPAIRED:
+            new = _join_failures(old, new)
         else:
             others.append(old)
     return replace(results, failures=tuple(sorted((*others, new), key=lambda each: each.at)))
 
 
+def _join_failures(old: PackageFailure, new: PackageFailure) -> PackageFailure:
+    """Return one failure with the losses of both. One that blames keeps its time and reason."""
+    joined = replace(
+        old if old.state in BLAMING else new,
+        losses=tuple(sorted({*old.losses, *new.losses})),
+        digests=tuple(sorted({*old.digests, *new.digests})),
+        stops_work=old.stops_work or new.stops_work,
+    )
+    return joined.with_state(find_next_failure_state(old.state, _FIRST_EVENTS[new.state]))
+
+
 def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFailure | None:
-    if failure.is_of_applications or not failure.losses:
+    if failure.state not in NODE_FAILS:
         return failure
-    is_only_elsewhere = failure.is_certain and not has_own_loss(event.verdict)
+    is_only_elsewhere = failure.state in BLAMING and not has_own_loss(event.verdict)
     left = list_losses(event.verdict).intersection(failure.losses)
     # A node without its uplink has lost each route, also one that somebody removes meanwhile.
     works_again = failure.stops_work and not is_more_than_difference(event.verdict, left)
@@ -290,17 +315,21 @@ def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFai
 
 def _end_failure(failure: PackageFailure, now: Timestamp) -> PackageFailure | None:
     """Return a failure after the node's recovery; None if it is withdrawn."""
-    ended = replace(failure, losses=(), is_certain=True, stops_work=False)
-    if failure.put_back:
-        return _narrow_to(ended, failure.put_back)
-    was_brief = abs(seconds_between(failure.at, now)) < _BRIEF
-    if not failure.is_of_applications:
-        is_withdrawn = failure.is_accepted or (was_brief and not failure.is_certain)
-        return None if is_withdrawn else replace(ended, in_doubt=True)
+    event = _classify_recovery(failure, now)
     # The first node's failure stands, because it may be what has broken the others' applications.
-    digests = failure.digests if failure.was_first else (_ANY_APPLICATION,)
-    lasts = failure.is_certain and not was_brief
-    return replace(ended, in_doubt=True, digests=digests) if lasts else None
+    is_any_outage = failure.is_of_applications and not failure.was_first
+    if is_any_outage and event is FailureEvent.LATE_RECOVERY:
+        failure = replace(failure, digests=(_ANY_APPLICATION,))
+    return failure.after(event)
+
+
+def _classify_recovery(failure: PackageFailure, now: Timestamp) -> FailureEvent:
+    if failure.put_back:
+        return FailureEvent.RECOVERY_AFTER_PUT_BACK
+    if failure.is_accepted and failure.state in NODE_FAILS:
+        return FailureEvent.RECOVERY_AFTER_ACCEPT
+    was_brief = abs(seconds_between(failure.at, now)) < _BRIEF
+    return FailureEvent.EARLY_RECOVERY if was_brief else FailureEvent.LATE_RECOVERY
 
 
 def _clear_suspects(
@@ -310,7 +339,8 @@ def _clear_suspects(
 
     If it has all of them again, somebody has made them harmless here, but perhaps nowhere else.
     """
-    failing = {x for each in failures if each.in_doubt or each.losses for x in each.suspects}
+    unrepaired = (each for each in failures if each.state is not FailureState.REPAIRED)
+    failing = {version for each in unrepaired for version in each.suspects}
     for failure in failures:
         latest = {
             get_source(version): "" if failure.followed_boot and run.boot == boot else version
@@ -346,13 +376,13 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
         is_complete=watch.is_complete,
         losses=new,
         digests=new,
-        is_of_applications=True,
-        is_certain=found.is_blamed,
         stops_work=False,
         followed_boot=bool(watch.booted),
         was_first=found.is_first,
     )
-    return _add_failure(results, failure)
+    if found.is_blamed:
+        return _add_failure(results, failure, FailureEvent.APPLICATIONS_FAIL_CLEARLY)
+    return _add_failure(results, failure, FailureEvent.APPLICATIONS_FAIL)
 
 
 def _list_new_failing_applications(
@@ -361,7 +391,7 @@ def _list_new_failing_applications(
     """Return what no failure covers. A hold can become a blame only right after its own run."""
     known = {*watch.released, *(() if found.is_right_after else watch.unexplained)}
     for each in results.failures:
-        may_grow = found.is_blamed and not each.is_certain and each.at >= watch.since
+        may_grow = found.is_blamed and each.state not in BLAMING and each.at >= watch.since
         known.update(() if may_grow else each.losses)
     return tuple(sorted({*found.holding} - known))
 
@@ -371,7 +401,7 @@ def _without_shared_losses(results: PackageResults, found: PackageFinding) -> Pa
     for each in [one for one in results.failures if one.at in found.excused]:
         rest = tuple(digest for digest in each.digests if digest not in found.shared)
         if not rest:
-            results = without_failures(results, [each])
+            results = withdraw_failures(results, [each], FailureEvent.SHARED)
         else:
             failures = (replace(x, digests=rest) if x is each else x for x in results.failures)
             results = replace(results, failures=tuple(failures))
@@ -379,7 +409,7 @@ def _without_shared_losses(results: PackageResults, found: PackageFinding) -> Pa
 
 
 def _recover_by_finding(failure: PackageFailure, found: PackageFinding) -> PackageFailure | None:
-    losses = {*failure.losses} if failure.is_of_applications else set()
-    if not losses or losses.intersection(found.failing):
-        return failure
-    return _end_failure(failure, found.at)
+    has_recovered = failure.state in APPLICATIONS_FAIL and {*found.failing}.isdisjoint(
+        failure.losses
+    )
+    return _end_failure(failure, found.at) if has_recovered else failure

@@ -9,6 +9,20 @@ from trialboot.core.checks.accepted_losses import list_losses_not_accepted
 from trialboot.core.kubernetes.remembered_pods import UsualApplicationHealth
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
 from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.rollout.packages.failure_states import (
+    APPLICATIONS_FAIL,
+    BLAMING,
+    LASTING,
+    FailureEvent,
+    FailureState,
+    find_next_failure_state,
+)
+from trialboot.core.rollout.packages.turn_states import (
+    STATE_BY_PROGRESS,
+    UPGRADED,
+    TurnProgress,
+    TurnState,
+)
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 
@@ -22,11 +36,15 @@ RUN_STAYS_SUSPECT: Final = 1800.0
 """Seconds for which a run stays a suspect, with or without a turn."""
 MAX_FAILING: Final = 16
 """The most digests that a report asks about at a time: entries are small."""
+_LASTING_STATES: Final = {(x in APPLICATIONS_FAIL, x in BLAMING): x for x in LASTING}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PackageFailure:
-    """A loss that came with changed packages."""
+    """A loss that came with changed packages.
+
+    Its `state` is stored as `losses`, `is_of_applications`, `is_certain` and `in_doubt`.
+    """
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"replaced"})
 
@@ -56,6 +74,29 @@ class PackageFailure:
     """It showed only at a boot, so nothing but a boot can clear a suspect."""
     in_doubt: bool = False
     """The node has recovered, and has put no suspect back."""
+
+    @property
+    def state(self) -> FailureState:
+        """The state for which its fields stand."""
+        if not self.losses:
+            return FailureState.INCONCLUSIVE if self.in_doubt else FailureState.REPAIRED
+        return _LASTING_STATES[self.is_of_applications, self.is_certain]
+
+    def with_state(self, state: FailureState) -> "PackageFailure":
+        """Return it with the fields of a state. A repair leaves the suspects that are put back."""
+        if state in LASTING:
+            return replace(
+                self, is_of_applications=state in APPLICATIONS_FAIL, is_certain=state in BLAMING
+            )
+        ended = replace(self, losses=(), is_certain=True, stops_work=False)
+        if state is FailureState.INCONCLUSIVE:
+            return replace(ended, in_doubt=True)
+        return replace(ended, in_doubt=False, suspects=self.put_back, is_complete=True)
+
+    def after(self, event: FailureEvent) -> "PackageFailure | None":
+        """Return it after an event; None if that withdraws it."""
+        state = find_next_failure_state(self.state, event)
+        return None if state is FailureState.NONE else self.with_state(state)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -131,6 +172,11 @@ class UpgradeRequest:
     later: tuple[tuple[str, Timestamp], ...] = ()
     """The versions that have joined the plan since then, each with its first question."""
 
+    @property
+    def known_plan(self) -> tuple[str, ...]:
+        """The plan; empty if it is not known."""
+        return () if isinstance(self.plan, Unknown) else self.plan
+
     def measure_wait(self, versions: Collection[str]) -> float:
         """Return the seconds for which the node has waited for each of these versions."""
         joined = (at for version, at in self.later if version in versions)
@@ -169,6 +215,25 @@ class PackageFacts:
     did_all_fail: bool = False
     """It has seen applications, and none of them has worked."""
 
+    @property
+    def turn_state(self) -> TurnState:
+        """Where its turn stands."""
+        return find_turn_state(self.turn, self.results)
+
+
+def find_turn_progress(turn: UpgradeTurn, results: PackageResults) -> TurnProgress:
+    """Return what has happened in a turn, by the daemon's record."""
+    return TurnProgress(
+        has_run=results.last_run >= turn.at,
+        has_passed=results.passed_turn == turn.at,
+        has_soak=bool(turn.new),
+    )
+
+
+def find_turn_state(turn: UpgradeTurn | None, results: PackageResults) -> TurnState:
+    """Return the state of a turn."""
+    return STATE_BY_PROGRESS[find_turn_progress(turn, results)] if turn else TurnState.NONE
+
 
 def name_version(source: str, version: str) -> str:
     """Return a source package's version as the board names it. No rule masks this form."""
@@ -195,7 +260,7 @@ def continue_wait(before: UpgradeRequest | None, request: UpgradeRequest) -> Upg
     """Return a question with the time for which the one before it has waited for each version."""
     if before is None or isinstance(before.plan, Unknown):
         return request
-    plan, joined = () if isinstance(request.plan, Unknown) else request.plan, dict(before.later)
+    plan, joined = request.known_plan, dict(before.later)
     joined |= dict.fromkeys({*plan}.difference(before.plan), request.at)
     later = tuple((version, joined[version]) for version in plan if version in joined)
     return replace(request, since=before.since or before.at, later=later)
@@ -209,12 +274,12 @@ def find_open_turn(
     now: Timestamp,
 ) -> UpgradeTurn | None:
     """Return a turn unless it has ended. `done_at` is when an upgrade last reported its end."""
-    if (turn.at == results.passed_turn and not turn.new) or turn.at < trial.forgiven_at <= now:
+    state, was_retried = find_turn_state(turn, results), turn.at < trial.forgiven_at <= now
+    if state is TurnState.NONE or was_retried:
         return None
-    is_awaited = (
-        done_at < turn.at and abs(seconds_between(turn.at, now)) < UNUSED_UPGRADE_TURN_LASTS
-    )
-    return turn if is_awaited or results.last_run >= turn.at else None
+    is_given_back = done_at >= turn.at
+    has_expired = abs(seconds_between(turn.at, now)) >= UNUSED_UPGRADE_TURN_LASTS
+    return turn if state in UPGRADED or not (is_given_back or has_expired) else None
 
 
 def find_turn_to_give_back(facts: PackageFacts, taker: str) -> Timestamp:
@@ -243,22 +308,22 @@ def with_retry(
 ) -> PackageResults:
     """Return the results without the failures and the turn that a new retry has withdrawn.
 
-    It withdraws all of them, whatever their dates, because the clock may have been wrong. Only for
-    the results of 0.9.0 the dates must tell what came before that retry.
+    It withdraws all of them, whatever their dates, because the clock may have been wrong. Only
+    without `last_retry` must the dates tell what came before that retry.
     """
     at, before = trial.forgiven_at, results.last_retry
     if at in {NEVER, before}:
         return replace(results, last_retry=before or at)
     withdrawn = [each for each in results.failures if before is not None or each.at <= at]
     return replace(
-        without_failures(results, withdrawn),
+        withdraw_failures(results, withdrawn, FailureEvent.RETRY),
         passed_turn=turn.at if turn and before is not None else results.passed_turn,
         last_retry=at,
     )
 
 
-def without_failures(
-    results: PackageResults, withdrawn: Collection[PackageFailure]
+def withdraw_failures(
+    results: PackageResults, withdrawn: Collection[PackageFailure], event: FailureEvent
 ) -> PackageResults:
     """Return the results in which the losses of these failures count against no package."""
     old, watch = set(results.old_losses), results.watch
@@ -267,5 +332,6 @@ def without_failures(
             old.update(each.losses)
         elif watch:
             watch = replace(watch, released=(*watch.released, *each.losses))
-    left = tuple(each for each in results.failures if each not in withdrawn)
+    after = (each.after(event) if each in withdrawn else each for each in results.failures)
+    left = tuple(filter(None, after))
     return replace(results, failures=left, old_losses=tuple(sorted(old)), watch=watch)

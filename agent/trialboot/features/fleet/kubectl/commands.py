@@ -137,7 +137,7 @@ def _explain_removal_of_entry(name: str, node: ParsedNodeObject | None) -> str:
 
 
 def recall_update(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
-    """Add a change to the board's recalls."""
+    """Add an update to the board's recalls."""
     part, stored = _parse_update_part(change), _read_board_or_raise(kubectl)
     if part not in stored.board.rules.recall:
         found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.timestamp())
@@ -152,7 +152,7 @@ def recall_update(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block
 
 
 def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
-    """Remove a change from the board's recalls."""
+    """Remove an update from the board's recalls."""
     part = _parse_update_part(change)
     if part not in _read_board_or_raise(kubectl).board.rules.recall:
         raise TrialbootError(f"{part} is not recalled")

@@ -168,7 +168,7 @@ def _recall_and_failure_headlines(fleet: _NodesByStage, rules: BoardSettings) ->
 
 
 def _failure_headlines(fleet: _NodesByStage, rules: BoardSettings) -> Iterator[_Answer]:
-    """Yield the headline for a failed change, unless nodes have moved on to another one."""
+    """Yield the headline for a failed update, unless nodes have moved on to another one."""
     blocked = [
         each
         for each in fleet.nodes_in_stages(RolloutStage.BLOCKED)

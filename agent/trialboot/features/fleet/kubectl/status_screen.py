@@ -148,7 +148,7 @@ def _describe_retry(board: Board, parts: Sequence[str]) -> str:
 
 
 def _abbreviate_update(parts: Sequence[str]) -> str:
-    """Return a change in a few characters: its kernel or first part, and how many more it has."""
+    """Return an update in a few characters: its kernel or first part, and how many more it has."""
     first = format_change(parts).partition(", ")[0].removeprefix("kernel ")
     return f"{first} +{len(parts) - 1}" if len(parts) > 1 else first
 

@@ -1,1 +1,1 @@
-"""Decides whether the fleet lets this node try its candidate: one node first, then the others."""
+"""Decides whether the fleet lets this node try its update: one node first, then the others."""

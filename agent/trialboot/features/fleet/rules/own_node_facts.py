@@ -29,15 +29,15 @@ class OwnNodeFacts:
     """It must have seen the running boot, or a failure may look like an unused permission."""
     last_turn: LastTakenTurn | None
     wanted: BoardUpdate | Unknown = Unknown("nothing is armed")
-    """What the armed candidate changes. While it waits, no failure is held against it."""
+    """What the armed update changes. While it waits, no failure is held against it."""
     refused: Entry | None = None
     """The report of a rehearsal on this node: see `build_rehearsal_refusal_report`."""
     since: Timestamp = NEVER
-    """When the candidate was armed."""
+    """When the update was armed."""
     late: float = 0.0
     """As in `decide_permission`."""
     needs_reboot_request: bool = False
-    """The candidate waits, and nothing on this host asks for a reboot any more."""
+    """The update waits, and nothing on this host asks for a reboot any more."""
     observed: SoakObservation | None = None
     """What this poll has seen of the node's work; None outside a soak."""
     upgraded: SoakObservation | None = None
@@ -47,7 +47,7 @@ class OwnNodeFacts:
     reserved: Timestamp = NEVER
     """When this node last renewed its reservation; empty without a valid one."""
     why_no_more_reboots: str = ""
-    """Why no further reboot is requested for the candidate; or empty."""
+    """Why no further reboot is requested for the update; or empty."""
     is_about_to_reboot: bool = False
     """`may-reboot` asks for its turn, because a reboot follows."""
     is_undrainable: bool = False

@@ -14,6 +14,7 @@ from trialboot.core.kubernetes.remembered_pods import (
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
 from trialboot.core.rollout.board import PackageFinding
+from trialboot.core.rollout.packages.failure_states import FailureEvent
 from trialboot.core.rollout.packages.package_failures import (
     has_turn_brought_loss,
     list_losses,
@@ -33,7 +34,7 @@ from trialboot.core.rollout.packages.package_results import (
     split_version,
     with_accepted_losses,
     with_retry,
-    without_failures,
+    withdraw_failures,
 )
 from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.timestamp import add_seconds
@@ -811,7 +812,9 @@ def test_withdrawn_application_is_no_loss_of_the_node_even_without_a_watch():
     node.sees("db")
     results = replace(node.results, watch=None)
     assert results.failures
-    assert without_failures(results, results.failures) == replace(results, failures=())
+    assert withdraw_failures(results, results.failures, FailureEvent.RETRY) == replace(
+        results, failures=()
+    )
 
 
 @pytest.mark.parametrize("version", ["1:2-3", ""])

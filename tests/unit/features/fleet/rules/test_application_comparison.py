@@ -47,7 +47,8 @@ from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
 )
 from trialboot.features.fleet.rules.soaks.soak_checks import check_workloads_during_soak
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
-from trialboot.features.fleet.rules.turns.budget import AtRiskReason, find_nodes_at_risk
+from trialboot.features.fleet.rules.turns.at_risk import AtRiskReason
+from trialboot.features.fleet.rules.turns.budget import find_nodes_at_risk
 
 NOW = at(100)
 WORKED, BROKEN = (

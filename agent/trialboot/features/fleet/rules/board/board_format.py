@@ -44,7 +44,7 @@ NOTE_PREFIX: Final = "note."
 """The key prefix of an entry written by a person or another program. It stays in the name."""
 
 _LONGEST_ENTRY: Final = 16384
-"""The maximum length of an entry that is parsed, in characters. People may exceed `MAX_BYTES`."""
+"""The most characters of an entry that is parsed. People may exceed `MAX_ENTRY_BYTES`."""
 _MAX_PARTS: Final = 64
 _LONGEST_WHY: Final = 300
 _LONGEST_WORD: Final = 40
@@ -115,7 +115,7 @@ def _parse_entry(node: str, text: str) -> Entry | Unknown:
 
 
 def _parse_report(node: str, found: Mapping[str, Any]) -> Entry | Unknown:
-    """Parse the JSON object of one report on a candidate."""
+    """Parse the JSON object of one report on an update."""
     try:
         kind = BoardReportKind(found.get("is"))
     except ValueError:
@@ -182,9 +182,9 @@ _PARSERS: Final[Mapping[str, Callable[[Mapping[str, Any], str], Any]]] = {
     "tuple[str, ...]": _parse_optional_list,
 }
 """The parser for each annotation. A field of another type fails when this module is imported."""
-_KEYS: Final = {**StoredEntry.STORED_KEYS, "boot_set": "set"}
+_KEYS_ON_BOARD: Final = {**StoredEntry.STORED_KEYS, "boot_set": "set"}
 _PLAIN_FIELDS: Final = tuple(
-    (each.name, _KEYS.get(each.name, each.name), _PARSERS[str(each.type)])
+    (each.name, _KEYS_ON_BOARD.get(each.name, each.name), _PARSERS[str(each.type)])
     for each in fields(StoredEntry)
     if each.name not in {"node", "kind", "at", "update", "why", "earlier"}
 )
@@ -216,7 +216,7 @@ def _parse_update_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] |
 
 
 def serialize_entry(entry: Entry) -> str:
-    """Return the text of an entry for the board. Reason and parts are cut to fit `MAX_BYTES`."""
+    """Return the text of an entry. Reason and parts are cut to fit `MAX_ENTRY_BYTES`."""
     return _to_compact_json(_entry_to_dict(entry))
 
 

@@ -12,12 +12,12 @@ from trialboot.core.rollout.board_entries import Proven
 from trialboot.features.fleet.rules.board.evidence_on_update import ReportsOnUpdate
 
 MAX_DAYS: Final = 6
-"""The days on a change that a node reports."""
+"""The days on an update that a node reports."""
 _GROWTH: Final = 3
 
 
 def is_budget_unlimited(rules: BoardSettings, evidence: ReportsOnUpdate) -> bool:
-    """Return whether all nodes may try a change at once, without taking a turn."""
+    """Return whether all nodes may try an update at once, without taking a turn."""
     return rules.budget is None and evidence.loaded >= ENOUGH
 
 

@@ -1,4 +1,4 @@
-"""Sorts the board's reports into the evidence for and against one candidate."""
+"""Sorts the board's reports into the evidence for and against one update."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -34,12 +34,12 @@ DAY: Final = 86400.0
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
 RECENT_DAYS: Final = 2
-"""The days that a node must report on a change before its silence is no longer blamed on it."""
+"""The days that a node must report on an update before its silence is no longer blamed on it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportsOnUpdate:
-    """The reports that bear on a node's candidate."""
+    """The reports that bear on a node's update."""
 
     others: tuple[Entry, ...]
     """Those of other nodes on any of its parts."""
@@ -75,14 +75,12 @@ def gather_evidence(
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
     has_worked = any(not each.idle for each in proven)
     split = list_failures_that_firmware_may_explain(reports, node, update)
+    counting = (x for x in reports if x.node != node or count_inconclusive_failures(x))
     applying = [
         each
-        for each in reports
-        if (each.node != node or count_inconclusive_failures(each))
-        and _applies_to(each, update, is_gone=each.node in board.nodes.gone)
-        and each not in split
-        and not _is_explained_by_firmware(board, each, update)
-        and not is_firmware_due_for_own_trial(board, each, update)
+        for each in counting
+        if _applies_to(each, update, is_gone=each.node in board.nodes.gone)
+        if not (each in split or _is_set_aside_for_firmware(board, each, update))
     ]
     against = tuple(
         each
@@ -110,7 +108,7 @@ def awaits_rollback_for_applications(board: Board, report: Entry) -> bool:
 def list_tested_parts(report: Entry, update: BoardUpdate) -> tuple[str, ...]:
     """Return the parts for which a success counts: firmware files only if it has loaded them.
 
-    For a candidate of an older release, which may not load them either, all parts count.
+    For an update of an older release, which may not load them either, all parts count.
     """
     parts = report.update.parts
     if report.update.loads_firmware or not update.loads_firmware:
@@ -122,7 +120,7 @@ def list_tested_parts(report: Entry, update: BoardUpdate) -> tuple[str, ...]:
 def _applies_to(report: Entry, update: BoardUpdate, *, is_gone: bool) -> bool:
     """Return whether trouble with a report's change is evidence against one that shares a part.
 
-    It is not if the candidate replaces that change's kernel. Whether an added kernel deserves a
+    It is not if the update replaces the reported kernel. Whether an added kernel deserves a
     trial is left to the reporting node (`Rejected.unless`), as long as there is one. So is
     whether mended firmware does, or another CNI.
     """
@@ -135,11 +133,20 @@ def _applies_to(report: Entry, update: BoardUpdate, *, is_gone: bool) -> bool:
         or has_cni_changed_since(report, update)
     ):
         return False
-    return not wanted or tried == wanted or not (tried or (is_gone and report.update.parts))
+    if not wanted or tried == wanted:
+        return True
+    has_nobody_to_narrow_it = is_gone and bool(report.update.parts)
+    return not (tried or has_nobody_to_narrow_it)
+
+
+def _is_set_aside_for_firmware(board: Board, report: Entry, update: BoardUpdate) -> bool:
+    """Return whether an update lacks the failed firmware, or has it without the kernel."""
+    is_explained = _is_explained_by_firmware(board, report, update)
+    return is_explained or is_firmware_due_for_own_trial(board, report, update)
 
 
 def _is_explained_by_firmware(board: Board, report: Entry, update: BoardUpdate) -> bool:
-    """Return whether a kernel had firmware that fails alone, and that the candidate lacks."""
+    """Return whether a kernel had firmware that fails alone, and that the update lacks."""
     if isinstance(report, Proven) or not find_kernel_part(report.update):
         return False
     lacked = {*select_firmware_parts(report.update.parts)}.difference(update.all_parts)
@@ -161,24 +168,24 @@ def is_firmware_due_for_own_trial(board: Board, report: Entry, update: BoardUpda
 
 
 def is_final_failure(report: Entry) -> bool:
-    """Return whether a node has found its change to blame, and will not try it again."""
+    """Return whether a node has found its update to blame, and will not try it again."""
     return isinstance(report, Failed) and report.inconclusive_count != 1 and not report.shared
 
 
 def is_only_firmware(update: BoardUpdate) -> bool:
-    """Return whether a change is firmware or microcode, and at most the initrd around it."""
+    """Return whether an update is firmware or microcode, and at most the initrd around it."""
     firmware = select_firmware_parts(update.parts)
     initrds = select_parts(update.parts, PartKind.INITRD)
     return bool(firmware) and len(firmware) + len(initrds) == len(update.parts)
 
 
 def find_kernel_part(update: BoardUpdate) -> str:
-    """Return the part that names a change's kernel; empty if it keeps the kernel."""
+    """Return the part that names an update's kernel; empty if it keeps the kernel."""
     return next(iter(select_parts(update.parts, PartKind.KERNEL)), "")
 
 
 def find_kernel_release(update: BoardUpdate) -> str:
-    """Return the release of a change's kernel; empty if it keeps the kernel."""
+    """Return the release of an update's kernel; empty if it keeps the kernel."""
     return parse_part(find_kernel_part(update)).subject
 
 
@@ -204,7 +211,7 @@ def count_inconclusive_failures(report: Entry) -> int:
 
 
 def list_blamed_applications(report: Entry) -> tuple[str, ...]:
-    """Return the digests of the applications that a report holds against its change."""
+    """Return the digests of the applications that a report holds against its update."""
     return report.blamed if isinstance(report, Passed | Failed | PackagesFailed) else ()
 
 
@@ -233,18 +240,12 @@ def _report_of_deleted_node(report: Entry) -> Entry:
 
 
 def do_all_applications_fail(report: Entry) -> bool:
-    """Return whether a node has soaked while none of its applications worked, and none does yet.
-
-    Releases up to 0.10.0 report any soak without load so, until the next drain has passed them by.
-    """
+    """Return whether a node has soaked while none of its applications worked, nor does yet."""
     return isinstance(report, Proven) and report.idle and not report.rechecked
 
 
 def is_confirmed_success(entry: Entry, rules: BoardSettings, now: Timestamp) -> bool:
-    """Return whether an entry is a confirmed success that has outlasted the soak.
-
-    Releases up to 0.3.0 confirm nothing: their successes count by age alone.
-    """
+    """Return whether an entry is a confirmed success that has outlasted the soak."""
     return isinstance(entry, Proven) and seconds_between(entry.at, now) >= rules.soak
 
 

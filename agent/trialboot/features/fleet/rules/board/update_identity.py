@@ -1,4 +1,4 @@
-"""Identifies a candidate and a node by values that are equal on all hosts with the same packages.
+"""Identifies an update and a node by values that are equal on all hosts with the same packages.
 
 A fingerprint is unsuitable, because it covers the initrd and the modules that each host builds
 itself, and the UUID of its root file system.
@@ -41,7 +41,7 @@ def identify_changed_parts(
     """Return what a boot set changes, sorted; empty only if it is the same as `before`.
 
     `before` and `after` must have their `build` set, and `rows` are the changes between them.
-    `packages` are all installed packages. They identify the change if the only files that differ
+    `packages` are all installed packages. They identify the update if the only files that differ
     are built on each host.
     """
     if before.boot_set.fingerprint == after.boot_set.fingerprint:
@@ -52,7 +52,7 @@ def identify_changed_parts(
         for kind, found in kinds.items()
         for part in _collapse_to_digest_if_oversized(kind, found)
     )
-    # Releases up to 0.5.0 know new microcode only as a new initrd: that part is shared with them.
+    # New microcode alone also has the initrd's part: see `BoardUpdate`.
     parts = parts or [_identify_initrd_change(after, packages)]
     microcode = identify_changed_microcode(before, after)
     parts += _collapse_to_digest_if_oversized(PartKind.MICROCODE, microcode)
@@ -67,7 +67,7 @@ def compute_node_group_id(
     *,
     has_cni: bool = False,
 ) -> str:
-    """Return an id shared by the nodes on which a candidate can be expected to behave the same.
+    """Return an id shared by the nodes on which an update can be expected to behave the same.
 
     Such nodes have the same drivers of physical interfaces, CNI, operator's label, and `machine`,
     which is the architecture as in uname(2). The id is empty for a node that `has_cni` but no

@@ -145,9 +145,9 @@ def _build_reservation_report(this: OwnNodeFacts, waits: BoardUpdate | None) -> 
 def build_entry_for_permitted_trial(
     board: Board, this: OwnNodeFacts, turn: LastTakenTurn
 ) -> Entry | None:
-    """Return a node's entry once it has permission for a candidate, with its earlier reports.
+    """Return a node's entry once it has permission for an update, with its earlier reports.
 
-    The result of its last claim may not be on the board yet.
+    The result of its last turn may not be on the board yet.
     """
     node, trial = this.node, this.trial
     told = build_own_entry(board, this, now=turn.at)
@@ -203,12 +203,8 @@ def _is_success_needed(
 
 def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
     """Return whether `ENOUGH` older successes of the node group say all that this one says."""
-    if (
-        own.inconclusive_at
-        or own.is_unhealthy
-        or do_all_applications_fail(own)
-        or len(board.entries) < ENOUGH
-    ):
+    has_warning = own.inconclusive_at or own.is_unhealthy or do_all_applications_fail(own)
+    if has_warning or len(board.entries) < ENOUGH:
         return False
     proven = gather_evidence(board, own.node, own.update, now).proven
     older = (e for e in proven if e.at <= own.at and e.days >= min(own.days, RECENT_DAYS))
@@ -216,7 +212,7 @@ def _is_spare_success(board: Board, own: Proven, now: Timestamp) -> bool:
 
 
 def _pending_reboot_request(own: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
-    """Return the node's reboot request, as long as its candidate waits; None without one."""
+    """Return the node's reboot request, as long as its update waits; None without one."""
     call = next((each for each in own if isinstance(each, RebootRequested)), None)
     lasts = call and trial.phase is Phase.ARMED and is_unexpired_reboot_request(call, now)
     return call if lasts else None
@@ -294,9 +290,9 @@ def _without_present_trouble(report: Rejected) -> Entry:
 
 
 def _failure_from_stalled_soak(report: Entry) -> Entry:
-    """Return the lasting report on a change that the node has left without having recovered.
+    """Return the lasting report on an update that the node has left without having recovered.
 
-    Without a kernel it is inconclusive, because such a change comes along with each later one.
+    Without a kernel it is inconclusive, because such an update comes along with each later one.
     """
     inconclusive_count = 0 if find_kernel_part(report.update) else 1
     return report.as_kind(
@@ -307,7 +303,7 @@ def _failure_from_stalled_soak(report: Entry) -> Entry:
 def _supersedes_report(new: Entry, before: Entry) -> bool:
     """Return whether a node's new report replaces an earlier one.
 
-    `trying` does not replace the result of the same change in another boot set, and a rehearsal
+    `trying` does not replace the result of the same update in another boot set, and a rehearsal
     does not replace the result of a boot.
     """
     if new.kind is BoardReportKind.REFUSED and before.kind is not BoardReportKind.REFUSED:
@@ -328,9 +324,9 @@ def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
 
 
 def _narrow_failure_to_allow_update(bad: Entry, wanted: BoardUpdate | None, trial: Trial) -> Entry:
-    """Narrow a failure report so that it does not block the candidate now armed on the same node.
+    """Narrow a failure report so that it does not block the update now armed on the same node.
 
-    Otherwise nodes on which the same change has failed would wait for one another. The same change
+    Otherwise nodes on which the same update has failed would wait for one another. The same update
     in another boot set, for example with a rebuilt initrd, stays blocked.
     """
     parts = bad.update.parts

@@ -29,10 +29,7 @@ _REPORT_ORDER: Final = (
     BoardReportKind.NEXT,
     BoardReportKind.SOUND,
 )
-"""The order of reports: first whom to wait for, then failures.
-
-Releases up to 0.2.0 read only the first report.
-"""
+"""The order of reports: first whom to wait for, then failures."""
 
 
 def merge_reports_into_entry(*reports: Entry | None) -> Entry | None:

@@ -11,11 +11,8 @@ from trialboot.features.fleet.rules.overview.rollout_overview import (
     NodeRolloutStatus,
     RolloutStage,
 )
-from trialboot.features.fleet.rules.turns.budget import (
-    AtRiskReason,
-    budget_size,
-    find_nodes_at_risk,
-)
+from trialboot.features.fleet.rules.turns.at_risk import AtRiskReason
+from trialboot.features.fleet.rules.turns.budget import budget_size, find_nodes_at_risk
 
 KEEP_UP_DAYS: Final = 8
 """Two weekly windows. A rollout that needs more is overtaken by a kernel every two weeks."""

@@ -59,7 +59,10 @@ _LONGEST_REASON: Final = 300
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSummary:
-    """What a node runs, and what it wants to boot. Its fields are the keys of the annotation."""
+    """What a node runs, and what it wants to boot. Its fields are the keys of the annotation.
+
+    Releases up to 0.3.0 publish none.
+    """
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
 
@@ -70,7 +73,7 @@ class NodeSummary:
     """The kernel release of the boot set that waits, is on trial or has failed; or empty."""
     parts: tuple[str, ...] = ()
     node_group: str = ""
-    """`parts` and `like` are those of that boot set's `BoardUpdate`."""
+    """`parts` and `node_group` are those of that boot set's `BoardUpdate`."""
     waits: bool = False
     """That boot set has not been tried yet."""
     held: str = ""
@@ -111,7 +114,7 @@ class NodeSummary:
 
     @property
     def update(self) -> BoardUpdate:
-        """The change as the board names it."""
+        """The update as the board names it."""
         return BoardUpdate(parts=self.parts, node_group=self.node_group)
 
 
@@ -127,7 +130,7 @@ def build_node_summary(
     packages: PackageFacts | None = None,
     waiting: WaitingPackages = NOTHING_WAITS,
 ) -> NodeSummary:
-    """Return a node's summary. `in_vain` is why no reboot is requested for its candidate."""
+    """Return a node's summary."""
     good = trial.known_good if trial.pinned else None
     crashes = trial.probation.crashes if trial.probation else 0
     packages = packages or PackageFacts()
@@ -198,8 +201,8 @@ def _find_pending_or_failed_boot_set(
     """Return the boot set that waits, is on trial or has failed; None without one."""
     if trial.phase not in {Phase.STEADY, Phase.RECOVERED} or next_boot is None:
         return trial.candidate
-    wanted, good = next_boot.wanted, trial.known_good
-    if isinstance(wanted, Unknown) or good is None or not trial.pinned or next_boot.changes == ():
+    wanted, good = next_boot.wanted, trial.known_good if trial.pinned else None
+    if isinstance(wanted, Unknown) or good is None or next_boot.changes == ():
         return None
     return None if wanted.boot_set.fingerprint == good.fingerprint else wanted
 

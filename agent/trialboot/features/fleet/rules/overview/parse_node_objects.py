@@ -29,7 +29,7 @@ class ParsedNodeObject:
     message: str = ""
     """`reason` and `message` are those of our condition; empty without one."""
     summary: NodeSummary | None = None
-    """None on a node that is not armed, and with releases up to 0.3.0."""
+    """None on a node that publishes none, as one that is not armed."""
     is_retry_requested: bool = False
 
 

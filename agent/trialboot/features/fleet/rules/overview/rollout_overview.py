@@ -56,12 +56,9 @@ from trialboot.features.fleet.rules.trials.turn_decision import (
     decide_permission,
     is_named_as_canary,
 )
+from trialboot.features.fleet.rules.turns.at_risk import OVERDUE
 from trialboot.features.fleet.rules.turns.broken_nodes import is_report_on_boot_without_trial
-from trialboot.features.fleet.rules.turns.budget import (
-    OVERDUE,
-    find_nodes_at_risk,
-    is_reboot_overdue,
-)
+from trialboot.features.fleet.rules.turns.budget import find_nodes_at_risk, is_reboot_overdue
 from trialboot.features.fleet.rules.turns.etcd_quorum import is_control_plane_turn
 
 
@@ -83,7 +80,7 @@ class RolloutStage(TextEnum):
     """It has given up an update that is not recalled, and waits for its reboot."""
     FAILED = "failed"
     WORSE = "worse"
-    """Its last verdict is worse, with no change to blame."""
+    """Its last verdict is worse, with no update to blame."""
     PACKAGE_FAILED = "package failed"
     """It still lacks what it has lost with a package run."""
     IN_DOUBT = "inconclusive"
@@ -97,7 +94,7 @@ class RolloutStage(TextEnum):
     BLOCKED = "blocked"
     """Its change has failed on another node, or is recalled."""
     CLEARED = "cleared"
-    """Its next reboot tries its change."""
+    """Its next reboot tries its update."""
     WAITING = "waiting"
     HELD = "held"
     """Its change is not armed, for a reason on the node."""
@@ -109,7 +106,7 @@ class RolloutStage(TextEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeRolloutStatus:
-    """A node's stage, with the change that it is about and the reason."""
+    """A node's stage, with the update that it is about and the reason."""
 
     node: ParsedNodeObject
     stage: RolloutStage
@@ -145,7 +142,7 @@ _NODE_DELETED: Final = "its Node is deleted: an inconclusive failure, if nodes m
 def derive_node_statuses(
     nodes: Sequence[ParsedNodeObject], board: Board | None, now: Timestamp
 ) -> list[NodeRolloutStatus]:
-    """Return each node's standing by name, and that of deleted nodes whose change still waits."""
+    """Return each node's standing by name, and that of deleted nodes whose update still waits."""
     board = board and with_node_facts(board, nodes)
     found = [_derive_node_status(node, board, now) for node in nodes]
     found = [*_with_permissions(found, board, now)]
@@ -302,7 +299,8 @@ def _status_if_on_trial(
     """Yield the standing of a node that has its turn, is on trial, or has just failed it."""
     turn = next((each for each in reports if each.is_under_way), None)
     stage, summary = _BY_REASON.get(node.reason), node.summary
-    if stage is None and (turn is None or (summary and summary.failure)):
+    has_open_turn = turn is not None and not (summary and summary.failure)
+    if stage is None and not has_open_turn:
         return
     if stage is RolloutStage.FAILED and summary and summary.in_doubt:
         stage = RolloutStage.IN_DOUBT
@@ -386,7 +384,7 @@ def _status_from_summary(
 def _status_of_waiting_node(
     found: NodeRolloutStatus, summary: NodeSummary, board: Board | None, now: Timestamp
 ) -> NodeRolloutStatus:
-    """Return the standing of a node with a change that it has not tried."""
+    """Return the standing of a node with an update that it has not tried."""
     if summary.held or summary.phase is not Phase.ARMED:
         return replace(found, stage=RolloutStage.HELD, why=summary.held or "it is not armed yet")
     if board is None or summary.alone:

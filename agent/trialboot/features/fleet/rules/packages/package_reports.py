@@ -13,6 +13,7 @@ from trialboot.core.rollout.board_entries import (
     Passed,
     Upgrading,
 )
+from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL, LASTING, FailureState
 from trialboot.core.rollout.packages.package_results import (
     MAX_FAILING,
     PackageFacts,
@@ -29,6 +30,8 @@ MAX_REPORTED_FAILURES: Final = 3
 _BYTES_FOR_VERSIONS: Final = 600
 """The bytes of a report for its versions. Nodes that get the same upgrade match on any of them."""
 _LONGEST_PACKAGE_WHY: Final = 160
+_EXCUSABLE: Final = APPLICATIONS_FAIL | {FailureState.NODE_SUSPECTS, FailureState.INCONCLUSIVE}
+"""The states in which a report asks whether other nodes have had the same losses."""
 
 
 def build_package_reports(
@@ -48,7 +51,7 @@ def _join_oldest_failures(failures: Sequence[PackageFailure]) -> Sequence[Packag
     """Return few enough failures with all the suspects. Joining frees none, and may stop more."""
     if len(failures) <= MAX_REPORTED_FAILURES:
         return failures
-    ordered = sorted(failures, key=lambda each: (bool(each.losses), each.in_doubt, each.at))
+    ordered = sorted(failures, key=lambda each: (each.state in LASTING, each.in_doubt, each.at))
     old, apart = ordered[: 1 - MAX_REPORTED_FAILURES], ordered[1 - MAX_REPORTED_FAILURES :]
     named = [version for each in reversed(old) for version in each.suspects]
     suspects = tuple(dict.fromkeys(named))
@@ -89,13 +92,10 @@ def is_mere_hold(report: PackagesFailed) -> bool:
 
 def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFailed:
     """Return a failure as the board has it. It asks other nodes only what they could excuse."""
-    named, is_of_applications = _fit(failure.suspects), failure.is_of_applications
-    is_open = bool(failure.losses) and (is_of_applications or not failure.is_certain)
-    # A reboot adds nothing to what a run has done at once, and an outage hits several nodes.
-    is_over = failure.in_doubt and not failure.followed_boot
+    state, named, digests = failure.state, _fit(failure.suspects), failure.digests[:MAX_FAILING]
+    is_inconclusive = state is FailureState.INCONCLUSIVE
     unnamed = [digest_version(version) for version in failure.suspects if version not in named]
-    overflows = len(unnamed) > MAX_DIGESTS and not failure.in_doubt
-    digests = failure.digests[:MAX_FAILING]
+    overflows = len(unnamed) > MAX_DIGESTS and not is_inconclusive
     return PackagesFailed(
         node=node,
         at=failure.at,
@@ -103,15 +103,26 @@ def build_report_on_failure(node: str, failure: PackageFailure) -> PackagesFaile
         why=shorten_text(failure.why, _LONGEST_PACKAGE_WHY),
         suspects=named,
         complete=failure.is_complete and len(named) == len(failure.suspects),
-        inconclusive_count=int(failure.in_doubt),
-        is_unhealthy=bool(failure.losses),
-        is_in_service=bool(failure.losses) and not failure.stops_work,
-        applications=is_of_applications,
-        failing=digests if is_open or failure.in_doubt else (),
-        blamed=digests if is_of_applications and failure.is_certain and not is_over else (),
+        inconclusive_count=int(is_inconclusive),
+        is_unhealthy=state in LASTING,
+        is_in_service=state in LASTING and not failure.stops_work,
+        applications=failure.is_of_applications,
+        failing=digests if state in _EXCUSABLE else (),
+        blamed=digests if _do_applications_blame(failure) else (),
         unnamed=() if overflows else tuple(sorted({*unnamed[:MAX_DIGESTS]})),
         overflows=overflows,
     )
+
+
+def _do_applications_blame(failure: PackageFailure) -> bool:
+    """Return whether failed applications also stand against a boot with a failure's suspects."""
+    match failure.state:
+        case FailureState.APPLICATIONS_BLAME | FailureState.REPAIRED:
+            return failure.is_of_applications
+        case FailureState.INCONCLUSIVE:  # a reboot adds nothing to what a run has done at once
+            return failure.is_of_applications and failure.followed_boot
+        case _:
+            return False
 
 
 def digest_version(version: str) -> str:

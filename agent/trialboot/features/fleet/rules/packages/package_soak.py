@@ -19,6 +19,10 @@ from trialboot.core.rollout.board_entries import (
     Soaking,
     Stalled,
     Upgrading,
+    list_reports,
+)
+from trialboot.core.rollout.packages.failure_states import (
+    APPLICATIONS_FAIL,
 )
 from trialboot.core.rollout.packages.package_failures import with_finding
 from trialboot.core.rollout.packages.package_results import (
@@ -27,6 +31,11 @@ from trialboot.core.rollout.packages.package_results import (
     PackageWatch,
     UpgradeRequest,
     UpgradeTurn,
+    find_turn_state,
+)
+from trialboot.core.rollout.packages.turn_states import (
+    UPGRADED,
+    TurnState,
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.features.fleet.rules.application_comparison import (
@@ -105,7 +114,7 @@ def is_reboot_wanted_for_new_pods(board: Board, this: OwnNodeFacts, now: Timesta
 def _list_unbooted_vital_versions(this: OwnNodeFacts) -> set[str]:
     """Return the vital versions that a node soaks beside the pods that it had before them."""
     turn, results = this.packages.turn, this.packages.results
-    if not (turn and results.watch) or results.last_run < turn.at:
+    if not (turn and results.watch) or this.packages.turn_state not in UPGRADED:
         return set()
     return {*results.watch.vital}.intersection(turn.new, results.unbooted)
 
@@ -149,12 +158,12 @@ def _find_waiting_worker(board: Board, node: str, new: Iterable[str]) -> str:
 def must_read_pods_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a poll needs this node's pods: a soak needs them, or an application fails."""
     results = this.packages.results
-    has_failure = any(each.is_of_applications and each.losses for each in results.failures)
-    had_turn = this.last and any(isinstance(each, Upgrading) for each in this.last.all_reports)
-    is_due = (
-        had_turn or this.work.has_failing_application or are_new_pods_awaited(board, this, now)
-    )
-    return bool(results.watch and this.trial.pinned and (is_due or has_failure))
+    if not (results.watch and this.trial.pinned):
+        return False
+    has_failure = any(each.state in APPLICATIONS_FAIL for each in results.failures)
+    does_any_fail = has_failure or this.work.has_failing_application
+    had_turn = any(isinstance(each, Upgrading) for each in list_reports(this.last))
+    return had_turn or does_any_fail or are_new_pods_awaited(board, this, now)
 
 
 def are_new_pods_awaited(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -183,29 +192,42 @@ def follow_packages(
         shared=tuple(digest for each in shared for digest in each.failing),
     )
     turn = facts.turn and _advance_soak(board, this, facts.turn, now)
-    if seen and watch and board.rules.soak and not seen.out_of_service:
+    is_watching = board.rules.soak and seen and not seen.out_of_service
+    if seen and watch and is_watching:
         right_after = HOUR / 4 + (min(board.rules.soak, LONGEST_SOAK) if turn else 0)
-        is_late, trouble = abs(seconds_between(watch.since, clock)) > right_after, seen.trouble
-        seen = compare_with_nodes_without_update(
+        is_late = abs(seconds_between(watch.since, clock)) > right_after
+        compared = compare_with_nodes_without_update(
             board, this, UPGRADE, seen, is_past_stale=is_late, installed_at=watch.since
         )
-        is_stalled = bool(turn and isinstance(turn.soak, Stalled) and trouble)
-        kernels = {*this.observed.blamed} if this.observed else set()
-        found = replace(
-            found,
-            run=watch.since,
-            failing=(*(one.digest for one in seen.failing), *(_FAILING_AGENTS,) * bool(trouble)),
-            holding=seen.holding or (_FAILING_AGENTS,) * is_stalled,
-            why=seen.risk or trouble,
-            is_right_after=is_stalled or (not is_late and _has_old_pod_failed(seen, watch)),
-            is_blamed=is_stalled or not kernels.issuperset(seen.blamed),
-            is_first=bool(turn and turn.new),
-        )
+        has_old_pod_failed = not is_late and _has_old_pod_failed(compared, watch)
+        found = replace(found, run=watch.since, is_right_after=has_old_pod_failed)
+        seen, found = compared, _with_failing_work(found, this, turn, compared, seen.trouble)
     results = with_finding(facts.results, found)
     after = _end_soak(replace(facts, results=results, turn=turn), seen)
+    has_news = results != facts.results
+    return replace(this, upgraded=seen, packages=after), found if has_news else None
+
+
+def _with_failing_work(
+    found: PackageFinding,
+    this: OwnNodeFacts,
+    turn: UpgradeTurn | None,
+    seen: SoakObservation,
+    agent_trouble: str,
+) -> PackageFinding:
+    """Add the applications that fail. Agents count only if they still fail at a soak's end."""
+    is_stalled = bool(turn and isinstance(turn.soak, Stalled) and agent_trouble)
+    blamed_on_kernel = {*this.observed.blamed} if this.observed else set()
+    failing = [one.digest for one in seen.failing]
     return replace(
-        this, upgraded=seen, packages=after
-    ), None if results == facts.results else found
+        found,
+        failing=(*failing, _FAILING_AGENTS) if agent_trouble else tuple(failing),
+        holding=seen.holding or ((_FAILING_AGENTS,) if is_stalled else ()),
+        why=seen.risk or agent_trouble,
+        is_right_after=is_stalled or found.is_right_after,
+        is_blamed=is_stalled or not blamed_on_kernel.issuperset(seen.blamed),
+        is_first=bool(turn and turn.new),
+    )
 
 
 def _has_old_pod_failed(seen: SoakObservation, watch: PackageWatch) -> bool:
@@ -226,7 +248,7 @@ def _end_soak(facts: PackageFacts, seen: SoakObservation | None) -> PackageFacts
         did_all_fail = bool(seen and seen.do_all_fail)
         facts = replace(facts, proven=turn.new, was_idle=turn.soak.idle, did_all_fail=did_all_fail)
         turn = replace(turn, new=(), soak=None)
-    return replace(facts, turn=turn if turn.new or turn.at != results.passed_turn else None)
+    return replace(facts, turn=None if find_turn_state(turn, results) is TurnState.NONE else turn)
 
 
 def _advance_soak(
@@ -234,14 +256,15 @@ def _advance_soak(
 ) -> UpgradeTurn:
     """Return a turn after one more poll. A node that stays cordoned leaves the soak to another."""
     results, soak = this.packages.results, min(board.rules.soak, LONGEST_SOAK)
-    if not turn.new or results.last_run < turn.at:
+    if not turn.new or this.packages.turn_state not in UPGRADED:
         return turn
     seen, may_reboot = this.upgraded, bool(_list_unbooted_vital_versions(this))
     if seen and may_reboot and seen.loaded_since < results.last_run:
         seen = replace(seen, missing_work="no application has started since the upgrade")
     begun = Soaking(node=this.node, at=now, update=UPGRADE)
     report = turn.soak if isinstance(turn.soak, Passed) else begun
-    has_passed, rules = turn.at == results.passed_turn, replace(board.rules, soak=soak)
+    has_passed = this.packages.turn_state is TurnState.SOAKING
+    rules = replace(board.rules, soak=soak)
     after = advance_soak(report, this.trial, seen, rules, now, has_passed=has_passed)
     if isinstance(after, Proven) and not has_passed:
         after = report
@@ -266,8 +289,9 @@ def with_notes_on_packages(
         )
     wanted: tuple[str, ...] = ()
     is_waiting = request and abs(seconds_between(request.at, now)) < 5 * ASKER_WAITS
-    if request and is_waiting and not (facts.turn or this.is_control_plane):
-        new = list_new_versions(board, () if isinstance(request.plan, Unknown) else request.plan)
+    is_worker_without_turn = not (facts.turn or this.is_control_plane)
+    if request and is_waiting and is_worker_without_turn:
+        new = list_new_versions(board, request.known_plan)
         wanted = () if _find_waiting_worker(board, this.node, new) else new
     failing = this.upgraded.questions if this.upgraded else ()
     unmounted = (one for seen in (this.observed, this.upgraded) if seen for one in seen.unmounted)

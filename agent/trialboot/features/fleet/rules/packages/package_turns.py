@@ -5,7 +5,7 @@ as many nodes as the budget has room for. A node on which a version may have fai
 in the budget for that version.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final, TypeAlias
 
@@ -18,15 +18,18 @@ from trialboot.core.rollout.board_entries import (
     PackagesFailed,
     Soaking,
 )
+from trialboot.core.rollout.packages.failure_states import BLAMING, LASTING, NODE_FAILS
 from trialboot.core.rollout.packages.package_failures import list_losses
 from trialboot.core.rollout.packages.package_results import (
     ASKER_WAITS,
     RUN_STAYS_SUSPECT,
     SOUND_FOR,
     PackageFacts,
+    UpgradeRequest,
     UpgradeTurn,
     get_source,
 )
+from trialboot.core.rollout.packages.turn_states import UNJUDGED
 from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
 from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
@@ -45,10 +48,8 @@ from trialboot.features.fleet.rules.packages.package_soak import (
     why_other_node_goes_first,
 )
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
-from trialboot.features.fleet.rules.turns.budget import (
-    AtRiskReason,
-    budget_size,
-)
+from trialboot.features.fleet.rules.turns.at_risk import AtRiskReason
+from trialboot.features.fleet.rules.turns.budget import budget_size
 from trialboot.features.fleet.rules.turns.free_turn import TurnWait, ask_for_turn
 from trialboot.features.fleet.rules.turns.storage import is_reboot_a_repair
 
@@ -60,8 +61,7 @@ _Failures: TypeAlias = dict[str, list[PackagesFailed]]
 def ask_for_reboot(
     board: Board, this: OwnNodeFacts, now: Timestamp
 ) -> tuple[TurnWait, PackageWait | None]:
-    """Return why a reboot has no place, and why it must not boot the node's new packages yet."""
-    turn, results = this.packages.turn, this.packages.results
+    """Return why a reboot has no turn, and why it must not boot the node's new packages yet."""
     versions = _list_versions_at_stake(board, this)
     found = _find_failures_of_boot(board, versions)
     is_new = must_reserve_for_packages(board, this, now)
@@ -76,14 +76,29 @@ def ask_for_reboot(
     )
     if wait := _find_stop(found):
         return turn_wait, wait
-    is_downgraded = any(each.losses and each.put_back for each in results.failures)
-    pause = _why_paused(board) if versions and not is_downgraded else ""
-    why = pause or (turn_wait.budget if is_new else "")
-    if versions and turn and turn.at != results.passed_turn:
-        # A reboot might cure a fault, and its drain hide one, before anybody has seen it.
-        is_in_service = turn.new and not (isinstance(turn.soak, Soaking) and turn.soak.why)
-        why = "its upgrade has no verdict yet" if is_in_service or not results.sound_since else why
+    if not versions:
+        return turn_wait, None
+    failures = this.packages.results.failures
+    is_downgraded = any(each.state in LASTING and each.put_back for each in failures)
+    reasons = (
+        "its upgrade has no verdict yet" if _must_await_verdict(this.packages) else "",
+        "" if is_downgraded else _why_paused(board),
+        turn_wait.budget if is_new else "",
+    )
+    why = next(filter(None, reasons), "")
     return turn_wait, PackageWait(why, get_source(versions[0])) if why else None
+
+
+def _must_await_verdict(facts: PackageFacts) -> bool:
+    """Return whether a reboot might cure a fault, or its drain hide one, before anybody sees it.
+
+    One sound verdict is enough, except on a node that soaks new versions and is in service.
+    """
+    turn = facts.turn
+    if turn is None or facts.turn_state not in UNJUDGED:
+        return False
+    is_out_of_service = isinstance(turn.soak, Soaking) and bool(turn.soak.why)
+    return not facts.results.sound_since or (bool(turn.new) and not is_out_of_service)
 
 
 def must_reserve_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -126,7 +141,7 @@ def _list_versions_at_stake(board: Board, this: OwnNodeFacts) -> tuple[str, ...]
 
 
 def _has_failed(this: OwnNodeFacts) -> bool:
-    return any(x.losses and not x.is_of_applications for x in this.packages.results.failures)
+    return any(each.state in NODE_FAILS for each in this.packages.results.failures)
 
 
 def decide_upgrade(
@@ -137,36 +152,64 @@ def decide_upgrade(
     age = abs(seconds_between(request.at, clock)) if request else REQUEST_LASTS
     if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
         return facts, None
-    plan = () if isinstance(request.plan, Unknown) else request.plan
-    wait = _find_stop_of_upgrade(board, this.node, request.plan, now)
+    if wait := _find_stop_of_upgrade(board, this.node, request.plan, now):
+        return facts, wait
+    plan, is_still_asking = request.known_plan, age < ASKER_WAITS
     # A node that has failed may need these versions, and could not show that they work.
     new = () if _has_failed(this) or this.trial.broken else list_new_versions(board, plan)
-    why = _why_paused(board) or ("" if facts.turn else _why_upgrade_has_no_verdict(this))
-    why = why or _why_upgrade_has_no_turn(board, this, plan, now)
-    if new and not (why or (facts.turn and {*new} <= {*facts.turn.plan})):
-        why = why_other_node_goes_first(board, this, request, new, now)
-    if not why and age < ASKER_WAITS and this.is_storage_unread and not _may_need_fix(this, plan):
-        why = "Longhorn's volumes have not been read for this upgrade yet"
-    if why and not wait:
-        wait = PackageWait(why, get_source(plan[0]) if plan else "unknown")
-    if wait or age >= ASKER_WAITS:
-        return facts, wait
-    turn = facts.turn or UpgradeTurn(
+    reasons = _list_reasons_to_wait(board, this, request, new, now, is_asking=is_still_asking)
+    if why := next(filter(None, reasons), ""):
+        return facts, PackageWait(why, get_source(plan[0]) if plan else "unknown")
+    if not is_still_asking:
+        return facts, None
+    return replace(facts, turn=_grant_turn(board, this, request, new)), None
+
+
+def _list_reasons_to_wait(
+    board: Board,
+    this: OwnNodeFacts,
+    request: UpgradeRequest,
+    new: Sequence[str],
+    now: Timestamp,
+    *,
+    is_asking: bool,
+) -> Iterator[str]:
+    """Yield the answer of each rule for an upgrade that is not stopped. An empty one agrees."""
+    turn, plan = this.packages.turn, request.known_plan
+    yield _why_paused(board)
+    turn_wait = _ask_for_upgrade_turn(board, this, plan, now)
+    if turn is None:
+        yield _why_upgrade_has_no_verdict(this)
+        yield turn_wait.servers
+        yield turn_wait.budget
+    yield turn_wait.storage
+    if not {*new} <= {*(turn.plan if turn else ())}:
+        yield why_other_node_goes_first(board, this, request, new, now)
+    if is_asking and this.is_storage_unread and not _may_need_fix(this, plan):
+        yield "Longhorn's volumes have not been read for this upgrade yet"
+
+
+def _grant_turn(
+    board: Board, this: OwnNodeFacts, request: UpgradeRequest, new: Sequence[str]
+) -> UpgradeTurn:
+    """Return a new turn, or the node's own with this upgrade too. A passed one is judged anew."""
+    facts = this.packages
+    before = facts.turn or UpgradeTurn(
         at=request.at,
         plan=(),
         losses=tuple(sorted(list_losses(this.trial.judged))),
         sound_for=min(SOUND_FOR, board.rules.soak),
     )
-    before = turn.plan
     turn = replace(
-        turn,
-        plan=tuple(dict.fromkeys((*plan, *turn.plan))),
-        takers=tuple(sorted({*turn.takers, request.taker})),
-        at=request.at if turn.at == facts.results.passed_turn else turn.at,  # it is judged anew
+        before,
+        at=before.at if facts.turn_state in UNJUDGED else request.at,
+        plan=tuple(dict.fromkeys((*request.known_plan, *before.plan))),
+        takers=tuple(sorted({*before.takers, request.taker})),
     )
-    if this.trial.pinned and (added := [x for x in new if x not in before]):
-        turn = replace(turn, new=(*turn.new, *added), soak=None)
-    return replace(facts, turn=turn), None
+    added = [version for version in new if version not in before.plan]
+    if added and this.trial.pinned:  # the soak begins again
+        return replace(turn, new=(*turn.new, *added), soak=None)
+    return turn
 
 
 def _find_stop_of_upgrade(
@@ -238,11 +281,11 @@ def _why_upgrade_has_no_verdict(this: OwnNodeFacts) -> str:
     return ""
 
 
-def _why_upgrade_has_no_turn(
+def _ask_for_upgrade_turn(
     board: Board, this: OwnNodeFacts, plan: Sequence[str], now: Timestamp
-) -> str:
-    """Return why a node waits for a place. A broken server has nothing to lose."""
-    turn_wait = ask_for_turn(
+) -> TurnWait:
+    """Return why an upgrade has no turn. A broken server has nothing to lose."""
+    return ask_for_turn(
         board,
         this.node,
         now,
@@ -252,14 +295,11 @@ def _why_upgrade_has_no_turn(
         replicas=None if _may_need_fix(this, plan) else this.replicas._replace(is_repair=False),
         also_at_risk=_find_failed_nodes(board, find_failures_by_version(board, plan)),
     )
-    return (
-        "" if this.packages.turn else turn_wait.servers or turn_wait.budget
-    ) or turn_wait.storage
 
 
 def _may_need_fix(this: OwnNodeFacts, plan: Sequence[str]) -> bool:
     """Return whether storage must not hold an upgrade: the fault may prevent a rebuild."""
-    failures = (each for each in this.packages.results.failures if each.losses and each.is_certain)
+    failures = (each for each in this.packages.results.failures if each.state in BLAMING)
     sources = {get_source(version) for each in failures for version in each.suspects}
     return bool(this.trial.broken) or not sources.isdisjoint(map(get_source, plan))
 

@@ -62,16 +62,13 @@ from trialboot.features.fleet.rules.trials.turn_decision import (
     decide_permission,
     find_worker_waiting_for_same_update,
 )
+from trialboot.features.fleet.rules.turns.at_risk import OVERDUE
 from trialboot.features.fleet.rules.turns.broken_nodes import (
     build_boot_reports,
     is_broken,
     is_report_on_boot_without_trial,
 )
-from trialboot.features.fleet.rules.turns.budget import (
-    OVERDUE,
-    find_broken_nodes,
-    is_reboot_overdue,
-)
+from trialboot.features.fleet.rules.turns.budget import find_broken_nodes, is_reboot_overdue
 from trialboot.features.fleet.rules.turns.etcd_quorum import (
     is_control_plane_turn,
     keep_control_plane_turn,
@@ -136,7 +133,7 @@ def derive_node_facts(
 def decide_entry_and_permission(
     board: Board, this: OwnNodeFacts, *, now: Timestamp
 ) -> PollDecision:
-    """Return the entry that a node must write, and whether a reboot would try its candidate."""
+    """Return the entry that a node must write, and whether a reboot would try its update."""
     turn_wait, package = ask_for_reboot(board, this, now)
     why = turn_wait.storage or (package.why if package else "")
     if why:  # it asks for nothing, because the node that it waits for may need the turn
@@ -239,9 +236,8 @@ def _with_quorum_turn(
 ) -> PollDecision:
     """Add the control plane's turn to the entry of a node that takes or keeps it."""
     returns = result.return_turn is not None and result.return_turn.is_granted
-    is_due = ((result.requests_reboot or returns) and not this.is_undrainable) or bool(
-        this.reserved
-    )
+    asks_for_reboot = (result.requests_reboot or returns) and not this.is_undrainable
+    is_due = asks_for_reboot or bool(this.reserved)
     turn = (
         new_control_plane_turn(this.node, this.trial, now)
         if this.is_about_to_reboot and _may_reboot_follow(result, this.trial)
@@ -346,7 +342,8 @@ def _update_offer_to_go_first(
     is_leaving = entry is not None and entry.is_under_way
     other = find_worker_waiting_for_same_update(board.reports_by_others(node), wanted, now)
     report = None
-    if is_ready and not (proven or other or is_leaving):
+    is_offer_needed = not (proven or other)
+    if is_ready and is_offer_needed and not is_leaving:
         report = own or RebootRequested(node=node, at=now, update=wanted, is_offer=True)
     elif not any(map(_is_reboot_request, list_reports(entry))):
         return result

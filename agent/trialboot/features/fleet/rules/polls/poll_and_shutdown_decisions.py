@@ -5,9 +5,10 @@ from dataclasses import dataclass, replace
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.rollout.armed_update import find_armed_update
-from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission
+from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission, Recall
 from trialboot.core.rollout.board_entries import Entry, PackageReport, Passed, Soaking
 from trialboot.core.rollout.may_reboot import list_cluster_holds
+from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL
 from trialboot.core.rollout.packages.package_results import UpgradeTurn
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
@@ -44,7 +45,7 @@ from trialboot.features.fleet.rules.soaks.bad_soak import (
     why_idle_node_rolls_back_too,
     why_reset_in_soak_rolls_back,
 )
-from trialboot.features.fleet.rules.soaks.soak import describe_soak_trouble
+from trialboot.features.fleet.rules.soaks.soak import SoakObservation, describe_soak_trouble
 from trialboot.features.fleet.rules.trials.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.trials.turn_decision import grant_by_operator_override
 from trialboot.features.fleet.rules.turns.turn_reservation import (
@@ -101,7 +102,7 @@ def collect_own_node_facts(
 def must_request_reboot(
     this: OwnNodeFacts, held: TurnReservation | None, *, was_missed: bool
 ) -> bool:
-    """Return whether a candidate needs a reboot that no package will ask for."""
+    """Return whether an update needs a reboot that no package will ask for."""
     is_futile = expects_no_fleet_answer_at_shutdown(
         held, control_plane=bool(this.is_control_plane)
     )
@@ -126,7 +127,7 @@ def must_reserve_turn(
 
 
 def must_read_pods_for_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
-    """Return whether a poll needs this node's pods, because it soaks or watches a change."""
+    """Return whether a poll needs this node's pods, because it soaks or watches an update."""
     after = board.with_entry(this.node, build_own_entry(board, this, now=now))
     successes = _list_successes(after, this.node, find_watched_update(after, this))
     return any(board.rules.soak or isinstance(each, Soaking) for each in successes)
@@ -163,17 +164,8 @@ def decide_poll(
     interrupted = why_reset_in_soak_rolls_back(
         board, this.node, trial, this.reset, second_trial=this.second_trial
     )
-    if interrupted:  # its report stays, so that each poll finds this until the daemon has acted
-        this = replace(this, observed=None)
-    elif this.observed and (watched := find_watched_update(board, this)):
-        is_stale = watched != this.last_turn or is_last_update_long_settled(board, this, now)
-        seen = compare_with_nodes_without_update(
-            board, this, watched.update, this.observed, is_past_stale=is_stale
-        )
-        seen = without_hold_of_lone_application(seen) if is_stale else seen
-        if watched.at < trial.forgiven_at:  # after «retry» they are only reported
-            seen = replace(this.observed, reported=seen.reported, failing=seen.failing)
-        this = replace(this, observed=seen)
+    # After a reset its report stays, so that each poll finds this until the daemon has acted.
+    this = replace(this, observed=None if interrupted else _compare_own_soak(board, this, now))
     this, finding = follow_packages(board, this, clock=clock, now=now)
     if finding:  # it counts in this poll's own answers
         rest = (e for e in board.reports_by(this.node) if not isinstance(e, PackageReport))
@@ -189,12 +181,8 @@ def decide_poll(
         this = replace(this, reserved=reserved if is_given else NEVER, is_about_to_reboot=renews)
         found = decide_entry_and_permission(board, this, now=now)
     settled, subject = board.with_entry(this.node, found.entry), _select_subject(this)
-    recall = (
-        find_recall_of_known_good(board.rules, trial, this.last_turn)
-        or interrupted
-        or why_bad_soak_rolls_back(settled, this.node, trial, now, second_trial=this.second_trial)
-        or why_idle_node_rolls_back_too(settled, this.node, trial, this.observed, now)
-    )
+    recall = find_recall_of_known_good(board.rules, trial, this.last_turn) or interrupted
+    recall = recall or _why_soak_rolls_back(settled, this, now)
     reported = (each.reported for each in (this.observed, this.upgraded) if each)
     asked = replace(
         convert_dataclass(found, LastBoardAnswer),
@@ -225,6 +213,27 @@ def decide_poll(
     )
 
 
+def _compare_own_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> SoakObservation | None:
+    """Return what a node has seen in its soak, with what other nodes say of its failures."""
+    watched = find_watched_update(board, this)
+    if not (this.observed and watched):
+        return this.observed
+    is_stale = watched != this.last_turn or is_last_update_long_settled(board, this, now)
+    seen = compare_with_nodes_without_update(
+        board, this, watched.update, this.observed, is_past_stale=is_stale
+    )
+    if watched.at < this.trial.forgiven_at:  # after «retry» they are only reported
+        return replace(this.observed, reported=seen.reported, failing=seen.failing)
+    return without_hold_of_lone_application(seen) if is_stale else seen
+
+
+def _why_soak_rolls_back(board: Board, this: OwnNodeFacts, now: Timestamp) -> Recall | None:
+    """Return why a node gives its update up, for its own bad soak or for another node's."""
+    node, trial = this.node, this.trial
+    own = why_bad_soak_rolls_back(board, node, trial, now, second_trial=this.second_trial)
+    return own or why_idle_node_rolls_back_too(board, node, trial, this.observed, now)
+
+
 def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
     """Return `LastBoardAnswer.soak_trouble`: what holds this node's update, or its packages."""
     watched = find_watched_update(board, this)
@@ -233,12 +242,12 @@ def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
     trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
     if trouble and this.observed:  # the board has no names before the soak ends
         return this.observed.trouble or this.observed.risk or trouble
-    failures = (each for each in this.packages.results.failures if each.is_of_applications)
-    return trouble or next((each.why for each in failures if each.losses), "")
+    failures = (x for x in this.packages.results.failures if x.state in APPLICATIONS_FAIL)
+    return trouble or next((each.why for each in failures), "")
 
 
 def _select_subject(this: OwnNodeFacts) -> BoardUpdate | None:
-    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
+    """Return the update to report on: the armed one, the refused one, or the last tried."""
     if find_armed_update(this.trial) is None:
         last = this.refused or this.last_turn
         return last.update if last else None
@@ -248,7 +257,7 @@ def _select_subject(this: OwnNodeFacts) -> BoardUpdate | None:
 def decide_shutdown(
     board: Board, this: OwnNodeFacts, turn: LastTakenTurn
 ) -> tuple[Permission, Entry | None]:
-    """Return the answer for a reboot at the claim's time, and the entry to write before it."""
+    """Return the answer for a reboot at the turn's time, and the entry to write before it."""
     found = decide_entry_and_permission(board, this, now=turn.at)
     permission, hold = found.permission, next(list_cluster_holds(this.trial, found), None)
     if hold and permission.is_granted:

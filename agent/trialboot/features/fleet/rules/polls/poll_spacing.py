@@ -13,6 +13,7 @@ from trialboot.core.rollout.board import Board, Gate
 from trialboot.core.rollout.board_answer_age import FRESH
 from trialboot.core.rollout.board_entries import (
     ApplicationComparisonReport,
+    Entry,
     Proven,
     RollbackFinished,
 )
@@ -44,20 +45,22 @@ def decide_poll_spacing(
 def _is_urgent(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether this node needs a repair, or other nodes or the operator may wait for it."""
     trial = this.trial
-    is_settled = all(
-        isinstance(each, RollbackFinished | ApplicationComparisonReport)
-        or (isinstance(each, Proven) and not (each.is_unhealthy or _may_get_load(each, now)))
-        for each in board.reports_by(this.node)
+    reasons = (
+        not all(_is_settled(each, now) for each in board.reports_by(this.node)),
+        this.is_control_plane,
+        trial.wants_reboot,
+        trial.outcome not in {None, Outcome.SOUND},
+        is_exempt_from_permission(trial),
+        is_named_as_canary(board.rules, this.node),
+        board.rules.gate is Gate.OPEN,
     )
-    return bool(
-        not is_settled
-        or this.is_control_plane
-        or trial.wants_reboot
-        or trial.outcome not in {None, Outcome.SOUND}
-        or is_exempt_from_permission(trial)
-        or is_named_as_canary(board.rules, this.node)
-        or board.rules.gate is Gate.OPEN
-    )
+    return any(reasons)
+
+
+def _is_settled(report: Entry, now: Timestamp) -> bool:
+    if isinstance(report, Proven):
+        return not (report.is_unhealthy or _may_get_load(report, now))
+    return isinstance(report, RollbackFinished | ApplicationComparisonReport)
 
 
 def _may_get_load(report: Proven, now: Timestamp) -> bool:

@@ -52,7 +52,8 @@ def has_own_entry_changed(last: PollState | None, this: OwnNodeFacts, *, now: Ti
     """
     last = last or PollState(boot=this.trial.boot)
     entry = build_entry_ignoring_other_nodes(last, this, now)
-    return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
+    was_written_at_shutdown = entry and entry.is_under_way and not entry.why
+    return entry != last.entry and not was_written_at_shutdown
 
 
 def build_entry_ignoring_other_nodes(

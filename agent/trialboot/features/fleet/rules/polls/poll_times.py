@@ -1,6 +1,6 @@
 """Decides when a node next polls the fleet's board.
 
-While no candidate waits and there is nothing to report, it polls once a day, because a board may
+While no update waits and there is nothing to report, it polls once a day, because a board may
 have been created or deleted in the meantime. After a trial or a package run it polls each hour:
 the update may be recalled, or break an application that arrives later. In a large cluster
 `poll_spacing.py` stretches these pauses.
@@ -32,7 +32,9 @@ from trialboot.core.rollout.board_entries import (
     list_reports,
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
+from trialboot.core.rollout.packages.failure_states import LASTING, FailureState
 from trialboot.core.rollout.packages.package_results import PackageFacts
+from trialboot.core.rollout.packages.turn_states import UPGRADED
 from trialboot.core.status_enums import (
     BoardAnswer,
     KnownGoodComparison,
@@ -63,7 +65,7 @@ from trialboot.features.fleet.rules.turns.turn_reservation import (
 )
 
 SOON, RARELY = 600.0, 3600.0
-"""Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
+"""Seconds between two polls while an update waits; `RARELY` once it has failed somewhere."""
 SHORTEST_POLL_PAUSE: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
 _IN_PACKAGE_SOAK: Final = 150.0
@@ -76,7 +78,7 @@ class LocalFleetState:
 
     trial: Trial
     wanted: BoardUpdate | None
-    """What the armed candidate changes, if that is known."""
+    """What the armed update changes, if that is known."""
     refused: Entry | None = None
     """The report of a rehearsal on this node; None if it refused nothing."""
     membership: BoardMembership
@@ -132,7 +134,8 @@ def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
     trial, last = known.trial, known.last
     if trial.wants_reboot:
         return known.asked is None or known.asked.return_turn is None
-    if trial.pinned and trial.judged and last and last.boot != trial.boot:
+    is_first_in_boot = last is not None and last.boot != trial.boot
+    if is_first_in_boot and trial.pinned and trial.judged:
         return True  # the board may still say that it is rebooting
     is_server = last is not None and last.role == CONTROL_PLANE_ROLE
     return known.asked is None and (is_server or trial.phase is Phase.RECOVERED)
@@ -147,7 +150,8 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
         yield max(spacing, RARELY if has_failed else SOON)
     if trial.wants_reboot or known.packages.turn:
         yield SOON
-    if last_turn or known.has_waiting_packages or (known.asked and known.asked.upgrade_wait):
+    does_upgrade_wait = known.asked and known.asked.upgrade_wait
+    if last_turn or known.has_waiting_packages or does_upgrade_wait:
         yield max(spacing, RARELY)
     yield from _poll_intervals_for_packages(known, now)
     if known.asked and any(list_cluster_holds(trial, known.asked)):
@@ -160,7 +164,7 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
 
 def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     turn, results = known.packages.turn, known.packages.results
-    if turn and turn.new and turn.at <= results.last_run:  # other nodes wait for its soak
+    if turn and turn.new and known.packages.turn_state in UPGRADED:  # others wait for its soak
         yield max(SHORTEST_POLL_PAUSE, min(_IN_PACKAGE_SOAK, turn.sound_for))
     if known.last and known.last.awaits_new_pods:  # a question and its answer fit into one soak
         yield max(SHORTEST_POLL_PAUSE, min(SOON, known.last.soak / 6))
@@ -172,8 +176,9 @@ def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iter
     if results.watch and changed_at and abs(seconds_between(changed_at, now)) < MOVE_LASTS:
         yield SOON  # the node before or after this one knows more about that application
     for each in results.failures:  # other nodes may yet say that they have had the loss too
-        if each.losses or (each.in_doubt and seconds_between(each.at, now) < DAY):
-            yield SOON if seconds_between(each.at, now) < DAY / 4 else RARELY
+        age = seconds_between(each.at, now)
+        if each.state in LASTING or (each.state is FailureState.INCONCLUSIVE and age < DAY):
+            yield SOON if age < DAY / 4 else RARELY
 
 
 def _poll_intervals_for_reports(
@@ -201,14 +206,15 @@ def _spacing(known: LocalFleetState) -> float:
 
 def do_others_wait_for_own_report(last: PollState | None) -> bool:
     """Return whether other nodes may be waiting for this node's next report."""
-    return any(
-        report.is_under_way
-        or isinstance(report, Soaking | Upgrading)
-        or is_report_on_boot_without_trial(report)
-        or (isinstance(report, Failed) and report.is_unhealthy)
-        or (isinstance(report, Proven) and report.lacks_usual_work)
-        for report in list_reports(last.entry if last else None)
-    )
+    return any(map(_is_awaited, list_reports(last.entry if last else None)))
+
+
+def _is_awaited(report: Entry) -> bool:
+    match report:
+        case Soaking() | Upgrading() | Failed(is_unhealthy=True) | Proven(lacks_usual_work=True):
+            return True
+        case _:
+            return report.is_under_way or is_report_on_boot_without_trial(report)
 
 
 def _may_go_back(report: Entry, trial: Trial) -> bool:
@@ -278,7 +284,7 @@ def why_keep_fleetlock_slot(
 ) -> str:
     """Return why this node keeps its slot for now; empty if it releases it.
 
-    `claim` is the last candidate for which it had a slot. Without a claim it may still hold a
+    `last_turn` is the last update for which it had a slot. Without a turn it may still hold a
     slot, if the server's answer was lost.
     """
     reasons = _reasons_to_keep_slot(trial, last_turn, now, uptime)

@@ -100,4 +100,5 @@ def _is_at_rest(board: Board, this: OwnNodeFacts, clock: Timestamp) -> bool:
     """Return whether a node follows no update, so that a poll only renews its word on a reboot."""
     is_watching = this.last_turn and seconds_between(this.last_turn.at, clock) < WATCH_LASTS
     is_soaking = any(isinstance(each, Soaking) for each in board.reports_by(this.node))
-    return not (is_watching or is_soaking or this.packages.request or this.packages.turn)
+    is_upgrading = this.packages.request or this.packages.turn
+    return not (is_watching or is_soaking or is_upgrading)

@@ -39,12 +39,14 @@ def why_bad_soak_rolls_back(
 ) -> Recall | None:
     """Return why a node whose soak stays bad goes back; None if it stays.
 
-    Trouble with what had worked on the change, or a verdict that is only unsure, is too little to
+    Trouble with what had worked on the update, or a verdict that is only unsure, is too little to
     blame it. Crashes are left to the probation. A worse verdict counts only if it begins during a
     soak, or while the node still waits for its usual applications.
     """
     good, soak, verdict = trial.known_good, board.rules.soak, trial.judged
-    if not (good and soak and verdict) or verdict.outcome is Outcome.UNSURE:
+    if not (good and soak):
+        return None
+    if verdict is None or verdict.outcome is Outcome.UNSURE:
         return None
     own = _find_report_on_known_good(board, node, trial)
     match own:
@@ -71,7 +73,9 @@ def why_reset_in_soak_rolls_back(
     a power cut looks the same, and an old entry may only mean that the API server was away.
     """
     good, soak = trial.known_good, board.rules.soak
-    if not (good and soak and reset and usable_previous_known_good(trial)) or reset.is_crash:
+    if not (good and soak and usable_previous_known_good(trial)):
+        return None
+    if reset is None or reset.is_crash:
         return None
     own = _find_report_on_known_good(board, node, trial)
     if not isinstance(own, Trying | Soaking) or (isinstance(own, Stalled) and own.relapsed):
@@ -90,7 +94,8 @@ def why_idle_node_rolls_back_too(
 ) -> Recall | None:
     """Return why a node without load goes back with a broken one; None if it stays."""
     good, own = trial.known_good, _find_report_on_known_good(board, node, trial)
-    if not (good and own and seen and seen.missing_work):
+    lacks_load = seen and seen.missing_work
+    if not (good and own and lacks_load):
         return None
     for other in board.reports_by_others(node):
         if isinstance(other, Failed) and _may_follow(board, own, other, now):
@@ -115,7 +120,8 @@ def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> 
 
     A second trial is not given up for another node's first, or this could repeat.
     """
-    if not (broken.is_unhealthy and broken.blamed and isinstance(report, Passed)) or report.blamed:
+    has_broken_applications = broken.is_unhealthy and broken.blamed
+    if not (has_broken_applications and isinstance(report, Passed)) or report.blamed:
         return False
     is_second_trial = report.inconclusive_at and broken.inconclusive_count == 1
     if is_second_trial or not is_entry_about_any_part(broken, report.update.parts):

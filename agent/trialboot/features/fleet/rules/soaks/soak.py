@@ -1,4 +1,4 @@
-"""Decides the soak: a node confirms its success after running the change in service.
+"""Decides the soak: a node confirms its success after running the update in service.
 
 The soak runs in one boot, from the first poll at which the node is in service. A node that hangs
 confirms nothing, so its silence holds the fleet. After its confirmation a node keeps watching.
@@ -206,7 +206,8 @@ def recheck_success(
         relapsed = not (report.lacks_usual_work or seen.blamed)
         at = add_seconds(now, -board.rules.soak)
         return report.as_kind(Stalled, at=at, boot=boot, since=since, why=why, relapsed=relapsed)
-    if report.idle and not (seen.missing_work or seen.is_vacant or seen.out_of_service):
+    has_load = not (seen.missing_work or seen.is_vacant or seen.out_of_service)
+    if report.idle and has_load:
         return report.as_kind(Soaking, at=now, boot=boot, since=since, why="", days=0)
     is_sound = is_sound_but_for_mere_loss(trial.judged)
     is_worse = trial.outcome is Outcome.WORSE and not is_sound
@@ -222,7 +223,8 @@ def recheck_success(
 
 def describe_soak_trouble(report: Entry) -> str:
     """Return what does not work according to a report; empty if it is not about that."""
-    if isinstance(report, Soaking) and (report.is_unhealthy or report.blamed) and not report.why:
+    has_failing = isinstance(report, Soaking) and (report.is_unhealthy or report.blamed)
+    if has_failing and not report.why:
         return "applications fail that have worked before"
     is_unhealthy = isinstance(report, Stalled) or (
         isinstance(report, Proven) and report.is_unhealthy

@@ -160,7 +160,8 @@ def _is_agent_excused(
         if pod.application == agent.kind
     )
     is_failing = any(pod.name == agent.name and not pod.is_ready for pod in view.agents)
-    return (agent.name in passed and not is_failing) or has_controller_left or lacks_image
+    has_passed = agent.name in passed and not is_failing
+    return has_passed or has_controller_left or lacks_image
 
 
 def _describe_missing_work(load: Collection[Application], usual: Collection[Application]) -> str:

@@ -22,7 +22,7 @@ from trialboot.features.fleet.rules.board.evidence_on_update import (
     select_successes_of_healthy_nodes,
 )
 from trialboot.features.fleet.rules.board.reported_suspects import list_suspect_firmware
-from trialboot.features.fleet.rules.turns.budget import is_node_report_overdue
+from trialboot.features.fleet.rules.turns.at_risk import is_node_report_overdue
 
 _OPERATOR: Final = "the operator's word"
 

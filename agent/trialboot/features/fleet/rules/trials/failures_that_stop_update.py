@@ -3,7 +3,7 @@
 - One conclusive failure stops an update. After `ENOUGH` successes in a node group, it takes as
   many failed nodes as the board's `failures` says.
 - After one inconclusive failure the others wait for that node's second trial, or until a node that
-  was already under way succeeds. If the node cannot try again, one other node does after `PAUSE`.
+  was already under way succeeds. If the node cannot try again, one other node does an hour later.
 - Two inconclusive failures stop it, on one node or on two. But if it has succeeded under load
   anywhere, two nodes that have each failed once both get their second trial.
 - A node cannot try again while its known-good shares the fault, as after a bad package, so another
@@ -44,7 +44,7 @@ def find_inconclusive_failures(
 ) -> list[Entry]:
     """Return the trials that ended without proof, and that no second trial has passed.
 
-    Autoscalers delete healthy nodes. So once a living node has proven the change, the first
+    Autoscalers delete healthy nodes. So once a living node has proven the update, the first
     inconclusive failure of a deleted one lapses.
     """
     lapsing = board.nodes.gone if evidence.loaded else ()
@@ -67,9 +67,9 @@ def will_same_node_retry(inconclusive: Entry, now: Timestamp) -> bool:
 def find_reports_that_stop_update(
     board: Board, evidence: ReportsOnUpdate, update: BoardUpdate, now: Timestamp
 ) -> list[Entry]:
-    """Return the reports that stop a candidate.
+    """Return the reports that stop an update.
 
-    Another node group's local inconclusive failures count as one. Once the change has worked under
+    Another node group's local inconclusive failures count as one. Once the update has worked under
     load anywhere, a node's own second trial is awaited: drains pass one broken pod on from node to
     node.
     """
@@ -114,7 +114,7 @@ def _is_repeated_after_shared_fault(inconclusive: Entry) -> bool:
 
 
 def _count_incidents(inconclusive_ones: Iterable[Entry]) -> int:
-    """Count the failures that lie `PAUSE` apart: one accident can hit all nodes at risk."""
+    """Count the failures that lie an hour apart: one accident can hit all nodes at risk."""
     times = (
         (isinstance(e, Trying | Passed) and e.inconclusive_at) or e.at for e in inconclusive_ones
     )

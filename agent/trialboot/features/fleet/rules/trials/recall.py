@@ -1,7 +1,7 @@
 """Decides whether this node gives up its known-good, and in which order nodes go back.
 
-Reboots that try nothing take turns as a change does, but without a soak: 1, 1, 2, 4, 8, then all.
-A node reports them under a part of their own, which concerns no candidate.
+Reboots that try nothing take turns as an update does, but without a soak: 1, 1, 2, 4, 8, then all.
+A node reports them under a part of their own, which concerns no update.
 """
 
 from dataclasses import replace

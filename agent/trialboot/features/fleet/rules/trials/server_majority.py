@@ -65,17 +65,8 @@ def wait_for_majority_of_servers(
     has_no_minority = 0 < len(servers) < _FEWEST_WITH_MINORITY
     if not young or (has_no_minority and _has_missed_kernel(own, old, update)):
         return
-    last = {each.node: each for each in sorted(running, key=lambda each: each.at)}
-    exposed = [
-        each
-        for each in running
-        if each.node in servers
-        and not aged.issuperset(each.update.parts)
-        and (
-            is_entry_about_any_part(each, young)
-            or (each is last[each.node] and not has_run_update_for(wait, each, now))
-        )
-    ]
+    of_servers = [each for each in running if each.node in servers]
+    exposed = _list_reports_on_young_updates(of_servers, aged, young, wait, now)
     awaited = [each for each in running if is_entry_about_any_part(each, young)] or exposed
     if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
         first = min(awaited, key=running_since)
@@ -90,6 +81,24 @@ def _is_in_first_soak(board: Board, report: Trying | Passed, now: Timestamp) -> 
     """Return whether a node may yet hang, although the update has long run on other nodes."""
     is_first = isinstance(report, Soaking) and not report.since
     return is_first and seconds_between(report.at, now) < board.rules.soak
+
+
+def _list_reports_on_young_updates(
+    reports: Sequence[Trying | Passed],
+    aged: set[str],
+    young: Sequence[str],
+    wait: float,
+    now: Timestamp,
+) -> list[Trying | Passed]:
+    """Return the reports on these young parts, and on any last update that has not run so long."""
+    last = {each.node: each for each in sorted(reports, key=lambda each: each.at)}
+    return [
+        each
+        for each in reports
+        if not aged.issuperset(each.update.parts)
+        if is_entry_about_any_part(each, young)
+        or (each is last[each.node] and not has_run_update_for(wait, each, now))
+    ]
 
 
 def _find_aged_parts(

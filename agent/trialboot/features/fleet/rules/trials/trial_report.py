@@ -1,4 +1,4 @@
-"""Derives this node's report on the last candidate for which it had permission."""
+"""Derives this node's report on the last update for which it had permission."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -80,7 +80,7 @@ def build_trial_result_report(
     seen: SoakObservation | None,
     second_trial: bool,
 ) -> Entry | None:
-    """Return the report; None if there is no result. `said` are the node's reports so far."""
+    """Return the report; None if there is no result. `own` are the node's reports so far."""
     entry = build_trial_started_report(trial, last_turn)
     if failed := _find_failure_of_permitted_trial(trial, last_turn):
         return build_failure_report(trial, failed, entry)
@@ -147,7 +147,7 @@ def build_failure_report(trial: Trial, failed: Failure, entry: Entry) -> Entry |
 
 
 def is_rolling_back_after_soak(trial: Trial, failed: Failure) -> bool:
-    """Return whether a node that has given a change up in its soak has yet to come back."""
+    """Return whether a node that has given an update up in its soak has yet to come back."""
     return failed.in_soak and bool(trial.wants_reboot) and trial.probation is None
 
 
@@ -156,7 +156,8 @@ def _can_retry(trial: Trial, inconclusive: Failure) -> bool:
     has_moved_on = trial.phase is Phase.STEADY and not (
         inconclusive.in_soak and inconclusive in trial.condemned
     )
-    if trial.hold or trial.refused or has_moved_on or trial.phase is Phase.STRANDED:
+    is_barred = trial.hold or trial.refused or trial.phase is Phase.STRANDED
+    if is_barred or has_moved_on:
         return False
     if does_known_good_still_share_fault(trial, inconclusive):
         return False
@@ -166,10 +167,10 @@ def _can_retry(trial: Trial, inconclusive: Failure) -> bool:
 
 
 def _find_failure_of_permitted_trial(trial: Trial, last_turn: LastTakenTurn) -> Failure | None:
-    """Return the failure of the candidate that had permission; None if it has not failed.
+    """Return the failure of the update that had permission; None if it has not failed.
 
-    A package run between the permission and the boot changes the candidate's fingerprint. So the
-    first failure since the permission counts too, unless the candidate has proven itself. That of
+    A package run between the permission and the boot changes the update's fingerprint. So the
+    first failure since the permission counts too, unless the update has proven itself. That of
     another update does not: the one before it may fail its probation meanwhile.
     """
     for failed in trial.condemned:
@@ -196,7 +197,7 @@ def _may_be_failure_of(last_turn: LastTakenTurn, failed: Failure, trial: Trial) 
 def _is_permitted_trial_in_progress(
     trial: Trial, last_turn: LastTakenTurn, now: Timestamp
 ) -> bool:
-    """Return whether the candidate that had permission is running, or its reboot is under way."""
+    """Return whether the update that had permission is running, or its reboot is under way."""
     armed = find_armed_update(trial)
     if armed is None or armed.boot_set.fingerprint != last_turn.fingerprint:
         return trial.phase is Phase.TRIAL
@@ -217,7 +218,7 @@ def _build_soak_report(
     *,
     seen: SoakObservation | None,
 ) -> Entry | None:
-    """Return the report on a blessed candidate: `sound`, unless the node broke in its soak."""
+    """Return the report on a blessed update: `sound`, unless the node broke in its soak."""
     now, rules = sound.at, board.rules
     runs = trial.running and trial.running.boot_set.fingerprint == last_turn.fingerprint
     verdict = trial.judged if runs else None
@@ -226,20 +227,18 @@ def _build_soak_report(
         if isinstance(before, Passed)
         else None
     )
-    has_trouble = before and not success and (isinstance(before, Failed) or before.why)
-    broke = before if has_trouble else None
-    if broke and verdict and verdict.outcome is Outcome.SOUND:
+    broke = before if before and _is_fault_in_soak(before) else None
+    is_sound = verdict is not None and verdict.outcome is Outcome.SOUND
+    if broke and is_sound:
         broke = None
-    elif last_turn.at < trial.forgiven_at and (
-        before is None or (before.why and before.at <= trial.forgiven_at)
-    ):
-        return None  # «retry» has withdrawn the trouble, although it lasts
+    elif _is_withdrawn_by_retry(before, trial, last_turn):
+        return None
     is_fresh = seconds_between(before.at if before else last_turn.at, now) < rules.soak
     is_watched = success and can_success_still_fail(success, rules, now)
-    is_idle = is_watched and isinstance(success, Proven) and success.lacks_usual_work
-    is_open = is_idle or isinstance(success, Soaking)
+    awaits_load = is_watched and isinstance(success, Proven) and success.lacks_usual_work
+    is_in_soak = is_fresh or awaits_load or isinstance(success, Soaking)
     is_excused = _is_mere_loss_after_first_soak(board, success, verdict, now)
-    counts = (broke or is_fresh or is_open) and not is_excused
+    counts = (broke or is_in_soak) and not is_excused
     if verdict and verdict.outcome is Outcome.WORSE and counts:
         return _build_worse_report(broke, verdict, sound)
     if broke:
@@ -247,6 +246,16 @@ def _build_soak_report(
     if isinstance(success, Proven) and is_confirmed_success(success, rules, now):
         return recheck_success(board, success, trial, seen, now)
     return advance_soak(success or sound, trial, seen, rules, now, has_passed=is_excused)
+
+
+def _is_fault_in_soak(report: Entry) -> bool:
+    return isinstance(report, Failed) or (bool(report.why) and not isinstance(report, Passed))
+
+
+def _is_withdrawn_by_retry(before: Entry | None, trial: Trial, last_turn: LastTakenTurn) -> bool:
+    """Return whether `retry` has withdrawn the trouble with an update, even if that lasts."""
+    is_earlier_trouble = before is None or (bool(before.why) and before.at <= trial.forgiven_at)
+    return last_turn.at < trial.forgiven_at and is_earlier_trouble
 
 
 def _is_mere_loss_after_first_soak(

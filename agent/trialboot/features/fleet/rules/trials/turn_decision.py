@@ -1,4 +1,4 @@
-"""Decides whether a node may try its candidate now.
+"""Decides whether a node may try its update now.
 
 The seven rules stand in the order of the seven questions in docs/operations/rollout-rules.md.
 The first rule that has an answer gives it.
@@ -59,17 +59,14 @@ from trialboot.features.fleet.rules.trials.failures_that_stop_update import (
 from trialboot.features.fleet.rules.trials.new_update_limit import limit_nodes_on_new_update
 from trialboot.features.fleet.rules.trials.recall import find_rollbacks_of_broken_nodes
 from trialboot.features.fleet.rules.trials.server_majority import wait_for_majority_of_servers
-from trialboot.features.fleet.rules.turns.budget import (
-    AtRiskReason,
-    find_broken_nodes,
-    is_node_report_overdue,
-)
+from trialboot.features.fleet.rules.turns.at_risk import AtRiskReason, is_node_report_overdue
+from trialboot.features.fleet.rules.turns.budget import find_broken_nodes
 from trialboot.features.fleet.rules.turns.free_turn import TurnWait, ask_for_turn
 
 
 @dataclass(frozen=True)
 class _Question:
-    """The arguments of `decide_permission`, with what the board says about the candidate."""
+    """The arguments of `decide_permission`, with what the board says about the update."""
 
     board: Board
     node: str
@@ -129,12 +126,12 @@ def decide_permission(
     control_plane: bool = False,
     reserved: bool = False,
 ) -> Permission:
-    """Answer whether a node may try its candidate, with the reason.
+    """Answer whether a node may try its update, with the reason.
 
     - `late`: the node follows others with this delay, in seconds. If no success is old enough when
       that time has passed after `since`, it stops waiting for one.
-    - `since`: when the candidate was armed on this node.
-    - `calls`: the node asks whether to request a reboot, and yields to nodes that did so earlier.
+    - `since`: when the update was armed on this node.
+    - `requests_reboot`: the node means to request a reboot, and yields to earlier requests.
     - `control_plane`: the node lets a worker of its node group go first, and waits for its peers.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
@@ -182,7 +179,7 @@ def _obey_operator(question: _Question) -> Iterator[Permission]:
 def grant_by_operator_override(permission: Permission) -> Permission:
     """Return the answer for a node that the operator lets go alone: permission in any case.
 
-    If the fleet had refused, the node still reports that it is trying the candidate.
+    If the fleet had refused, the node still reports that it is trying the update.
     """
     if permission.is_granted:
         return permission
@@ -190,7 +187,7 @@ def grant_by_operator_override(permission: Permission) -> Permission:
     return Permission(answer=BoardAnswer.GO, why=why, must_report_turn=True)
 
 
-# --- 2. a failure stops a change ----------------------------------------------------------------
+# --- 2. a failure stops an update ----------------------------------------------------------------
 
 
 def _stop_for_failures(question: _Question) -> Iterator[Permission]:
@@ -224,7 +221,7 @@ def _describe_failure(entry: Entry, node: str) -> str:
     return f"{what}: {entry.why}" if entry.why else what
 
 
-# --- 3. a silent or unwell node holds its change ------------------------------------------------
+# --- 3. a silent or unhealthy node holds its update ----------------------------------------------
 
 
 def _hold_for_silent_and_unhealthy_nodes(question: _Question) -> Iterator[Permission]:
@@ -248,7 +245,7 @@ def _hold_for_silent_and_unhealthy_nodes(question: _Question) -> Iterator[Permis
 
 
 def _is_unhealthy_in_soak(report: Entry) -> bool:
-    """Return whether what fails on a node holds its change."""
+    """Return whether what fails on a node holds its update."""
     if isinstance(report, Proven):
         return report.is_unhealthy and bool(report.why)
     is_soaking = isinstance(report, Soaking) and (report.is_unhealthy or bool(report.blamed))
@@ -291,7 +288,7 @@ def _wait_for_second_trial(question: _Question) -> Iterator[Permission]:
             yield BoardWaitReason.PAUSE.answer(each.node, each.why)
 
 
-# --- 5. a change starts with one node of each node group, and each success lets one more go -----
+# --- 5. an update starts with one node of each node group, and each success lets one more go -----
 
 
 def _start_singly(question: _Question) -> Iterator[Permission]:
@@ -335,7 +332,7 @@ def _finish_own_soak(question: _Question) -> Iterator[Permission]:
 
 
 def _holds_turn(question: _Question, other: Entry) -> bool:
-    """Return whether another node has yet to show what the change does."""
+    """Return whether another node has yet to show what the update does."""
     board = question.board
     if other.node in board.nodes.gone:
         return False

@@ -26,7 +26,7 @@ from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
 from trialboot.features.fleet.rules.turns.turn_reservation import RESERVATION_LASTS
 
 UNUSED_SERVER_TURN_LASTS: Final = 180.0
-"""Seconds for which an uncordoned node that has no change to try keeps the turn after a yes."""
+"""Seconds for which an uncordoned node that has no update to try keeps the turn after a yes."""
 
 
 def is_control_plane_turn(report: Entry) -> bool:
@@ -37,8 +37,7 @@ def is_control_plane_turn(report: Entry) -> bool:
 def why_control_plane_node_must_wait(board: Board, node: str, *, upgrades: bool = False) -> str:
     """Return why a control plane node must not go down now; empty if it may.
 
-    Releases up to 0.4.0 report their trials without their role. If the Nodes cannot be read, each
-    trial may therefore be that of a control plane node.
+    If the Nodes cannot be read, each trial may be that of a control plane node.
     """
     servers = board.nodes.servers
     for report in board.reports_by_others(node):

@@ -1,4 +1,4 @@
-"""Gives each trial, upgrade and reboot its place, if budget, servers and storage agree."""
+"""Gives each trial, upgrade and reboot its turn, if budget, servers and storage agree."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -8,9 +8,8 @@ from trialboot.core.rollout.board import Board, BoardUpdate, Gate
 from trialboot.core.rollout.board_entries import ANY_UPDATE
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
+from trialboot.features.fleet.rules.turns.at_risk import OUT_OF_ORDER, AtRiskReason
 from trialboot.features.fleet.rules.turns.budget import (
-    OUT_OF_ORDER,
-    AtRiskReason,
     budget_size,
     describe_nodes_at_risk,
     find_broken_nodes,
@@ -21,7 +20,7 @@ from trialboot.features.fleet.rules.turns.storage import Replicas, why_storage_h
 
 
 class TurnWait(NamedTuple):
-    """Why a node has no place, for each of the three. All are empty if it has one."""
+    """Why a node has no turn, for each of the three. All are empty if it has one."""
 
     servers: str
     budget: str
@@ -39,7 +38,7 @@ def ask_for_turn(
     replicas: Replicas | None = None,
     also_at_risk: Mapping[str, AtRiskReason] = MappingProxyType({}),
 ) -> TurnWait:
-    """Return what keeps a node from a trial of `update`, or from new packages if that is `ANY`.
+    """Return what keeps a node from a trial of `update`; with `ANY_UPDATE`, from new packages.
 
     Any other reboot needs room in the budget only once a node is broken. An open gate waives all
     but the servers' turn.

@@ -2,7 +2,7 @@
 
 A node normally asks during its shutdown. One that carries the API server, or the way to it, gets
 no answer then. It reserves its turn beforehand, and the shutdown relies on that. So does any node
-whose last reboot did not try the change, on a board or with a FleetLock server.
+whose last reboot did not try the update, on a board or with a FleetLock server.
 """
 
 from dataclasses import dataclass, replace
@@ -27,12 +27,12 @@ RESERVED: Final = Permission(
     must_report_turn=True,
 )
 MAX_MISSED: Final = 2
-"""Reboots with a reservation that may miss the candidate. A lost one-shot is set once more."""
+"""Reboots with a reservation that may miss the update. A lost one-shot is set once more."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TurnReservation:
-    """A node's turn for a candidate. Its presence also means that the shutdown needs one."""
+    """A node's turn for an update. Its presence also means that the shutdown needs one."""
 
     STORED_AS: ClassVar[str] = "Reservation"
     fingerprint: Fingerprint
@@ -42,7 +42,7 @@ class TurnReservation:
     is_held: bool = False
     """False if it was given up, or if this only records a shutdown that got no answer."""
     missed: int = 0
-    """Earlier boots that ended with a reservation, without a trial of the candidate."""
+    """Earlier boots that ended with a reservation, without a trial of the update."""
     unanswered: int = 0
     """Shutdowns that did not reach the API server, although the poll before them did."""
 
@@ -62,12 +62,12 @@ def reservation_for_this_boot(
 
 
 def has_reboot_skipped_update(trial: Trial, now: Timestamp, uptime: float) -> bool:
-    """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
+    """Return whether the update was armed before this boot, so that a reboot has missed it."""
     return find_armed_update(trial) is not None and seconds_between(trial.armed_at, now) > uptime
 
 
 def is_second_trial_armed(trial: Trial) -> bool:
-    """Return whether the candidate repeats a failed trial, or a part of it.
+    """Return whether the update repeats a failed trial, or a part of it.
 
     No package asks for that reboot.
     """
@@ -89,7 +89,7 @@ def reservation_time_if_still_valid(
 
 
 def why_stop_requesting_reboots(reservation: TurnReservation | None) -> str:
-    """Return why no further reboot is requested for the armed candidate; or empty."""
+    """Return why no further reboot is requested for the armed update; or empty."""
     return IN_VAIN if reservation and reservation.missed >= MAX_MISSED else ""
 
 

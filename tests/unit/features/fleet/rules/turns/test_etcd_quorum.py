@@ -65,7 +65,7 @@ def test_second_server_gets_no_yes_and_no_flag(first: OwnNodeFacts, start: Board
         for second in GOING.values()
     )
     assert (idle.entry, idle.quorum_waits) == (None, BUSY)
-    assert (flag.entry, flag.calls, flag.permission.why) == (None, False, BUSY)
+    assert (flag.entry, flag.requests_reboot, flag.permission.why) == (None, False, BUSY)
     assert (recall.entry, recall.return_turn) == (None, flag.permission)
     assert decide_entry_and_permission(taken, waiting_node("w"), now=at(101)).permission.is_granted
 

@@ -10,7 +10,9 @@ from trialboot.core.kubernetes.remembered_pods import CONTAINERS_START
 from trialboot.core.rollout.packages.package_results import PackageResults
 
 
-def with_last_losses_of_0_9_0(results: PackageResults, losses: AbstractSet[str]) -> PackageResults:
+def with_losses_of_older_verdict(
+    results: PackageResults, losses: AbstractSet[str]
+) -> PackageResults:
     """Count the losses of the last verdict as old, if that is from 0.9.0.
 
     It noted neither an unsure verdict, nor a loss whose cause may lie outside the node.
