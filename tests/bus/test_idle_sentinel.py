@@ -5,7 +5,7 @@ import time
 import pytest
 
 from tests.bus.conftest import GOOD, NEW, Machine, next_boot, wait_for
-from trialboot.host.kubernetes.idle_lock import is_daemon_idle
+from trialboot.host.idle_lock import is_daemon_idle
 
 pytestmark = pytest.mark.bus
 

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from trialboot.core.daemon_paths import KURED_NOTE
-from trialboot.host.kubernetes.calling_kured import is_calling_kured_paused
-from trialboot.host.kubernetes.idle_lock import is_daemon_idle
+from trialboot.host.calling_kured import is_calling_kured_paused
+from trialboot.host.idle_lock import is_daemon_idle
 
 CHANGES_NOTHING: Final = "a reboot is not known to change what runs"
 _STDOUT: Final = 1

@@ -39,7 +39,7 @@ from trialboot.features.history.history_file import (
     read_last_sound_boot_time_if_needed,
 )
 from trialboot.host.host import Host
-from trialboot.host.kubernetes.idle_lock import hold_idle_lock
+from trialboot.host.idle_lock import hold_idle_lock
 from trialboot.host.record_repair import read_notes_about_lost_records
 from trialboot.records import (
     accepted_loss_records,

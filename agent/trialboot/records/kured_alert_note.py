@@ -5,10 +5,10 @@ from typing import Final
 
 from trialboot.core.daemon_paths import KURED_NOTE
 from trialboot.core.errors import StoreError
-from trialboot.core.kubernetes.kured_alerts import is_last_kured_call_recent
+from trialboot.core.kured_alerts import is_last_kured_call_recent
 from trialboot.core.timestamp import parse_rfc3339_time
+from trialboot.host.calling_kured import is_calling_kured_paused
 from trialboot.host.host import Host
-from trialboot.host.kubernetes.calling_kured import is_calling_kured_paused
 from trialboot.host.records import Record
 
 _NOTE: Final = Record(KURED_NOTE, str)

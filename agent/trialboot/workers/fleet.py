@@ -1,6 +1,6 @@
 """trialboot-fleet.service: polls the rollout board, and keeps this node's entry up to date.
 
-The daemon starts it at the times that `rules/poll_times.py` computes. With a FleetLock server
+The daemon starts it at the times that `poll_times.py` computes. With a FleetLock server
 there is no board: this worker reserves a slot for `may-reboot`, and gives slots back.
 """
 

@@ -16,7 +16,7 @@ from trialboot.cli import package_reboot_request
 from trialboot.cli.idle_sentinel import print_no_if_idle
 from trialboot.core.daemon_paths import KURED_NOTE, RUN
 from trialboot.core.status_enums import Phase
-from trialboot.host.kubernetes.idle_lock import IDLE_LOCK, hold_idle_lock, is_daemon_idle
+from trialboot.host.idle_lock import IDLE_LOCK, hold_idle_lock, is_daemon_idle
 from trialboot.writers.reboot_required_file import FLAG
 
 SENTINEL: Final = kured.sentinel()[1:]

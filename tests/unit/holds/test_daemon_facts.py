@@ -19,7 +19,7 @@ from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Keep
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.process import Daemon
-from trialboot.host.kubernetes.idle_lock import is_daemon_idle
+from trialboot.host.idle_lock import is_daemon_idle
 from trialboot.records import fleet_records, node_object_records, trial_records
 from trialboot.report.state_file import read_state
 from trialboot.writers.reboot_required_file import FLAG

@@ -1,1 +1,1 @@
-"""What the kubelet, kured and kubectl have on this machine."""
+"""What the kubelet and kubectl have on this machine."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.kubernetes.kured_alerts import (
+from trialboot.core.kured_alerts import (
     NOTE_LASTS,
     is_last_kured_call_recent,
     is_paused_by_any_alert,

@@ -3,7 +3,7 @@
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core.kubernetes.kured_alerts import is_paused_by_any_alert
+from trialboot.core.kured_alerts import is_paused_by_any_alert
 
 _ANCESTORS: Final = 4
 """How far up kured is looked for. A shell or a script may be in between."""
