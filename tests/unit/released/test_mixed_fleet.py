@@ -175,10 +175,11 @@ print(json.dumps([
 """
 _ASK_MANY_TODAY: Final = (
     _ASK_MANY.replace(
-        "core.candidate import Candidate", "core.update_on_board import BoardUpdate as Candidate"
+        "core.candidate import Candidate", "core.rollout.board import BoardUpdate as Candidate"
     )
-    .replace("rules.messages", "rules.board_format")
-    .replace("rules.decision", "rules.turn_decision")
+    .replace("rules.messages", "rules.board.board_format")
+    .replace("rules.decision", "rules.trials.turn_decision")
+    .replace("like=", "node_group=")
 )
 
 
@@ -219,7 +220,7 @@ import json, sys
 from dataclasses import replace
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY, WAITING
 from tests.unit.features.fleet.rules.samples import NEW
-from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.board_entry import OwnNodeFacts
 from trialboot.features.fleet.rules.board_format import parse_board
 from trialboot.features.fleet.rules.poll_and_shutdown_decisions import decide_poll
 now, boards = json.load(sys.stdin)
