@@ -217,13 +217,13 @@ def test_alert_for_bad_kernel_release_fires_only_after_two_nodes_have_failed(
 def test_alert_for_bad_kernel_release_does_not_fire_for_shared_faults(
     tmp_path: Path,
 ) -> None:
-    inconclusive_count = compared(Phase.CONDEMNED, KnownGoodComparison.DOUBTED)
+    inconclusive = compared(Phase.CONDEMNED, KnownGoodComparison.DOUBTED)
     stories = {
         "worker-7": [
-            (9, inconclusive_count),
+            (9, inconclusive),
             (9, compared(Phase.STRANDED, KnownGoodComparison.NODE)),
         ],
-        "worker-8": [(9, inconclusive_count), (9, STATES["unproven"])],
+        "worker-8": [(9, inconclusive), (9, STATES["unproven"])],
     }
     fired = ["TrialbootStranded worker-7", "TrialbootUnproven worker-8"]
     play(tmp_path, stories, quiet=8, then=fired)

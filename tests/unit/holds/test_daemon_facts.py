@@ -14,13 +14,17 @@ from tests.unit.core.trial.next_boots import HELD, NEXT_BOOT
 from tests.unit.core.trial.samples import SOUND, UNSURE
 from tests.unit.report.states import WISH, blocked_drain
 from trialboot.core.daemon_paths import SPOOL
+from trialboot.core.packages.transaction import HalfInstalledPackage, PackageRunState, Transaction
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, PackageWait, Permission
+from trialboot.core.rollout.packages.package_results import UpgradeTurn
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Keep
+from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.process import Daemon
 from trialboot.host.idle_lock import is_daemon_idle
 from trialboot.records import fleet_records, node_object_records, trial_records
+from trialboot.records.package_result_records import RESULTS, TURN
 from trialboot.report.state_file import read_state
 from trialboot.writers.reboot_required_file import FLAG
 
@@ -28,6 +32,7 @@ STEADY = flat_trial(known_good=GOOD.boot_set, pinned=True, boot=BOOT, running=GO
 SAME = replace(NEXT_BOOT, wanted=GOOD, next_entry=GOOD.entry, changes=())
 WAITING = flat_replace(STEADY, phase=Phase.ARMED, candidate=NEW, armed_at="2020-01-01T00:00:00Z")
 UPDATED = replace(NEXT_BOOT, wanted=NEW, next_entry=GOOD.entry)
+HALF_INSTALLED = HalfInstalledPackage(name="sed", architecture="amd64", state="half-configured")
 LOCK = 'fleet.lock = "http://127.0.0.1:1"'
 ARMED, OBSERVE = 'mode = "armed"\n', 'mode = "observe"\n'
 
@@ -259,3 +264,28 @@ def test_first_trial_without_a_board_asks_for_no_reboot(start_daemon):
     daemon = start_daemon(flat_replace(WAITING, armed_at="2099-01-01T00:00:00Z"), is_member=False)
     daemon._fleet._on_worker_ended("done")
     assert not daemon._host.exists(FLAG)
+
+
+@pytest.mark.parametrize(("half_done", "has_passed"), [((), True), ((HALF_INSTALLED,), False)])
+def test_interrupted_run_keeps_its_turn_only_while_a_package_is_half_installed(
+    start_daemon, half_done, has_passed
+):
+    condition = replace(SAME.condition, half_done=half_done)
+    daemon = start_daemon(next_boot=replace(SAME, condition=condition))
+    host, now = daemon._host, daemon._host.timestamp()
+    run = Transaction(
+        key="1",
+        manager="apt",
+        boot=BOOT,
+        opened_at=400.0,
+        closed_at=450.0,
+        time=now,
+        state=PackageRunState.INTERRUPTED,
+        changes=(),
+        settled=True,
+    )
+    daemon._snapshots.runs.journal = (run,)
+    TURN.save(host, UpgradeTurn(at=now, plan=("sed@2",), takers=("timer",), sound_for=0))
+    for _ in range(2):
+        daemon._judging.add_suspects(Judgement(boot=BOOT, at=now, verdict=SOUND))
+    assert (RESULTS.load(host).passed_turn == now) is has_passed

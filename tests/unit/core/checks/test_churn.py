@@ -87,15 +87,13 @@ def with_other_pods(node: Node, chance: Random) -> Node:
     before = pods_of(node)
     after = node
     for number in range(chance.randint(1, 6)):
-        node_group = chance.choice(before)
-        if OF_ODD_CNI.fullmatch(node_group):
+        like = chance.choice(before)
+        if OF_ODD_CNI.fullmatch(like):
             name = f"odd-{'ab'[number % 2]}{9 - number}"
         else:
             tail = "".join(chance.choice("0123456789abcdef") for _ in range(7))
-            name = f"{node_group[:-8]}{number}{tail}"
-        after = copied(
-            after, {node_group: name, address_of(node, node_group): f"10.9.0.{number + 10}/32"}
-        )
+            name = f"{like[:-8]}{number}{tail}"
+        after = copied(after, {like: name, address_of(node, like): f"10.9.0.{number + 10}/32"})
     return without(after, *before, *(address_of(node, pod) for pod in before))
 
 

@@ -247,22 +247,21 @@ class Laws:
     ) -> None:
         """Check that proof is final, and that an inconclusive failure is not."""
         known = {failed.fingerprint for failed in before.condemned}
-        inconclusive_count = {failed.fingerprint for failed in after.condemned if failed.in_doubt}
+        inconclusive = {failed.fingerprint for failed in after.condemned if failed.in_doubt}
         match event:
             case RolledBack() | Recalled():
-                self.demand(inconclusive_count <= known, "the operator's word is inconclusive")
+                self.demand(inconclusive <= known, "the operator's word is inconclusive")
             case Judgement(verdict=verdict) if verdict == VERDICTS[Outcome.WORSE]:
-                self.demand(inconclusive_count <= known, "a clear failure is inconclusive")
+                self.demand(inconclusive <= known, "a clear failure is inconclusive")
             case SnapshotTaken(wanted=BootSetWithEntry(boot_set=wanted)) if (
                 event.at == AFTER_PAUSE
             ):
                 is_free = before.phase in AT_REST and before.running and not before.probation
-                waits = is_free and before.pinned and wanted.fingerprint in inconclusive_count
+                waits = is_free and before.pinned and wanted.fingerprint in inconclusive
                 shared = {each.fingerprint for each in before.condemned if each.is_shared}
                 if wanted.fingerprint in shared and before.judged is None:
                     self.demand(
-                        not (is_free and before.pinned)
-                        or wanted.fingerprint in inconclusive_count,
+                        not (is_free and before.pinned) or wanted.fingerprint in inconclusive,
                         "a second trial is spent while the known-good may still have the fault",
                     )
                 else:

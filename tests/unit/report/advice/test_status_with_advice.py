@@ -75,10 +75,10 @@ def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
 
 def test_inconclusive_failure_of_another_node_needs_nobody() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), is_member=True, no_permission="n1 retries")
-    inconclusive_count = [
+    inconclusive = [
         {"node": name, "says": "worse", "shared": True, "in_doubt": True} for name in "ab"
     ]
-    waiting["fleet"] |= {"answer": "wait", "entries": inconclusive_count}
+    waiting["fleet"] |= {"answer": "wait", "entries": inconclusive}
     assert choose_most_urgent_status(add_missing_state_keys(waiting))[:4] == (
         "WAITING",
         "6.1-new waits for a second trial on another node",

@@ -98,8 +98,8 @@ def test_beyond_that_all_upgrades_wait_but_that_of_the_failed_node(failures):
     why = "more versions have failed on a than the board can name"
     assert (wait(on, asks).why, find_upgrade_stops(on).pause) == (why, why)
     assert wait(report(*failures, node="x"), with_failures(asks, *failures)) is None
-    inconclusive_count = report(*(replace(each, in_doubt=True) for each in failures))
-    assert not is_stopped(inconclusive_count, "vim@2")
+    inconclusive = report(*(replace(each, in_doubt=True) for each in failures))
+    assert not is_stopped(inconclusive, "vim@2")
 
 
 def test_each_version_of_a_large_run_soaks_and_the_vital_ones_first():

@@ -12,6 +12,7 @@ from tests.unit.features.fleet.rules.package_polls import (
     HEALTHY,
     NOW,
     PLAN,
+    PROOF,
     TWO,
     failed,
     fleet,
@@ -111,6 +112,11 @@ def test_node_that_has_failed_neither_waits_for_the_first_node_nor_soaks():
 def test_version_is_new_again_after_an_inconclusive_failure():
     on = fleet(replace(failed("a", 1), at=at(7)))
     assert list_new_versions(on, PLAN) == ("systemd@2",)
+
+
+def test_soak_after_an_inconclusive_failure_counts_although_its_report_is_older():
+    failure = replace(failed("a", 1), at=at(7))
+    assert list_new_versions(fresh(failure, replace(PROOF, since=at(8))), PLAN) == ()
 
 
 def test_first_names_the_canary_of_packages_for_six_hours():

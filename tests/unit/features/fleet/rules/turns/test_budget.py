@@ -208,10 +208,8 @@ def test_second_trial_without_load_does_not_answer_its_inconclusive_failure():
 
 
 def test_one_outage_in_two_soaks_leaves_both_their_second_trial():
-    inconclusive_count = [
-        report(Failed, name, inconclusive_count=1, retries=True) for name in "ax"
-    ]
-    assert ask(cluster(*inconclusive_count)).answer is GO
+    inconclusive = [report(Failed, name, inconclusive_count=1, retries=True) for name in "ax"]
+    assert ask(cluster(*inconclusive)).answer is GO
 
 
 def test_nodes_that_an_autoscaler_took_in_their_soak_stop_a_proven_change_for_a_day_only():
