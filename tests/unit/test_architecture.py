@@ -287,7 +287,6 @@ def test_rollout_has_the_old_words_only_as_stored_keys() -> None:
         "like",
         "unwell",
         "doubts",
-        "doubted",
         "volunteers",
         "serves",
         "claim",

@@ -79,7 +79,7 @@ class NodeObjectFacts:
     unready: tuple[str, ...] = ()
     """Those of them that are not Ready."""
     gone: frozenset[str] = frozenset()
-    """The nodes with an entry whose Node is deleted."""
+    """The nodes with an entry whose Node counts as deleted: see `derive_node_facts`."""
     down: frozenset[str] = frozenset()
     """The other nodes with an entry that are not Ready."""
     count: int | None = None

@@ -7,7 +7,9 @@ a poll finds. It lasts until the node has recovered, and may outlast that:
 - A `repaired` one stops the suspects that were put back.
 - An `inconclusive` one stops nothing by itself. Two of them stop a version that both suspect.
 
-`package_failures.py` finds the events, and `PackageFailure.after` applies this table.
+`package_failures.py` finds the events, and `PackageFailure.after` applies this table. One verdict
+can bring two events, a loss and then a recovery: a node in `node_blames` has recovered as soon as
+it has no loss of its own. So an outage elsewhere leaves an inconclusive failure inconclusive.
 """
 
 from collections.abc import Mapping

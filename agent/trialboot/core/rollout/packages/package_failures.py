@@ -305,6 +305,7 @@ def _join_failures(old: PackageFailure, new: PackageFailure) -> PackageFailure:
 def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFailure | None:
     if failure.state not in NODE_FAILS:
         return failure
+    # What is left may lie outside the node, so it no longer blames the packages.
     is_only_elsewhere = failure.state in BLAMING and not has_own_loss(event.verdict)
     left = list_losses(event.verdict).intersection(failure.losses)
     # A node without its uplink has lost each route, also one that somebody removes meanwhile.

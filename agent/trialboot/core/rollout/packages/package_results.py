@@ -67,7 +67,7 @@ class PackageFailure:
     was_first: bool = False
     """For applications: no other node had soaked these versions."""
     is_certain: bool = True
-    """False while the cause may lie outside the node, or in the application."""
+    """False while it lasts, and its cause may lie outside the node or in the application."""
     stops_work: bool = True
     is_accepted: bool = False
     followed_boot: bool = False

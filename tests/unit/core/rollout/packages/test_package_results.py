@@ -166,6 +166,16 @@ def test_loss_that_was_there_before_the_run_blames_no_package():
     assert node.failures == [(("systemd@2",), "uncertain")], "an old loss hides no new one"
 
 
+@pytest.mark.parametrize(("verdict", "state"), [(NO_DAEMONSET, "doubt"), (NO_GPU, "open")])
+def test_inconclusive_failure_comes_back_only_with_a_loss_of_the_node_itself(verdict, state):
+    node = upgraded()
+    for each in (NO_ROUTES, SOUND):
+        node.judge(each)
+    assert node.failures == [(BOTH, "doubt")]
+    node.judge(verdict)
+    assert node.failures == [(BOTH, state)]
+
+
 def test_loss_that_was_repaired_can_come_again_with_a_package():
     node = Node()
     node.judge(NO_RAID)

@@ -64,12 +64,12 @@ def ask_for_reboot(
     """Return why a reboot has no turn, and why it must not boot the node's new packages yet."""
     versions = _list_versions_at_stake(board, this)
     found = _find_failures_of_boot(board, versions)
-    is_new = must_reserve_for_packages(board, this, now)
+    needs_place = must_reserve_for_packages(board, this, now)
     turn_wait = ask_for_turn(
         board,
         this.node,
         now,
-        update=ANY_UPDATE if is_new else None,
+        update=ANY_UPDATE if needs_place else None,
         is_server=bool(this.is_control_plane),
         replicas=this.replicas,
         also_at_risk=_find_failed_nodes(board, found),
@@ -79,11 +79,12 @@ def ask_for_reboot(
     if not versions:
         return turn_wait, None
     failures = this.packages.results.failures
-    is_downgraded = any(each.state in LASTING and each.put_back for each in failures)
+    # A pause holds no repair: the operator has put a suspect back, and may have to boot for it.
+    is_repair = any(each.state in LASTING and each.put_back for each in failures)
     reasons = (
         "its upgrade has no verdict yet" if _must_await_verdict(this.packages) else "",
-        "" if is_downgraded else _why_paused(board),
-        turn_wait.budget if is_new else "",
+        "" if is_repair else _why_paused(board),
+        turn_wait.budget if needs_place else "",
     )
     why = next(filter(None, reasons), "")
     return turn_wait, PackageWait(why, get_source(versions[0])) if why else None
@@ -135,12 +136,12 @@ def _awaits_trial(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
 def _list_versions_at_stake(board: Board, this: OwnNodeFacts) -> tuple[str, ...]:
     """Return what a reboot would try; nothing if the node needs that reboot, or asks nobody."""
     results = this.packages.results
-    is_repair = is_reboot_a_repair(this.trial) or _has_failed(this)
+    is_repair = is_reboot_a_repair(this.trial) or _has_own_failure(this)
     is_free = is_repair or not this.trial.pinned or board.rules.gate is Gate.OPEN
     return () if is_free else results.unbooted
 
 
-def _has_failed(this: OwnNodeFacts) -> bool:
+def _has_own_failure(this: OwnNodeFacts) -> bool:
     return any(each.state in NODE_FAILS for each in this.packages.results.failures)
 
 
@@ -156,7 +157,7 @@ def decide_upgrade(
         return facts, wait
     plan, is_still_asking = request.known_plan, age < ASKER_WAITS
     # A node that has failed may need these versions, and could not show that they work.
-    new = () if _has_failed(this) or this.trial.broken else list_new_versions(board, plan)
+    new = () if _has_own_failure(this) or this.trial.broken else list_new_versions(board, plan)
     reasons = _list_reasons_to_wait(board, this, request, new, now, is_asking=is_still_asking)
     if why := next(filter(None, reasons), ""):
         return facts, PackageWait(why, get_source(plan[0]) if plan else "unknown")

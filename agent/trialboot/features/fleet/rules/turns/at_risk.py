@@ -109,8 +109,8 @@ def _may_still_soak(report: Soaking, seen: ReportOfNode) -> bool:
 def _may_update_be_the_cause(report: Proven, seen: ReportOfNode) -> bool:
     """Return whether a node's trouble after its soak counts for the node that asks.
 
-    It counts against the same update for good. The node may be off for another reason, so it does
-    not starve later updates.
+    The node may be off for another reason. So its trouble counts only before its second good day,
+    or if it names a fault; and against other updates only for two days.
     """
     lasts = is_entry_about_any_part(report, seen.update.parts) or seen.is_recent
     is_suspect = bool(report.why) or count_days_with_update(report, seen.now) < RECENT_DAYS
@@ -146,14 +146,14 @@ _R = AtRiskReason
 RISK_RULES: Final = (
     RiskRule((Stalled,), "after two good days, and it blames nothing", _is_old_stall, None),
     RiskRule((Trying, Soaking), "its result is overdue", _is_overdue, _R.SILENT),
-    RiskRule((Stalled,), "otherwise", _always, _R.UNHEALTHY),
+    RiskRule((Stalled,), "it does not do its work", _always, _R.UNHEALTHY),
     RiskRule((Failed,), "it has not rolled back yet", _is_not_rolled_back, _R.UNHEALTHY),
-    RiskRule((Trying,), "otherwise", _always, _R.TRYING),
+    RiskRule((Trying,), "it has no result yet", _always, _R.TRYING),
     RiskRule((Upgrading,), "always", _always, _R.UPGRADING),
     RiskRule((Soaking,), "unless it is cordoned for two days", _may_still_soak, _R.SOAKING),
     RiskRule((Proven,), "not Ready, perhaps by the update", _is_down_on_update, _R.SILENT),
     RiskRule((Proven,), "unhealthy, perhaps by the update", _is_unhealthy_on_update, _R.UNHEALTHY),
-    RiskRule((Proven,), "either, for another reason", _has_other_trouble, None),
+    RiskRule((Proven,), "not Ready or unhealthy, by another cause", _has_other_trouble, None),
     RiskRule((Proven,), "younger than the soak", _is_younger_than_soak, _R.SOAKING),
     RiskRule((Proven,), "all applications fail, for a day", _could_not_show_fault, _R.IDLE),
     RiskRule(
