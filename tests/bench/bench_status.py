@@ -12,7 +12,8 @@ from trialboot.report.to_json.state_json import StateFileInputs, build_state_jso
 
 _ROUNDS: Final = 15
 _COMMAND: Final = """
-import sys
+import atexit, gc, sys
+atexit.register(gc.freeze)  # as the command's entry point does
 from pathlib import Path
 from trialboot.cli.commands import main
 from trialboot.host.host import Host, utc_now

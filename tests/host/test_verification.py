@@ -24,7 +24,7 @@ from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verdict import Verdict
-from trialboot.features.load_test import load_test
+from trialboot.features.load_test import load_test, stored_load_test
 from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptBpfObject,
@@ -398,7 +398,7 @@ def test_worse_verdict_identifies_bpf_programs_refused_by_kernel(
         tried = ObjectLoadResult(name="bpf.o", digest="d", result=no)
         found = LoadTestResults(boot=host.boot_id(), release="6.12", objects=(tried,))
         records.save(host, load_test.MANIFEST, manifest)
-        records.save(host, load_test.RESULT, found)
+        records.save(host, stored_load_test.RESULT, found)
         return watched.judge().verdict
 
     verdict = watching(tmp_path, flow)

@@ -20,7 +20,7 @@ from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import CheckAnswer
 from trialboot.features.load_test import bpf_object_store
-from trialboot.features.load_test.load_test import MANIFEST, RESULT
+from trialboot.features.load_test.load_test import MANIFEST
 from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptBpfObject,
@@ -29,6 +29,7 @@ from trialboot.features.load_test.rules.result import (
     RefusedProgram,
     judge_load_test,
 )
+from trialboot.features.load_test.stored_load_test import RESULT
 from trialboot.host import records
 from trialboot.report.state_file import write_state_and_login_message
 from trialboot.report.to_json import state_json as report

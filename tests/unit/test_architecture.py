@@ -340,3 +340,20 @@ def test_rules_name_no_older_release(folder: str) -> None:
     assert [
         name for name, text in texts.items() if re.search(r"\b0[._]\d+[._]0\b(?!\.)", text)
     ] == []
+
+
+@pytest.mark.parametrize(
+    ("entry", "module"),
+    [
+        ("cli.status", "hashlib"),
+        ("cli.status", "trialboot.core.packages.package_changes"),
+        ("workers.verify", "trialboot.core.rollout.board_entries"),
+        ("workers.verify", "trialboot.features.load_test.libbpf"),
+        ("workers.prove", "trialboot.core.baseline.baseline"),
+        ("workers.view_cluster", "trialboot.core.sample.network_facts"),
+        ("cluster.read_node_and_pods", "trialboot.core.baseline.baseline"),
+    ],
+)
+def test_frequent_programs_do_not_load_what_they_rarely_need(entry: str, module: str) -> None:
+    assert find_spec(module)
+    assert module not in modules_of(f"trialboot.{entry}").split()

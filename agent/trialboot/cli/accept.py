@@ -10,11 +10,8 @@ from typing import Final
 from trialboot.cli.daemon_client import call_daemon, require_root
 from trialboot.cli.terminal import print_message_to_stderr, warn_and_confirm
 from trialboot.config import read_config_ignoring_errors
-from trialboot.core.baseline.baseline import (
-    Baseline,
-    line_matches_any_pattern,
-    parse_baseline_line,
-)
+from trialboot.core.baseline.baseline import Baseline, parse_baseline_line
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.checks.accepted_losses import (
     UNUSED_DAYS,
     AcceptedLoss,

@@ -19,11 +19,10 @@ from trialboot.cli.verdict_screen import (
     render_verdict_screen,
 )
 from trialboot.config import Mode, read_config, read_config_ignoring_errors
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.accepted_losses import ignore_patterns_for_losses
 from trialboot.core.checks.network.pings import baseline_lines_for_pings
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot

@@ -4,7 +4,6 @@ import argparse
 import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
-from difflib import get_close_matches
 from typing import Any, Final, NoReturn
 
 from trialboot import __version__
@@ -133,6 +132,8 @@ def _exit_with_pointer_to_plugin(parser: _Parser, command: str) -> NoReturn:
 
 
 def _exit_with_suggestion(parser: _Parser, what: str, word: str, known: Iterable[str]) -> NoReturn:
+    from difflib import get_close_matches  # noqa: PLC0415  only a mistyped word needs it
+
     similar = " or ".join(f"'{each}'" for each in get_close_matches(word, [*known], 2, 0.7))
     hint = f"Did you mean {similar}?" if similar else f"See '{parser.prog} --help'."
     parser.error(f"{what} {word}\n{hint}")

@@ -13,16 +13,15 @@ from trialboot.core.baseline.baseline import (
     baseline_lines_with_subjects,
     find_unmatched_patterns,
     iter_baseline_items,
-    line_matches_any_pattern,
 )
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.network.pings import (
     PingGroup,
     baseline_lines_for_pings,
     baseline_names_of_ping_groups,
 )
 from trialboot.core.failure_cause import sort_cause_first
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.status_enums import Outcome
 from trialboot.core.update.change_summary import format_count
 from trialboot.core.verdict import Check, CheckAnswer, Verdict, had_nothing_to_check

@@ -26,7 +26,7 @@ from trialboot.cluster.parse_node_and_pods import (
     with_ready_endpoints,
 )
 from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
-from trialboot.core.checks.new_pods import has_new_pod_started_since
+from trialboot.core.checks.container_starts import has_new_pod_started_since
 from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.sample.cluster_view import (
     ClusterView,

@@ -1,7 +1,7 @@
 """Defines the facts about a host that the daemon also needs, and `Unknown(why)`."""
 
 from dataclasses import dataclass, field
-from typing import ClassVar, NewType
+from typing import ClassVar, NewType, TypeVar
 
 BootId = NewType("BootId", str)
 """`/proc/sys/kernel/random/boot_id`: new at each kernel start, the same after a soft-reboot."""
@@ -65,3 +65,11 @@ class CrashRecorders:
     """A watchdog has a boot status. Not every driver sets it."""
     lost: str = ""
     """Why a log that pstore or kdump saves does not arrive where trialboot reads it."""
+
+
+_T = TypeVar("_T")
+
+
+def empty_if_unknown(part: tuple[_T, ...] | Unknown) -> tuple[_T, ...]:
+    """Return a part, or () if it is unknown. Only for notes, or if another check reports that."""
+    return () if isinstance(part, Unknown) else part

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.core.errors import HostError
 from trialboot.core.sample.cni_profiles import KUBELET_UNITS, RKE2_UNITS
@@ -22,7 +22,6 @@ from trialboot.core.sample.network_facts import (
     SystemdServices,
     Unit,
     UnitState,
-    empty_if_unknown,
 )
 from trialboot.host.file_systems.size_limited_reads import read_tail, sanitize_line
 from trialboot.host.host import Host

@@ -3,11 +3,12 @@
 from dataclasses import replace
 
 from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
+from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.checks.accepted_losses import LastLostItems, has_accepted_loss_expired
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
 from trialboot.core.checks.network.pings import baseline_lines_for_pings, without_ping_groups
 from trialboot.core.checks.optional_baseline_items import collect_lost_baseline_items
-from trialboot.core.sample.network_facts import Network, empty_if_unknown
+from trialboot.core.sample.network_facts import Network
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Judgement
 from trialboot.host.host import Host

@@ -8,11 +8,10 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import read_config_ignoring_errors
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, StoreError
 from trialboot.core.packages.run_times_and_restarts import list_times_of_package_runs
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.timestamp import NEVER
 from trialboot.host.host import Host
 from trialboot.records.cluster_view_records import (

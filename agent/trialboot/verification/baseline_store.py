@@ -14,7 +14,7 @@ from trialboot.core.baseline.baseline import (
     renew_baseline,
     with_non_network_items,
 )
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.known_losses import keep_known_losses, with_known_losses
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
@@ -27,7 +27,7 @@ from trialboot.core.checks.wait_for_baseline import (
 )
 from trialboot.core.errors import StoreError
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.network_facts import Cni, NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import Cni, NodeSample
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK, list_passed_checks
 from trialboot.core.trial.events import Judgement
@@ -48,7 +48,6 @@ from trialboot.records.baseline_records import BASELINES, BASELINES_KEPT
 from trialboot.records.cluster_view_records import REACHED
 from trialboot.records.earlier_verification_records import OLD_FAULTS
 from trialboot.records.package_records import JOURNAL
-from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.ping_records import PROOF
 from trialboot.verification import proof as proving
 from trialboot.verification.accepted_loss_store import expire_accepted_losses, store_losses
@@ -173,6 +172,9 @@ def _may_packages_be_to_blame(
 
     A sound verdict would pass for the node's recovery from those packages.
     """
+    # The rollout's classes are a tenth of a verification's imports, and a sound node needs none.
+    from trialboot.records.package_result_records import load_package_facts  # noqa: PLC0415
+
     results = load_package_facts(host, trial).results
     if does_baseline_precede_package_run(host, baseline):
         return not lost.issubset(results.old_losses)

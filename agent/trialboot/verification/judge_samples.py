@@ -11,7 +11,7 @@ from trialboot.core.baseline.baseline import (
     apply_amendments,
     identify_running_cni,
 )
-from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.checks.compare_with_baseline import (
@@ -67,7 +67,7 @@ from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.failure_cause import is_refused_probe
 from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.network_facts import NodeSample, ProcessCount, Unit, empty_if_unknown
+from trialboot.core.sample.network_facts import NodeSample, ProcessCount, Unit
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Check, CheckAnswer, Verdict, had_nothing_to_check, make_check
 

@@ -3,11 +3,10 @@
 from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.kernel_errors import BootKernelErrors
 from trialboot.core.checks.usual_kernel_errors import limit_kernel_error_lines, select_new_errors
 from trialboot.core.errors import HostError
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.events import Judgement

@@ -2,12 +2,13 @@
 
 from contextlib import suppress
 
+from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.node_upgrades import list_node_changes
 from trialboot.core.packages.node_versions import VersionSighting, update_sighting
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.cni_profiles import KUBELETS
-from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.host.host import Host
 from trialboot.records.package_records import SIGHTING, load_node_versions

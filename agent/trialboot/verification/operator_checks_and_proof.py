@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config, ProveConfig
-from trialboot.core.baseline.baseline import line_matches_any_pattern
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.active_proof import (
     TARGETS,
@@ -30,7 +30,6 @@ from trialboot.core.checks.network.untried_pings import (
 from trialboot.core.checks.operator_checks import combine_operator_checks
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, names_of_broken_items
 from trialboot.host.host import Host
 from trialboot.verification import operator_checks

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config, read_config_ignoring_errors
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.network.active_proof import (
     DefaultGateway,
     ProofResult,
@@ -28,7 +28,6 @@ from trialboot.core.checks.network.ping_plan import (
 from trialboot.core.checks.network.pings import Ping
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.sample.cni_profiles import NODE_DEVICES
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.settings.probe_targets import (
     ProbeAddress,
     ProbeMethod,

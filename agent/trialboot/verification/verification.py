@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from trialboot.config import Config
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.checks.failed_earlier_in_boot import broken_items_at_last_verdict
@@ -21,7 +21,7 @@ from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.packages.run_times_and_restarts import list_times_of_package_runs
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.cni_profiles import REFUSAL
-from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK, list_passed_checks
 from trialboot.core.trial.events import Judgement

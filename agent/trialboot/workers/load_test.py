@@ -2,7 +2,7 @@
 
 import sys
 
-from trialboot.features.load_test import load_test
+from trialboot.features.load_test import load_test, stored_load_test
 from trialboot.host.host import Host
 from trialboot.workers import service
 
@@ -12,7 +12,7 @@ _SECONDS = 40.0
 
 def work(host: Host) -> None:
     """Store the result for the verdict. The boot continues even if there is no result."""
-    load_test.RESULT.save(host, load_test.run_load_test(host, seconds=_SECONDS))
+    stored_load_test.RESULT.save(host, load_test.run_load_test(host, seconds=_SECONDS))
 
 
 if __name__ == "__main__":

@@ -13,7 +13,8 @@ from trialboot.cluster.api import ApiClient
 from trialboot.cluster.parse_node_and_pods import parse_job_pods
 from trialboot.cluster.read_node_and_pods import read_cluster_view
 from trialboot.core.check_table import CheckName
-from trialboot.core.checks.new_pods import add_failure_of_new_pods, find_last_container_start
+from trialboot.core.checks.container_starts import find_last_container_start
+from trialboot.core.checks.new_pods import add_failure_of_new_pods
 from trialboot.core.sample.cluster_view import ClusterView, JobPods
 from trialboot.core.verdict import make_check
 

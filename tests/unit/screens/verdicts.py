@@ -14,7 +14,7 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.checks.verdict_from_samples import mark_untested_checks
 from trialboot.core.sample.network_facts import Cni, CniAgent, Gateway, Network, NodeSample
 from trialboot.core.verdict import Verdict
-from trialboot.features.load_test import load_test
+from trialboot.features.load_test import load_test, stored_load_test
 from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptBpfObject,
@@ -99,7 +99,7 @@ def _keep_objects(host: Host, tried: int) -> None:
         for name, result in zip(names, results, strict=True)
     )
     test = LoadTestResults(boot=BOOT, release="6.12", objects=tuple(found))
-    records.save(host, load_test.RESULT, test)
+    records.save(host, stored_load_test.RESULT, test)
 
 
 SOUND: Final = verdict_of(HEALTHY, furnish=with_cilium)

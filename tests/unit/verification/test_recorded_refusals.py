@@ -13,7 +13,8 @@ from tests.unit.core.checks.recorded import FOLDER
 from tests.unit.core.checks.stories import learned_from as item
 from tests.unit.readers.cni import nodes
 from trialboot.config import Config
-from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.basic_host_facts import empty_if_unknown
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import Verdict
 from trialboot.features.load_test.verdict import verify_with_load_test

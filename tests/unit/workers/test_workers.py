@@ -21,8 +21,9 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.update.host_snapshot import Snapshot
 from trialboot.core.verdict import Verdict
-from trialboot.features.load_test.load_test import MANIFEST, RESULT
+from trialboot.features.load_test.load_test import MANIFEST
 from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadTestResults
+from trialboot.features.load_test.stored_load_test import RESULT
 from trialboot.host import records
 from trialboot.records import next_and_past_boot_records, node_object_records, verdict_records
 from trialboot.records.snapshot_records import SNAPSHOT

@@ -7,7 +7,6 @@ such lines. `pin` lists what must stay even if the CNI changed, `ignore` what ma
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, fields, replace
-from fnmatch import fnmatchcase
 from typing import Any, ClassVar, Final
 
 from trialboot.core.baseline.cluster_items import (
@@ -28,6 +27,7 @@ from trialboot.core.baseline.host_items import (
     learn_baseline_mounts,
     learn_baseline_raids,
 )
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.baseline.network_items import (
     BaselineItem,
     BaselineSysctl,
@@ -49,7 +49,7 @@ from trialboot.core.baseline.network_items import (
 from trialboot.core.baseline.network_summary import NetworkSummary, summarize_network
 from trialboot.core.baseline.static_routes import find_static_destinations, with_static_protocol
 from trialboot.core.baseline.systemd_services import learn_services
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.sample.devices_and_mounts import HostState
 from trialboot.core.sample.network_facts import (
@@ -59,7 +59,6 @@ from trialboot.core.sample.network_facts import (
     CniConfiguration,
     Network,
     NodeSample,
-    empty_if_unknown,
 )
 from trialboot.core.timestamp import Timestamp
 
@@ -322,17 +321,6 @@ def item_matches_any_pattern(item: BaselineItem, patterns: tuple[str, ...]) -> b
     if not isinstance(item, NodeRoute | NodeRule):
         return False
     return line_matches_any_pattern(replace(item, more=()).subject, patterns)
-
-
-def line_matches_any_pattern(line: str, patterns: tuple[str, ...]) -> bool:
-    """Return whether one of the operator's patterns matches this subject, or is its line.
-
-    What follows the subject in a printed line is not compared, because values change.
-    """
-    printed = (f"{line}: ", f"{line} = ", f"{line}  (")
-    return any(
-        line == one or one.startswith(printed) or fnmatchcase(line, one) for one in patterns
-    )
 
 
 def find_unmatched_patterns(

@@ -27,7 +27,7 @@ from trialboot.core.baseline.network_items import (
     Tunnels,
 )
 from trialboot.core.baseline.sysctls import learn_baseline_sysctls
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.sample.cni_profiles import (
     PodClass,
     bpf_program_owner,
@@ -35,7 +35,7 @@ from trialboot.core.sample.cni_profiles import (
     classify_pod_link,
     is_temporary_link,
 )
-from trialboot.core.sample.network_facts import AttachedBpfProgram, Link, Network, empty_if_unknown
+from trialboot.core.sample.network_facts import AttachedBpfProgram, Link, Network
 
 TUNNEL: Final = "tun"
 """tun and tap devices: they exist as long as a VPN or a virtual machine runs."""

@@ -16,7 +16,7 @@ from trialboot.core.baseline.network_items import (
     PodRules,
     RemoteRoutes,
 )
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.sample.cni_profiles import PodClass
 from trialboot.core.sample.network_facts import (
     INET,
@@ -27,7 +27,6 @@ from trialboot.core.sample.network_facts import (
     Network,
     Route,
     RoutingRule,
-    empty_if_unknown,
 )
 
 _LOCAL_ROUTES: Final = frozenset({"local", "broadcast", "anycast", "multicast"})

@@ -12,7 +12,8 @@ from dataclasses import replace
 from ipaddress import ip_network
 from typing import Final
 
-from trialboot.core.sample.network_facts import MAIN, Network, Route, empty_if_unknown
+from trialboot.core.basic_host_facts import empty_if_unknown
+from trialboot.core.sample.network_facts import MAIN, Network, Route
 
 _KERNEL, _BOOT, _STATIC = 2, 3, 4  # rtnetlink.h
 _CALICO: Final = frozenset({12, 80})

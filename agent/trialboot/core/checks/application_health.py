@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.checks.new_pods import find_last_container_start
+from trialboot.core.checks.container_starts import find_last_container_start
 from trialboot.core.kubernetes.remembered_pods import (
     MOVE_LASTS,
     Application,

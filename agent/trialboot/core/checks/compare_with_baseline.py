@@ -17,9 +17,9 @@ from trialboot.core.baseline.baseline import (
     BaselineAmendments,
     identify_running_cni,
     item_matches_any_pattern,
-    line_matches_any_pattern,
 )
 from trialboot.core.baseline.cluster_items import RunningPods
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.baseline.network_items import (
     BaselineSysctl,
     NodeLink,
@@ -28,7 +28,7 @@ from trialboot.core.baseline.network_items import (
 )
 from trialboot.core.baseline.network_summary import PAIR_KINDS, summarize_network
 from trialboot.core.baseline.systemd_services import check_services
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName, list_baseline_fields_of_check
 from trialboot.core.checks.cluster_checks import (
     build_cluster_checks,
@@ -62,7 +62,7 @@ from trialboot.core.checks.network.network_policy import check_network_policy
 from trialboot.core.checks.network.running_agents import check_cni_agents
 from trialboot.core.checks.new_pods import add_failure_of_new_pods
 from trialboot.core.packages.run_times_and_restarts import RunTimes
-from trialboot.core.sample.network_facts import INET, INET6, Network, NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import INET, INET6, Network, NodeSample
 from trialboot.core.verdict import NOT_IN_BASELINE, NOT_TRIED, BrokenItemFinding, Check, make_check
 
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")

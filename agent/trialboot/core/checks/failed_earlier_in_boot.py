@@ -9,10 +9,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from trialboot.core.baseline.baseline import iter_baseline_items
+from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.baseline_comparison import ComparisonContext, can_check_item_now
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS
-from trialboot.core.sample.network_facts import Cni, empty_if_unknown
+from trialboot.core.sample.network_facts import Cni
 from trialboot.core.verdict import Check, CheckAnswer, Verdict, truncate_reasons
 
 

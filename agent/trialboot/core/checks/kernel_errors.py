@@ -16,7 +16,7 @@ from typing import ClassVar, Final
 
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.host_items import group_devices_by_model
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.compare_with_baseline import find_missing_network_modules
 from trialboot.core.checks.failed_device_firmware import (
@@ -33,7 +33,7 @@ from trialboot.core.checks.usual_kernel_errors import (
 from trialboot.core.failure_cause import KERNEL_REPORTS, KERNEL_WROTE, quotes_verifier
 from trialboot.core.sample.cni_profiles import SPLAT
 from trialboot.core.sample.kernel_refusals import MAX_QUOTES, strip_refusal_details
-from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Outcome
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.update.suspects import (

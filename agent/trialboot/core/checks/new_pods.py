@@ -10,45 +10,18 @@ from dataclasses import replace
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.cluster_items import RunningPods
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.container_starts import has_container_started_since
 from trialboot.core.checks.pod_state import (
     describe_container_failure,
     has_got_sandbox,
-    has_run,
     is_stopped_by_runtime,
     lacks_sandbox,
     list_pods_of_pod_network,
 )
 from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.cluster_view import ClusterView, JobPods, NodePod
-from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.verdict import Check, CheckAnswer
-
-
-def find_last_container_start(view: ClusterView) -> Timestamp:
-    """Return when a container has last started, in a new pod or in an old one."""
-    starts = (
-        max(pod.started_at, pod.bound_at if pod.is_ready or has_run(pod) else NEVER)
-        for pod in _list_pods_that_may_have_started(view)
-    )
-    return max(starts, default=NEVER)
-
-
-def has_container_started_since(view: ClusterView, since: Timestamp) -> bool:
-    """Return whether a container has started since a time."""
-    return find_last_container_start(view) >= since
-
-
-def has_new_pod_started_since(view: ClusterView, since: Timestamp) -> bool:
-    """Return whether a pod has come and started since a time, which tests the CNI as well."""
-    return any(
-        pod.started_at and pod.bound_at >= since
-        for pod in _list_pods_that_may_have_started(view)
-        if not pod.in_host_network
-    )
-
-
-def _list_pods_that_may_have_started(view: ClusterView) -> tuple[NodePod, ...]:
-    return (*view.pods, *view.tasks, *view.agents, *(view.jobs.started if view.jobs else ()))
 
 
 def add_failure_of_new_pods(

@@ -2,11 +2,9 @@
 
 from typing import Final
 
-from trialboot.core.baseline.baseline import (
-    Baseline,
-    baseline_lines_with_subjects,
-    line_matches_any_pattern,
-)
+from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
+from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.check_table import ForWhichFailures, traits_of
 from trialboot.core.checks.accepted_losses import (
     LostBaselineItems,
@@ -16,7 +14,7 @@ from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.baseline_comparison import ComparisonContext
 from trialboot.core.checks.network.gateway_and_api_server import items_created_by_cni_agents
 from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
-from trialboot.core.sample.network_facts import MAIN, empty_if_unknown
+from trialboot.core.sample.network_facts import MAIN
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verdict import Verdict, does_work_fail, names_of_broken_items
 

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
-from trialboot.core.baseline.baseline import line_matches_any_pattern
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.checks.network.active_proof import TARGETS
 from trialboot.core.checks.network.baseline_comparison import ComparisonContext
 from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups

@@ -8,11 +8,11 @@ from datetime import datetime, timedelta
 from typing import Final, NamedTuple
 
 from trialboot.core.baseline.baseline import STABLE_SECONDS, Baseline
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.network.running_agents import RESTARTS_THAT_PROVE
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.sample.cni_profiles import KUBELETS, SERVICE_PROXIES
-from trialboot.core.sample.network_facts import Cni, CniConfiguration, empty_if_unknown
+from trialboot.core.sample.network_facts import Cni, CniConfiguration
 from trialboot.core.status_enums import WAITS_FOR_BASELINE
 
 _FORGET: Final = "«trialboot contract --forget» has the next sound verdict learn it again"

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import Package
+from trialboot.core.packages.version_text import describe_versions
 from trialboot.core.packages.vital_packages import is_c_library, is_vital_package
 
 
@@ -151,17 +152,6 @@ def describe_package_changes(changes: Sequence[PackageChange], most: int = 4) ->
     ]
     more = f", and {len(names) - most} more" if len(names) > most else ""
     return ", ".join(names[:most]) + more
-
-
-def describe_versions(name: str, before: str, after: str, packages: Sequence[str] = ()) -> str:
-    """Return a source with its old and its new version; `packages` are those that changed."""
-    if packages and not (before and after) and name not in packages:
-        name = ", ".join(packages)  # the rest of the source may be as it was
-    if not after:
-        return f"{name} (removed)"
-    if before == after:  # a part of the source has replaced another one
-        return f"{name} {after} (other packages of it)"
-    return f"{name} {before} → {after}" if before else f"{name} {after} (new)"
 
 
 # --- which packages matter ----------------------------------------------------------------------

@@ -1,15 +1,13 @@
 """Defines the facts that a verdict is made from: the network, and the CNI that sets it up."""
 
 from dataclasses import dataclass
-from typing import ClassVar, Final, TypeVar
+from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import BpfVerifierCost, Unknown
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.devices_and_mounts import HostState
 from trialboot.core.sample.kernel_refusals import RepeatedKernelRefusal
-
-_T = TypeVar("_T")
 
 INET: Final = 2
 INET6: Final = 10
@@ -20,11 +18,6 @@ _NO_SYSCTLS: Final = Unknown("sysctls were not read")
 _NO_SERVICES: Final = Unknown("services were not read")
 _NO_HOST: Final = HostState()
 _NO_PODS: Final = Unknown("pods were not counted")
-
-
-def empty_if_unknown(part: tuple[_T, ...] | Unknown) -> tuple[_T, ...]:
-    """Return a part, or () if it is unknown. Only for notes, or if another check reports that."""
-    return () if isinstance(part, Unknown) else part
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

@@ -3,7 +3,6 @@
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from hashlib import sha256
 from typing import Final
 
 from trialboot.core.python_compat import TextEnum
@@ -92,6 +91,8 @@ def mask_argument(text: str) -> str:
     masked = mask_without_exceptions(text)
     if masked == text or re.search(r" #[0-9a-f]{2}$", text):
         return masked
+    from hashlib import sha256  # noqa: PLC0415  `status` would load OpenSSL only for this
+
     return f"{masked} #{sha256(text.encode('utf-8', 'replace')).hexdigest()[:2]}"
 
 

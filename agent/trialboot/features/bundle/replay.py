@@ -10,7 +10,8 @@ from functools import partial
 from typing import Any, TypeVar
 
 from trialboot.config import Config
-from trialboot.core.baseline.baseline import BaselineAmendments, line_matches_any_pattern
+from trialboot.core.baseline.baseline import BaselineAmendments
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.active_proof import TARGETS

@@ -34,7 +34,7 @@ from trialboot.features.fleet.rules.board.board_format import format_patch_comma
 from trialboot.features.fleet.rules.board.board_settings import find_missing_settings
 from trialboot.features.install import install_system_files
 from trialboot.features.install.python_environment import current_python_environment
-from trialboot.features.load_test import load_test
+from trialboot.features.load_test import load_test, stored_load_test
 from trialboot.features.load_test.rules.result import (
     KeptObjectsManifest,
     LoadTestResults,
@@ -198,7 +198,7 @@ def _why_unknown(fact: object) -> str:
 def _describe_untried_programs(host: Host) -> str:
     """Return which compiled programs of the CNI could not be tried, by the last load test."""
     manifest = load_test.MANIFEST.load(host)
-    test = load_test.RESULT.load(host)
+    test = stored_load_test.RESULT.load(host)
     if not isinstance(manifest, KeptObjectsManifest) or not isinstance(test, LoadTestResults):
         return ""
     return describe_untried_objects(manifest, test, test.boot)

@@ -13,8 +13,6 @@ from trialboot.features.load_test.load_test import (
     KernelCalls,
     Load,
     Result,
-    read_running_kernel,
-    were_objects_tested_on_kernel,
     with_deadline_and_memory_check,
 )
 from trialboot.features.load_test.read_cni_programs import CompiledObject, read_compiled_objects
@@ -30,6 +28,10 @@ from trialboot.features.load_test.rules.result import (
     KeptBpfObject,
     KeptObjectsManifest,
     RefusedProgram,
+)
+from trialboot.features.load_test.stored_load_test import (
+    read_running_kernel,
+    were_objects_tested_on_kernel,
 )
 from trialboot.host.host import Host
 

@@ -11,11 +11,8 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import HostError
 from trialboot.core.record_codec import parse_record, to_json_value
-from trialboot.core.update.running_kernel import Kernel
-from trialboot.core.verdict import Check
 from trialboot.features.load_test import bpf_object_store, libbpf
 from trialboot.features.load_test.kernel_feature_probes import run_feature_probes
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
@@ -27,19 +24,18 @@ from trialboot.features.load_test.rules.result import (
     LoadTestResults,
     ObjectLoadResult,
     RefusedProgram,
-    judge_load_test,
     why_no_objects_kept,
     why_refusal_would_be_inconclusive,
+)
+from trialboot.features.load_test.stored_load_test import (
+    read_running_kernel,
+    were_objects_tested_on_kernel,
 )
 from trialboot.host import child_process
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
-from trialboot.host.records import Record
-from trialboot.readers import kernel
 
 MANIFEST: Final = bpf_object_store.MANIFEST
-RESULT: Final = Record(f"{RUN}/load-test.json", LoadTestResults, mode=0o644)
-
 Result: TypeAlias = Accepted | RefusedProgram | Unknown
 Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]
 """Loads an object (content, name), or only the named programs of it."""
@@ -121,25 +117,6 @@ def run_load_test(
         boot=boot, release=running.release, objects=tuple(tried), probes=probes,
         seconds=round(host.monotonic() - began, 3),
     )  # fmt: skip
-
-
-def judge_stored_load_test(host: Host) -> Check:
-    """Return the check of this boot, from what is kept and the result of its load test."""
-    manifest, test = MANIFEST.load(host), RESULT.load(host)
-    return judge_load_test(manifest, test, host.boot_id())
-
-
-def read_running_kernel(host: Host) -> Kernel:
-    """Return the kernel that runs. Raises `HostError`."""
-    running = kernel.read_running_kernel_info(host)
-    if isinstance(running, Unknown):
-        raise HostError(f"the running kernel is not known: {running.why}")
-    return running
-
-
-def were_objects_tested_on_kernel(manifest: KeptObjectsManifest, running: Kernel) -> bool:
-    """Return whether the objects were tried on this kernel."""
-    return (manifest.release, manifest.version) == (running.release, running.version)
 
 
 def with_deadline_and_memory_check(host: Host, until: float, load: Load) -> Load:

@@ -11,12 +11,13 @@ from trialboot.core.sample.network_facts import BpfObjects, NodeSample
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
-from trialboot.features.load_test import load_test
+from trialboot.features.load_test.bpf_object_store import MANIFEST
 from trialboot.features.load_test.rules.result import (
     KeptObjectsManifest,
     downgrade_harmless_refusal_to_note,
     format_verifier_limit_warning,
 )
+from trialboot.features.load_test.stored_load_test import judge_stored_load_test
 from trialboot.host.host import Host
 from trialboot.verification import verification
 from trialboot.verification.judge_samples import (
@@ -42,7 +43,7 @@ def verify_with_load_test(
     """Run `verify_this_boot` with the check «load», and name the programs that were refused."""
 
     def check(learned: tuple[Check, ...] | None, changed: bool) -> tuple[Check, ...]:  # noqa: FBT001  a callback
-        load = load_test.judge_stored_load_test(host)
+        load = judge_stored_load_test(host)
         if learned is not None:
             load = downgrade_harmless_refusal_to_note(load, learned, changed=changed)
         return (load,)
@@ -62,7 +63,7 @@ def _identify_refused_cni_programs(host: Host, verdict: Verdict) -> str:
         check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.conclusive
         for check in verdict.checks
     )
-    manifest = load_test.MANIFEST.load(host)
+    manifest = MANIFEST.load(host)
     return manifest.seen if is_conclusive and isinstance(manifest, KeptObjectsManifest) else ""
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from trialboot.core.packages.package_changes import describe_versions
+from trialboot.core.packages.version_text import describe_versions
 from trialboot.core.timestamp import seconds_between
 from trialboot.report.layout.screen_layout import cell_with_max_lines
 from trialboot.report.rows.common_screen_rows import (

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.checks.recorded import recorded
 from tests.unit.core.checks.samples import link, route
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.network.addresses_to_ping import (
     default_gateways,
     is_pingable_address,
@@ -15,7 +15,7 @@ from trialboot.core.checks.network.addresses_to_ping import (
     remote_tunnel_addresses,
     route_mtu_for_address,
 )
-from trialboot.core.sample.network_facts import Address, Network, Route, empty_if_unknown
+from trialboot.core.sample.network_facts import Address, Network, Route
 
 FLANNEL = Network(
     links=(link("eth0"), link("flannel.1", "vxlan"), link("cilium_host", "veth")),

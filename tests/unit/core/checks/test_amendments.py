@@ -33,10 +33,10 @@ from trialboot.core.baseline.baseline import (
     identify_running_cni,
     iter_baseline_items,
     learn_baseline,
-    line_matches_any_pattern,
     parse_baseline_line,
     renew_baseline,
 )
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.baseline.network_items import (
     BaselineItem,
     BaselineSysctl,

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from tests.unit.core.checks.samples import ETH0, NETWORK, baseline
-from trialboot.core.basic_host_facts import BootId
+from trialboot.core.basic_host_facts import BootId, empty_if_unknown
 from trialboot.core.check_table import CheckName, describe_check
 from trialboot.core.checks.compare_with_baseline import build_network_checks
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
@@ -13,7 +13,7 @@ from trialboot.core.checks.verdict_from_samples import (
     judge_samples,
     mark_untested_checks,
 )
-from trialboot.core.sample.network_facts import Gateway, Network, Sysctl, empty_if_unknown
+from trialboot.core.sample.network_facts import Gateway, Network, Sysctl
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import (
     BrokenItemFinding,

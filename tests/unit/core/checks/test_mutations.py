@@ -55,6 +55,7 @@ from trialboot.core.checks import (
     application_health,
     cluster_checks,
     compare_with_baseline,
+    container_starts,
     host_checks,
     new_pods,
     pod_state,
@@ -80,6 +81,7 @@ LAW = (
     network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
     preexisting_faults, application_health, replaced_cards, pod_state, new_pods, start_errors,
+    container_starts,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300

@@ -12,12 +12,12 @@ from trialboot.core.baseline.baseline import NO_AMENDMENTS, BaselineAmendments
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
-from trialboot.core.checks.failed_work import list_failed_work
-from trialboot.core.checks.new_pods import (
-    add_failure_of_new_pods,
+from trialboot.core.checks.container_starts import (
     has_container_started_since,
     has_new_pod_started_since,
 )
+from trialboot.core.checks.failed_work import list_failed_work
+from trialboot.core.checks.new_pods import add_failure_of_new_pods
 from trialboot.core.sample.cluster_view import JobPods
 from trialboot.core.sample.job_history import add_to_job_history
 from trialboot.core.sample.network_facts import NodeSample

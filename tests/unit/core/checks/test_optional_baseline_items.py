@@ -22,9 +22,9 @@ from trialboot.core.baseline.baseline import (
     BaselineAmendments,
     baseline_lines_with_subjects,
     find_unmatched_patterns,
-    line_matches_any_pattern,
     with_non_network_items,
 )
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.baseline.network_items import NOT_LEARNED
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName

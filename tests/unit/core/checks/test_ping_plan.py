@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.core.checks.recorded import recorded
 from tests.unit.core.checks.samples import route
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.network.addresses_to_ping import PeerNode
 from trialboot.core.checks.network.ping_plan import (
     MAX_MEMBERS,
@@ -35,7 +35,7 @@ from trialboot.core.checks.network.untried_pings import (
     is_waiting_for_dns_pods,
 )
 from trialboot.core.sample.cluster_view import ClusterView, NodePod, Service, ServiceEndpoint
-from trialboot.core.sample.network_facts import Address, empty_if_unknown
+from trialboot.core.sample.network_facts import Address
 from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 
 HERE, THERE = (

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.baseline.baseline import BaselineCni, identify_running_cni
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.network.running_agents import (
     check_agents_without_baseline,
     check_cni_agents,
@@ -24,7 +24,6 @@ from trialboot.core.sample.network_facts import (
     ProcessCount,
     Unit,
     UnitState,
-    empty_if_unknown,
 )
 from trialboot.core.verdict import Check, CheckAnswer
 

@@ -14,7 +14,7 @@ from tests.unit.readers.cni import nodes
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.verdict import CheckAnswer
-from trialboot.features.load_test import bpf_object_store, load_test
+from trialboot.features.load_test import bpf_object_store, load_test, stored_load_test
 from trialboot.features.load_test.keep_cni_programs import keep_objects_for_load_test
 from trialboot.features.load_test.load_test import KernelCalls, Result, run_load_test
 from trialboot.features.load_test.rules.bpf_elf import read_program_names
@@ -77,8 +77,8 @@ def kept(host: Host) -> KeptObjectsManifest:
 
 
 def judged(host: Host, found: LoadTestResults) -> CheckAnswer:
-    records.save(host, load_test.RESULT, found)
-    return load_test.judge_stored_load_test(host).answer
+    records.save(host, stored_load_test.RESULT, found)
+    return stored_load_test.judge_stored_load_test(host).answer
 
 
 def test_objects_are_loaded_once_on_saving_and_again_on_new_kernel(tmp_path: Path) -> None:

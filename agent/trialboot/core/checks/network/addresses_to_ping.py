@@ -5,16 +5,9 @@ from dataclasses import dataclass
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import Final
 
+from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.sample.cni_profiles import classify_pod_link
-from trialboot.core.sample.network_facts import (
-    INET,
-    INET6,
-    MAIN,
-    Address,
-    Network,
-    Route,
-    empty_if_unknown,
-)
+from trialboot.core.sample.network_facts import INET, INET6, MAIN, Address, Network, Route
 
 _TUNNELS: Final = frozenset({"vxlan", "geneve"})
 _POD_BRIDGES: Final = frozenset({"cni0", "kube-bridge", "antrea-gw0"})

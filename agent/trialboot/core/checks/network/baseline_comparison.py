@@ -38,6 +38,7 @@ from trialboot.core.baseline.sysctls import (
     links_with_newly_strict_rp_filter,
     rename_sysctl_interface,
 )
+from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.checks.network.replaced_cards import find_replaced_cards
 from trialboot.core.sample.cni_profiles import (
     KUBELETS,
@@ -51,7 +52,7 @@ from trialboot.core.sample.cni_profiles import (
     is_temporary_link,
     owners_of_pod_network_programs,
 )
-from trialboot.core.sample.network_facts import MAIN, Network, empty_if_unknown
+from trialboot.core.sample.network_facts import MAIN, Network
 from trialboot.core.verdict import BrokenItemFinding
 
 CHANGED: Final = "the CNI itself was changed"

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_unknown
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.core.checks.verdict_from_samples import STANDING
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.cni_profiles import AGENT_OF, SERVICE_PROXIES
-from trialboot.core.sample.network_facts import Cni, CniAgent, NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import Cni, CniAgent, NodeSample
 from trialboot.core.text.secret_masking import mask_log_line
 from trialboot.core.verdict import Check, CheckAnswer
 

@@ -12,7 +12,7 @@ from trialboot.core.baseline.network_items import (
     PodRules,
     address_family_name,
 )
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.baseline_comparison import (
     CHANGED,
@@ -22,7 +22,6 @@ from trialboot.core.checks.network.baseline_comparison import (
     why_missing_program_excused,
 )
 from trialboot.core.sample.cni_profiles import PROFILES, bpf_program_owner
-from trialboot.core.sample.network_facts import empty_if_unknown
 from trialboot.core.verdict import BrokenItemFinding, Check, make_check
 
 _OfPods = TypeVar("_OfPods", PodBpfProgram, PodRoutes, PodRules)

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.basic_host_facts import ApiServerContact, Unknown
+from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName, ForWhichFailures, traits_of
 from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.agent_pods import has_cni_started, is_pod_network_starting
@@ -26,7 +26,7 @@ from trialboot.core.checks.network.pings import (
     is_ping_failure_possibly_external,
 )
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.sample.network_facts import NodeSample, empty_if_unknown
+from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import (
     BrokenItemFinding,

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
-from trialboot.core.baseline.baseline import line_matches_any_pattern
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.addresses_to_ping import (
     PeerNode,

@@ -13,7 +13,8 @@ from dataclasses import replace
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.network_items import NodeLink, NodeRoute
 from trialboot.core.baseline.network_summary import NetworkSummary
-from trialboot.core.sample.network_facts import MAIN, Network, empty_if_unknown
+from trialboot.core.basic_host_facts import empty_if_unknown
+from trialboot.core.sample.network_facts import MAIN, Network
 
 
 def find_replaced_cards(

@@ -30,7 +30,7 @@ from trialboot.core.baseline.route_summary import (
     kernel_routes_for_virtual_ips,
     links_in_rule,
 )
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.baseline_comparison import (
     CHANGED,
@@ -44,7 +44,7 @@ from trialboot.core.checks.network.baseline_comparison import (
 )
 from trialboot.core.checks.network.ebpf_programs import judge_pod_routing
 from trialboot.core.sample.cni_profiles import is_inter_node_link
-from trialboot.core.sample.network_facts import INET, INET6, MAIN, Route, empty_if_unknown
+from trialboot.core.sample.network_facts import INET, INET6, MAIN, Route
 from trialboot.core.verdict import BrokenItemFinding, Check, make_check
 
 _NEW_SUBNET: Final = "this node's pods have another subnet now"

@@ -5,8 +5,9 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.baseline.baseline import BaselineCni, line_matches_any_pattern
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.baseline.baseline import BaselineCni
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.sample.cni_profiles import (
     DECISIVE,
@@ -34,7 +35,6 @@ from trialboot.core.sample.network_facts import (
     ProcessCount,
     Unit,
     UnitState,
-    empty_if_unknown,
 )
 from trialboot.core.verdict import BrokenItemFinding, Check, CheckAnswer, make_check
 

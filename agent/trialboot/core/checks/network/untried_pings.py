@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from trialboot.core.baseline.baseline import line_matches_any_pattern
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.pings import (
     FAMILIES,

@@ -7,8 +7,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
-from trialboot.core.baseline.baseline import item_matches_any_pattern, line_matches_any_pattern
+from trialboot.core.baseline.baseline import item_matches_any_pattern
 from trialboot.core.baseline.cluster_items import BaselineWorkload, ExtendedResource
+from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.application_health import (
     START_SECONDS,
