@@ -46,6 +46,7 @@ from trialboot.core.baseline import baseline as baselines
 from trialboot.core.baseline import (
     cluster_items,
     host_items,
+    line_patterns,
     network_items,
     network_summary,
     route_summary,
@@ -81,7 +82,7 @@ LAW = (
     network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
     preexisting_faults, application_health, replaced_cards, pod_state, new_pods, start_errors,
-    container_starts,
+    container_starts, line_patterns,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
