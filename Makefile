@@ -64,21 +64,24 @@ test-coverage: set-up  ## full branch coverage of the rules and the trusted code
 	$(PYTHON) -m pytest -q -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders snapshot records workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
 
-test-deep: set-up  ## property tests, power cuts, the model of accidents
+# Property tests, power cuts, the model of accidents.
+test-deep: set-up
 	$(PYTHON) -m pytest -q -m "(deep or hypothesis) and not long" --numprocesses=2 --dist=worksteal --durations=10
 
-test-oldest: set-up  ## the unit tests on Python 3.10 with the oldest libraries
+# The unit tests on Python 3.10 with the oldest libraries.
+test-oldest: set-up
 	@packaging/test-oldest --numprocesses=4 --dist=worksteal tests/unit tests/bus tests/host
 
-test-machines: test-system test-stories  ## CI's tests in containers and virtual machines
+# CI's tests in containers and virtual machines.
+test-machines: test-system test-stories
 
 # These wait for much of their time, so three run at a time.
 test-system: set-up-machines
 	$(RUN) -m tests.system.roots bookworm trixie
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=3 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
-# One process: the tests share a cluster.
-test-cluster: set-up-machines  ## the part of them on a real Kubernetes cluster
+# The tests on a real Kubernetes cluster. They share it, so they run in one process.
+test-cluster: set-up-machines
 	TRIALBOOT_DEB=$(or $(BUILT),$$(packaging/build-deb build)) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
 
 # In the order in which CI needs them. The tests build their images themselves if this has not run.
@@ -113,7 +116,8 @@ test-long: set-up-machines  ## the release suite (hours); run it again to resume
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(RUN) -m tests.release_suite $$(packaging/build-deb build) $(JOBS)
 
-test-exhaustive: set-up  ## six steps of the model, and all mutants
+# Six steps of the model, and all mutants.
+test-exhaustive: set-up
 	TRIALBOOT_EXPLORE_DEPTH=6 TRIALBOOT_MUTATIONS=1 $(PYTHON) -m pytest -m deep
 
 lint: set-up  ## only the linters
