@@ -336,7 +336,8 @@ class MixedWorld(BadPackageSite, World):
 
         A node without its baseline stands for one that has accepted its losses.
         """
-        for name in {x.node for x in self.api.board.entries} - {x.name for x in self.hosts}:
+        deleted = {x.node for x in self.api.board.entries} - {x.name for x in self.hosts}
+        for name in sorted(deleted):
             self.api.write(name, None)  # that is what the plugin's retry does for a deleted Node
         for host in (one for one in self.hosts if one.is_at_rest):
             differs = host.node.trial.judged.outcome is Outcome.WORSE or self.layout.changes
