@@ -98,6 +98,6 @@ def test_simulation_detects_injected_bug_that_allows_concurrent_trials():
     mutants = {mutant.name: mutant for mutant in mutants_of(turn_decision)}
     with mutants[
         "turn_decision._holds_turn: return other.is_under_way or "
-        "_has_requested_reboot_first(asked, other) -> return ()"
+        "_has_requested_reboot_first(question, other) -> return ()"
     ].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2)).tried > 1
