@@ -137,9 +137,11 @@ def test_reboot_has_a_whole_soak_after_the_verdict():
 
 
 def test_poll_before_the_versions_of_a_run_are_known_does_not_shorten_that_soak():
-    node = Node(watch=replace(WATCH, versions=()), unbooted=(), passed_turn="")
+    node = Node(
+        watch=replace(WATCH, versions=()), unbooted=(), recent=(), passed_turn="", first_verdict=""
+    )
     node.poll(52)
-    known = replace(node.facts.results, watch=VITAL, unbooted=RESULTS.unbooted)
+    known = replace(node.facts.results, watch=VITAL, unbooted=RESULTS.unbooted, recent=PLAN)
     node.facts = replace(node.facts, results=known)
     node.poll(54)
     node.facts = replace(node.facts, results=replace(known, passed_turn=TURN.at))

@@ -268,7 +268,10 @@ def _advance_soak(
     after = advance_soak(report, this.trial, seen, rules, now, has_passed=has_passed)
     if isinstance(after, Proven) and not has_passed:
         after = report
-    if may_reboot and not has_passed:  # it begins when the reboot is allowed
+    # It begins when the reboot is allowed. Whether one is due shows once the versions are known.
+    is_installing = results.first_verdict == NEVER and not {*turn.new} <= {*results.recent}
+    has_begun = has_passed or report.boot
+    if (may_reboot or is_installing) and not has_begun:
         after = replace(after, boot="")
     if isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR:
         return replace(turn, new=(), soak=None)
