@@ -26,7 +26,7 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.update.boot_loader_programs import BootPrograms
-from trialboot.core.update.change_summary import NOTHING_SEEN, summarize_updates
+from trialboot.core.update.change_summary import NOTHING_SEEN, summarize_changes
 from trialboot.core.update.changed_parts import describe_update, list_current_dependency_versions
 from trialboot.core.update.compare_boots import list_boot_changes, list_failed_pre_checks
 from trialboot.core.update.host_snapshot import (
@@ -309,7 +309,7 @@ def _describe_update(
 def _summarize_next_boot(rows: tuple[Change, ...] | Unknown, unseen: tuple[str, ...]) -> str:
     if isinstance(rows, Unknown):
         return f"What the next boot changes is not known: {rows.why}."
-    return NOTHING_SEEN if unseen and not rows else summarize_updates(rows)
+    return NOTHING_SEEN if unseen and not rows else summarize_changes(rows)
 
 
 def _one_shot_or_waiting_candidate(

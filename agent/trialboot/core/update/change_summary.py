@@ -25,7 +25,7 @@ def format_truncated_name_list(names: Sequence[str]) -> str:
     return ", ".join(names[:_MAX_NAMES]) + (", …" if len(names) > _MAX_NAMES else "")
 
 
-def summarize_updates(rows: Sequence[Change]) -> str:
+def summarize_changes(rows: Sequence[Change]) -> str:
     """Return the sentence: first what changes, then, after a semicolon, what will be missing."""
     if not rows:
         return NOTHING

@@ -71,7 +71,7 @@ if __name__ == "__main__":
         _plan_unattended_upgrade(sys.argv[1]) if sys.argv[1:] else _plan_full_upgrade()
     )
     for each in installs:
-        new = each.update
+        new = each.candidate
         print(new.source_name, new.source_version, each.shortname, new.version)  # noqa: T201
     for each in removals:
         print(each.installed.source_name, "", each.shortname, "")  # noqa: T201  for the reader

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.update.change_summary import NOTHING, summarize_updates
+from trialboot.core.update.change_summary import NOTHING, summarize_changes
 from trialboot.core.update.next_boot_change import Change, ChangeKind
 
 
@@ -152,11 +152,11 @@ SENTENCES = {
 
 @pytest.mark.parametrize(("changes", "words"), SENTENCES.values(), ids=SENTENCES)
 def test_changes_are_summarized_in_one_sentence(changes: list[Change], words: str) -> None:
-    assert summarize_updates(changes) == f"The next boot {words}"
+    assert summarize_changes(changes) == f"The next boot {words}"
 
 
 def test_empty_change_list_is_summarized_as_no_change() -> None:
-    assert summarize_updates([]) == NOTHING == "The next boot changes nothing."
+    assert summarize_changes([]) == NOTHING == "The next boot changes nothing."
 
 
 def test_name_of_each_change_kind_starts_with_its_area() -> None:

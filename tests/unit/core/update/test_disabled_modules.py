@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.update.snapshots import BEFORE, BLIND, ETH0, NEXT, TREE, USE
 from trialboot.core.status_enums import ChangeRisk
-from trialboot.core.update.change_summary import summarize_updates
+from trialboot.core.update.change_summary import summarize_changes
 from trialboot.core.update.compare_boots import list_boot_changes, list_failed_pre_checks
 from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.core.update.host_snapshot import FactsOutsideBootSet
@@ -62,7 +62,7 @@ def test_dropped_firmware_is_refused_for_uplink_and_root(driver, drives, had, is
 def test_newer_file_that_a_spare_card_lacks_is_shown_but_not_refused():
     taken = replace(USE, equipment=Hardware(interfaces=(), devices=()))
     after = with_files(NEXT, ModuleFile(name="mlx5_core", path="", firmware=("newer.bin",)))
-    assert "is missing: newer.bin" in summarize_updates(list_boot_changes(BEFORE, after, taken))
+    assert "is missing: newer.bin" in summarize_changes(list_boot_changes(BEFORE, after, taken))
     assert not objections(after, taken)
     assert "newer.bin is missing" in objections(after)
 
@@ -158,5 +158,5 @@ def test_new_nvidia_driver_warns_that_its_libraries_stay(file):
     rows = list_boot_changes(BEFORE, after, taken)
     assert rows[0].risk is ChangeRisk.DANGER
     assert "keeps the module 550.90, but not its libraries" in rows[0].why
-    assert "the libraries of nvidia would not be rolled back" in summarize_updates(rows)
+    assert "the libraries of nvidia would not be rolled back" in summarize_changes(rows)
     assert not list_failed_pre_checks(rows)

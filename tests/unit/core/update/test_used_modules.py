@@ -6,7 +6,7 @@ from datetime import date, timedelta
 import pytest
 
 from tests.unit.core.update.module_trees import compared, tree
-from trialboot.core.update.change_summary import summarize_updates
+from trialboot.core.update.change_summary import summarize_changes
 from trialboot.core.update.compare_boots import list_failed_pre_checks
 from trialboot.core.update.modules_and_devices import Interface, Module, ModuleFile, ModuleTree
 from trialboot.core.update.used_modules import (
@@ -80,7 +80,7 @@ def test_missing_module_is_objection_if_used_in_last_seven_days(
     rows = compared(tree("nvme_tcp"), tree(), *loaded, lately=("nvme_tcp",))
     (objection,) = list_failed_pre_checks(rows)
     assert "nvme_tcp is missing from the next kernel (used in the last 7 days)" in objection
-    assert summarize_updates(rows).endswith(f"1 {word} module is missing from it: nvme_tcp.")
+    assert summarize_changes(rows).endswith(f"1 {word} module is missing from it: nvme_tcp.")
 
 
 def test_module_also_missing_from_known_good_is_ignored() -> None:

@@ -10,7 +10,7 @@ from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.record_codec import to_json_value
 from trialboot.core.status_enums import ChangeRisk
-from trialboot.core.update.change_summary import summarize_updates
+from trialboot.core.update.change_summary import summarize_changes
 from trialboot.core.update.compare_boots import list_failed_pre_checks
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -179,7 +179,7 @@ def test_refusal_of_shipped_program_is_objection_even_if_other_node_passed() -> 
     assert list_failed_pre_checks(rows) == (
         "in a rehearsal its kernel refused the CNI's program cil_sock of sock.o (EINVAL: no)",
     )
-    assert summarize_updates(rows).endswith("its kernel refuses 1 program of the CNI.")
+    assert summarize_changes(rows).endswith("its kernel refuses 1 program of the CNI.")
 
 
 def test_refusal_of_locally_compiled_program_is_caution_if_other_node_passed() -> None:
@@ -197,7 +197,7 @@ def test_initrd_unpack_failure_is_an_objection() -> None:
     assert list_failed_pre_checks(rows) == (
         "in a rehearsal its kernel could not use its initrd: ZSTD-compressed data is truncated",
     )
-    assert summarize_updates(rows).endswith("its kernel cannot use its initrd.")
+    assert summarize_changes(rows).endswith("its kernel cannot use its initrd.")
     assert (
         summarize_rehearsal(found)
         == "Rehearsed: 7.2 accepted 1 eBPF object. It cannot use its initrd."
