@@ -363,11 +363,12 @@ REBOOTED: Final = {
             "needed else OneShotAction.STAY -> OneShotAction.STAY"
         ),
         "a candidate is condemned because a file is lost": (
-            "armed_update.is_awaiting_permission: return asks and (claim is None or "
-            "claim.fingerprint != fingerprint) -> return ()"
+            "armed_update.is_awaiting_permission: return asks and (last_turn is None or "
+            "last_turn.fingerprint != fingerprint) -> return ()"
         ),
         "a candidate that never came up is tried again": (
-            "armed_update.is_awaiting_permission: asks and (claim is None or claim.fingerprint != "
+            "armed_update.is_awaiting_permission: asks and (last_turn is None or "
+            "last_turn.fingerprint != "
             "fingerprint) -> asks"
         ),
         "what is only half decided is tried": (

@@ -261,15 +261,15 @@ class World(NamedTuple):
 
 
 POLICIES: Final = {
-    (armed, cordons, probation, inconclusive_count): TrialSettings(
+    (armed, cordons, probation, doubts): TrialSettings(
         armed=armed,
         cordon_at_rest=cordons,
         probation_seconds=86400.0 * probation,
-        unsure_rolls_back=inconclusive_count,
+        unsure_rolls_back=doubts,
         second_trial=True,
         pause_seconds=3600.0,
     )
-    for armed, cordons, probation, inconclusive_count in product((False, True), repeat=4)
+    for armed, cordons, probation, doubts in product((False, True), repeat=4)
 }
 
 

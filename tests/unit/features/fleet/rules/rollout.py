@@ -228,7 +228,7 @@ class Rollout:
         for each in rows:
             yield make_entry(
                 node=str(number),
-                kind=each.kind,
+                kind=each.said,
                 at=NOW if each.fresh else LONG_AGO,
                 update=self.candidate(number, each.about),
                 boot_set=each.boot_set,

@@ -129,7 +129,7 @@ BAD_TWICE = {
     ),
     "nobody waits for a node that tries it": (
         "turn_decision._holds_turn: return other.is_under_way or "
-        "_has_requested_reboot_first(asked, other) -> return ()"
+        "_has_requested_reboot_first(question, other) -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
         "board_entry.select_still_valid_reports: yield (each if replace(report, at=each.at, "
@@ -137,21 +137,21 @@ BAD_TWICE = {
     ),
     "a node on trial takes its entry back": (
         "trial_report.build_trial_result_report: _is_permitted_trial_in_progress(trial, "
-        "claim, now) -> False"
+        "last_turn, now) -> False"
     ),
 }
-_AGE = "max((seconds_between(at, asked.now) for at in times))"
+_AGE = "max((seconds_between(at, question.now) for at in times))"
 STUCK = {
     "a permission that was not used is never given back": (
         "trial_report.build_trial_result_report: _is_permitted_trial_in_progress(trial, "
-        "claim, now) -> True"
+        "last_turn, now) -> True"
     ),
     "a success counts as trying for ever": (
         "turn_decision._holds_turn: return not is_confirmed_success(other, "
-        "board.rules, asked.now) -> return True"
+        "board.rules, question.now) -> return True"
     ),
     "nobody is ever late enough": (
-        f"turn_decision._start_singly: {_AGE} < asked.late -> {_AGE} >= asked.late"
+        f"turn_decision._start_singly: {_AGE} < question.late -> {_AGE} >= question.late"
     ),
 }
 
@@ -169,6 +169,6 @@ def test_rollout_model_catches_mutant_that_stalls_good_candidate(name: str) -> N
 
 
 def test_rollout_model_catches_mutant_that_deadlocks_failed_nodes() -> None:
-    rule = "unless and {*unless} <= {*candidate.parts}"
+    rule = "unless and {*unless} <= {*update.parts}"
     with MUTANTS[f"evidence_on_update._applies_to: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))
