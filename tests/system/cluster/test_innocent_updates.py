@@ -93,6 +93,14 @@ def break_billing(cluster: Cluster) -> None:
     cluster.wait("n2 has seen that", has_seen_it, timeout=PATIENCE)
 
 
+def does_n1_name_billing(cluster: Cluster) -> bool:
+    """Start the verification and the polls that would follow by themselves within half an hour."""
+    verify_now(cluster, "n1")
+    cluster.sleep(30)
+    cluster.nodes["n2"].ask("status")  # only n2 can say that it has ever worked
+    return "billing" in cluster.nodes["n1"].ask("status")[1]
+
+
 def has_failure_of_packages(cluster: Cluster) -> bool:
     return any(PACKAGES_FAILED.parts[0] in str(cluster.said(name)) for name in ALL)
 
@@ -104,7 +112,7 @@ def test_good_packages_arrive_in_one_night(cluster: Cluster, kured: Kured) -> No
         wait_for_update(cluster, package, ALL)
     wait_until_turns_end(cluster)
     assert (kured.rebooted, find_billing(cluster)) == (["n1", "n2"], {"n1": False})
-    cluster.wait("n1 names billing", lambda: "billing" in cluster.nodes["n1"].ask("status")[1])
+    cluster.wait("n1 names billing", lambda: does_n1_name_billing(cluster), timeout=PATIENCE)
     cluster.wait("nothing is held", lambda: not has_failure_of_packages(cluster), timeout=PATIENCE)
     assert "STOPPED" not in ask_plugin(cluster)
 
