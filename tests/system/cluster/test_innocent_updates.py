@@ -4,6 +4,7 @@ The application has one pod, which each drain moves. The second story goes on fr
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -28,7 +29,9 @@ from tests.system.cluster.upgrade_nights import (
     wait_until_turns_end,
 )
 from tests.system.switch import GATEWAY, SERVER
+from tests.vm.errors import CommandFailed
 from trialboot.core.rollout.board_entries import PACKAGES_FAILED
+from trialboot.core.rollout.packages.package_results import RUN_STAYS_SUSPECT
 
 pytestmark = pytest.mark.long
 
@@ -38,10 +41,13 @@ SETTINGS = "/api/v1/namespaces/default/configmaps"
 @pytest.fixture(scope="module")
 def cluster(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with upgrading_cluster(package, tmp_path_factory.mktemp("innocent")) as made:
+        installed_at = made.seconds()
         made.set_servers(*TRYING)
         deploy_applications(made)
         learn_applications(made)
         break_billing(made)
+        # Otherwise the night's run counts as one with trialboot's installation, before the fault.
+        made.sleep(max(0.0, installed_at + RUN_STAYS_SUSPECT - made.seconds()))
         made.set_board(soak="90s", servers_wait="0")
         for name in ALL:
             made.configure(name, f"{QUICK}deadline_seconds = 130\n")
@@ -125,7 +131,16 @@ def test_good_kernel_arrives_across_a_boot_that_brings_a_new_gateway(
         play_at_each_boot(cluster, name, f"ip route replace default via {SERVER}")
     cluster.install_on(TRYING, toys.kernel(release))
     kured.open_window(*TRYING)
-    cluster.wait("all run the kernel", lambda: cluster.all_run(release), timeout=3600)
+
+    def do_all_run_it() -> bool:
+        cluster.sleep(15)
+        for name in TRYING:  # the next routine verdict would withdraw the failed trial
+            if cluster.nodes[name].state().get("phase") == "recovered":
+                with suppress(CommandFailed):  # kured may be rebooting it
+                    verify_now(cluster, name)
+        return cluster.all_run(release)
+
+    cluster.wait("all run the kernel", do_all_run_it, timeout=3600)
     ask_plugin(cluster)
     assert not has_failure_of_packages(cluster)
     for name in TRYING:
