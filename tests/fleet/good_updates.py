@@ -199,10 +199,10 @@ class GoodUpdates:
             return frozenset({Cause(kinds.BAD_KERNEL)})
         if world.play_run and world.play_run.stopped_by:
             return frozenset({Cause(_PLAY_STOPS, world.play_run.stopped_by)})
-        is_unhealthy = (
+        unhealthy = (
             x for x in reports if isinstance(x, Failed | PackagesFailed) and x.is_unhealthy
         )
-        return self._causes.list_causes(is_unhealthy) or frozenset({Cause(kinds.UNEXPLAINED)})
+        return self._causes.list_causes(unhealthy) or frozenset({Cause(kinds.UNEXPLAINED)})
 
     def count_new_disk(self) -> None:
         for rollout in self.list_open():

@@ -23,11 +23,11 @@ _REPAIR: Final = "repair the fault, or accept the loss if you intend it"
 def advise_on_inconclusive_trials(found: Iterable[NodeRolloutStatus]) -> Iterator[Block]:
     """Yield that for the nodes that have a fault on their known-good, and then for the others."""
     nodes = [each.node for each in found if each.stage is RolloutStage.IN_DOUBT]
-    is_unhealthy = sorted(each.name for each in nodes if each.reason in WORSE_REASONS)
-    if is_unhealthy:
-        follows = _FOLLOWS_LATER.format(format_node_names(is_unhealthy))
+    unhealthy = sorted(each.name for each in nodes if each.reason in WORSE_REASONS)
+    if unhealthy:
+        follows = _FOLLOWS_LATER.format(format_node_names(unhealthy))
         yield from ("", Table([("follows", follows), ("to do", _REPAIR)]))
-        yield SuggestedCommand("trialboot why", f"On {is_unhealthy[0]}, run:")
-    if others := [each.name for each in nodes if each.name not in is_unhealthy]:
+        yield SuggestedCommand("trialboot why", f"On {unhealthy[0]}, run:")
+    if others := [each.name for each in nodes if each.name not in unhealthy]:
         follows = _FOLLOWS.format(format_node_names(others))
         yield from ("", Table([("follows", follows), ("to do", _REBOOT)]))
