@@ -38,7 +38,7 @@ _SEEDS_BY_FAILURE = {
     "one application's own trouble": [
         *(6000084, 6000112, 6000173, 6000180, 6000238, 6000330, 6000363, 6000381),
     ],
-    "a cause that is not known: a node that replaces a lost one gets no update": [6000341],
+    "two inconclusive failures: a bad kernel in a package turn, and an outage": [6000341],
 }
 KNOWN_FAILURES = {seed: why for why, seeds in _SEEDS_BY_FAILURE.items() for seed in seeds}
 
