@@ -5,7 +5,7 @@ The first one of a boot sends three more, for the addresses of the Services. Aft
 one more asks for the pods that have ended, until a new pod has started.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
@@ -46,13 +46,22 @@ _DNS_PORT: Final = 53
 
 
 def read_cluster_view(
-    api: ApiClient, name: str, boot: str, before: ClusterView | None, last_run: Timestamp = NEVER
+    api: ApiClient,
+    name: str,
+    boot: str,
+    before: ClusterView | None,
+    last_run: Timestamp = NEVER,
+    *,
+    on_node: Callable[[Body], None] = lambda _: None,
 ) -> ClusterView:
     """Poll the API server. Raises `ClusterError`.
 
-    `before` is this boot's last result, and `last_run` the end of its last package run.
+    `before` is this boot's last result, and `last_run` the end of its last package run. `on_node`
+    is called with the Node object.
     """
-    view, jobs = _read_view_and_jobs(api, name, boot, with_failed_tasks=False)
+    node = api.get(f"/api/v1/nodes/{name}")
+    on_node(node)
+    view, jobs = _add_pods(api, name, parse_node(node, boot), with_failed_tasks=False)
     if not view.is_of_this_boot:
         return view
     view = replace(view, jobs=before.jobs if before else None)
@@ -66,14 +75,14 @@ def read_cluster_view(
 
 def read_node_and_pods(api: ApiClient, name: str, boot: str) -> ClusterView:
     """Return the view without the Services and the Jobs. Raises `ClusterError`."""
-    return _read_view_and_jobs(api, name, boot, with_failed_tasks=True)[0]
-
-
-def _read_view_and_jobs(
-    api: ApiClient, name: str, boot: str, *, with_failed_tasks: bool
-) -> tuple[ClusterView, list[JobPods]]:
-    """Return that view, and the Jobs in each list that was read for it."""
     view = parse_node(api.get(f"/api/v1/nodes/{name}"), boot)
+    return _add_pods(api, name, view, with_failed_tasks=True)[0]
+
+
+def _add_pods(
+    api: ApiClient, name: str, view: ClusterView, *, with_failed_tasks: bool
+) -> tuple[ClusterView, list[JobPods]]:
+    """Return the view with the node's pods, and the Jobs in each list that was read for it."""
     if not view.is_of_this_boot:
         return view, []
     # The policy leaves out the pods of Jobs, of which thousands may have ended.

@@ -6,7 +6,7 @@ GET is sent.
 
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from trialboot.cluster import cordon
@@ -20,6 +20,7 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.cluster.drain_detection import DrainProgress
+from trialboot.cluster.node_digest import digest_node
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.formats.json_tables import dict_or_empty
 from trialboot.core.text.safe_text import escape_to_single_line
@@ -70,6 +71,8 @@ class NodeWriteResult:
     """The desired cordon is not set, because pods could not go elsewhere."""
     retry: bool = False
     """An operator has requested a retry."""
+    digest: str = field(default="", compare=False)
+    """The digest of the Node before the condition and the labels were written."""
 
 
 def resolve_node_name(api: ApiClient, configured: str | None = None) -> str:
@@ -148,6 +151,7 @@ def reconcile_node(
         awaits_drain=awaits_drain,
         lacks_room=lacks_room,
         retry=asks_retry(node),
+        digest=digest_node(node),
     )
 
 

@@ -12,7 +12,7 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.core.kubernetes.drain_blockers import LOOK_LATER, LOOK_SOON
 from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
-from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.desired_node_state import (
     DesiredNodeState,
     merge_with_previous_desired_state,
@@ -86,16 +86,25 @@ class NodeReconciler:
             self._publisher.set_trouble("node", str(error))
 
     def set_desired_state(self, desired: DesiredNodeState) -> None:
-        """Store a desired state, and deliver it as soon as possible."""
+        """Store a desired state and deliver it soon, unless the Node is known to have it."""
         before = self._load_desired_state()
-        node_object_records.save_desired_state(
-            self._host, merge_with_previous_desired_state(before, desired)
-        )
+        desired = merge_with_previous_desired_state(before, desired)
+        if before and replace(desired, at=before.at) == before and self._is_node_unchanged():
+            return
+        node_object_records.save_desired_state(self._host, desired)
         if not self._is_refused:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
             return  # it would only be refused again, and the next attempt is scheduled
         self.worker.due.mark()
+
+    def _is_node_unchanged(self) -> bool:
+        """Return whether the verification has found the Node as the worker did within the hour."""
+        at_rest = node_object_records.NODE_AT_REST.load(self._host)
+        if not (self.seen_at and isinstance(at_rest, str)):
+            return False
+        age = seconds_between(self.seen_at, self._host.timestamp())
+        return 0 <= age < RARELY and node_object_records.POLLED_NODE.load(self._host) == at_rest
 
     def update_labels_if_outdated(self, trial: Trial, next_boot: NextBoot | None) -> None:
         """Start the worker if the Node's labels or summary may be outdated."""

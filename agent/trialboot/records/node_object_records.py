@@ -15,6 +15,10 @@ API_SERVER: Final = Record(f"{RUN}/api-server.json", ApiServerContact)
 """Whether the API server has answered in this boot."""
 NO_CLUSTER: Final = Record(f"{RUN}/no-cluster.json", str)
 """When the node worker last found no trace of Kubernetes on this host: a `Timestamp`."""
+POLLED_NODE: Final = Record(f"{RUN}/polled-node.json", str)
+"""The digest of the Node in a verification's last poll; missing if that has not got the Node."""
+NODE_AT_REST: Final = Record(f"{RUN}/node-at-rest.json", str)
+"""The digest of the Node in the node worker's last run, unless a cordon or an update needs it."""
 DESIRED: Final = Record(f"{STATE}/wish.json", DesiredNodeState)
 NOTICES_REMEMBERED: Final = 64
 

@@ -20,6 +20,7 @@ from trialboot.records.cluster_view_records import (
     MORE_POLLS,
     VIEW,
 )
+from trialboot.records.node_object_records import POLLED_NODE
 from trialboot.records.package_records import JOURNAL
 
 WORKER: Final = "view-cluster"
@@ -44,6 +45,8 @@ def poll_and_store_cluster_view(host: Host) -> None:
 
     No answer is a result too: a failed unit would make systemd call this host degraded.
     """
+    with suppress(StoreError):
+        POLLED_NODE.remove(host)
     try:
         view = _fetch_cluster_view(host)
     except ClusterError as error:
@@ -60,9 +63,14 @@ def poll_and_store_cluster_view(host: Host) -> None:
 
 def _fetch_cluster_view(host: Host) -> ClusterView:
     # Only this service needs TLS and YAML.
-    from trialboot.cluster.api import ApiClient  # noqa: PLC0415
+    from trialboot.cluster.api import ApiClient, Body  # noqa: PLC0415
+    from trialboot.cluster.node_digest import digest_node  # noqa: PLC0415
     from trialboot.cluster.read_node_and_pods import read_cluster_view  # noqa: PLC0415
     from trialboot.cluster.update_node_object import resolve_node_name  # noqa: PLC0415
+
+    def store_digest(node: Body) -> None:
+        with suppress(StoreError):  # then the node worker reads the Node itself
+            POLLED_NODE.save(host, digest_node(node))
 
     config = read_config_ignoring_errors(host).node
     kept = CLUSTER_SERVICES.load(host)
@@ -70,6 +78,5 @@ def _fetch_cluster_view(host: Host) -> ClusterView:
     runs = list_times_of_package_runs(empty_if_unknown(JOURNAL.load(host) or ()), host.boot_id())
     last_run = max((ended for _, ended in runs), default=NEVER)
     with ApiClient(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
-        return read_cluster_view(
-            api, resolve_node_name(api, config.name or None), host.boot_id(), before, last_run
-        )
+        name = resolve_node_name(api, config.name or None)
+        return read_cluster_view(api, name, host.boot_id(), before, last_run, on_node=store_digest)

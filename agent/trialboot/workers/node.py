@@ -63,7 +63,12 @@ from trialboot.records import (
     request_records,
     trial_records,
 )
-from trialboot.records.node_object_records import PODS, DeliveredNodeState, LastPodCheck
+from trialboot.records.node_object_records import (
+    NODE_AT_REST,
+    PODS,
+    DeliveredNodeState,
+    LastPodCheck,
+)
 from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.request_records import RETRY_REQUEST
 from trialboot.records.verdict_records import DUE_VERDICT
@@ -88,6 +93,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     """
     with suppress(StoreError):  # on a full disk the copy is still read
         repair_record(host, node_object_records.DELIVERED, DeliveredNodeState)
+    service.save_if_possible(lambda: NODE_AT_REST.remove(host))
     desired = _read_desired_state(host)
     if desired is None or desired.boot != host.boot_id():
         return  # the desired state of another boot may not apply to this one
@@ -158,6 +164,9 @@ def _deliver(
             print_error(_OVERRULED)
     if why:
         raise RefusedError(why)
+    has_update = summary is not None and bool(summary.release)
+    if not (result.cordoned or result.retry or has_update):
+        service.save_if_possible(lambda: NODE_AT_REST.save(host, result.digest))
 
 
 def _is_cordon_overruled(
