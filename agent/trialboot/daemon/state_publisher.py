@@ -25,8 +25,12 @@ RENDER_AFTER: Final = 10.0
 
 def _hash_for_metrics(state: StateJson) -> int:
     """Return a hash of the state without the times of looks, which no metric shows."""
+    fleet = state["fleet"]
+    if fleet and not (fleet["trying_since"] or fleet["spacing"]):  # these count from the poll
+        fleet = {**fleet, "at": None}
     timeless = {
         **state,
+        "fleet": fleet,
         "at": None,
         "verifying": None,
         "due_verdict": None,

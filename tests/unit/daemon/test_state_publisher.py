@@ -8,7 +8,11 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial.next_boots import NEXT_BOOT
+from trialboot.core.rollout.board import LastBoardAnswer, Permission
+from trialboot.core.rollout.board_entries import Trying
+from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.state import Trial
+from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.host import records
@@ -17,24 +21,45 @@ from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state_file import read_state
 from trialboot.report.to_json.state_json import StateFileInputs
 
+AT, LATER = "2026-01-01T00:00:00Z", "2026-01-01T00:10:00Z"
+FIRST = StateFileInputs(at=AT, mode="armed", trial=Trial(), next_boot=NEXT_BOOT)
+TRYING = Trying(node="b", at=AT, update=BoardUpdate(parts=("kernel",), node_group="g"))
+ANSWER = LastBoardAnswer(at=AT, permission=Permission(answer=BoardAnswer.GO, why=""))
 
-def test_metrics_are_rendered_again_only_for_a_state_that_may_change_them(tmp_path: Path) -> None:
-    host, later = folder_host(tmp_path), "2026-01-01T00:10:00Z"
-    first = StateFileInputs(
-        at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), next_boot=NEXT_BOOT
-    )
-    next_boot = replace(NEXT_BOOT, taken_at=later)
-    same = replace(first, at=later, verifying=True, node_seen_at=later, next_boot=next_boot)
-    views = [first, same, replace(same, trouble=("t",))]
+
+def publish(root, *views):
+    """Return for each state whether a new metrics page was requested, and that page."""
+    host, left = folder_host(root), list(views)
     render, requested, pages = DueTime(host), [], []
-    publisher = StatePublisher(host, render, lambda: views.pop(0))
-    while views:
+    publisher = StatePublisher(host, render, lambda: left.pop(0))
+    while left:
         render.clear()
         publisher.write_state_file()
         requested.append(render.is_planned)
         pages.append(render_metrics_page(read_state(host), 0.0))
+    return requested, pages
+
+
+def test_metrics_are_rendered_again_only_for_a_state_that_may_change_them(tmp_path: Path) -> None:
+    next_boot = replace(NEXT_BOOT, taken_at=LATER)
+    same = replace(FIRST, at=LATER, verifying=True, node_seen_at=LATER, next_boot=next_boot)
+    requested, pages = publish(tmp_path, FIRST, same, replace(same, trouble=("t",)))
     assert requested == [True, False, True]
     assert pages[0] == pages[1] != pages[2]
+
+
+@pytest.mark.parametrize(
+    ("answer", "is_shown"),
+    [
+        (ANSWER, False),
+        (replace(ANSWER, spacing=600.0), True),
+        (replace(ANSWER, fingerprint="f", entries=(TRYING,)), True),
+    ],
+)
+def test_time_of_a_poll_renders_the_metrics_only_if_they_show_it(tmp_path, answer, is_shown):
+    polls = (replace(FIRST, asked=replace(answer, at=at)) for at in (AT, LATER))
+    requested, pages = publish(tmp_path, *polls)
+    assert requested[1] is (pages[0] != pages[1]) is is_shown
 
 
 @pytest.mark.parametrize(
