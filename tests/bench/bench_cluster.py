@@ -16,7 +16,7 @@ from tests.system.cluster.trials import arm, follow
 
 _ROUND_SECONDS: Final = 630.0
 """From one verification at rest to the next."""
-_ROUNDS: Final = 3
+_ROUNDS: Final = 6
 """The work at rest repeats after so many. It is scaled to an hour."""
 _AFTERMATH_SECONDS: Final = 60.0
 """The work that the set-up has caused is done by then."""
@@ -30,7 +30,7 @@ def figures() -> list[dict[str, Any]]:
 
 
 def measure(cluster: Cluster) -> list[dict[str, Any]]:
-    cluster.sleep(_AFTERMATH_SECONDS)
+    _bring_to_rest(cluster)
     seconds = _ROUND_SECONDS * int(os.environ.get("TRIALBOOT_ROUNDS") or _ROUNDS)
     end, before = time.monotonic() + seconds, usage.read_usage(cluster.nodes[STEADY])
     good = measure_good_trial(cluster)
@@ -38,6 +38,14 @@ def measure(cluster: Cluster) -> list[dict[str, Any]]:
     rested = usage.read_usage(cluster.nodes[STEADY]).since(before)
     sentinel = _SENTINEL_CALLS * usage.measure_sentinel_seconds(cluster.nodes[STEADY])
     return [*good, *_rows_at_rest(rested, 3600 / seconds, sentinel), _measure_bad_trial(cluster)]
+
+
+def _bring_to_rest(cluster: Cluster) -> None:
+    """Reboot the resting node, which would poll the board for hours after the installation."""
+    cluster.reboot(STEADY)
+    cluster.wait(f"{STEADY} is sound", lambda: cluster.outcome(STEADY) == "sound", timeout=600)
+    cluster.wait("all pods are ready", cluster.all_pods_are_ready)
+    cluster.sleep(_AFTERMATH_SECONDS)
 
 
 def _measure_bad_trial(cluster: Cluster) -> dict[str, Any]:
