@@ -69,7 +69,11 @@ SUBJECTS: Final = (
         "rules cluster cluster-plain-boots churn silent-network lost-disks",
     ),
     _subject("features/load_test host/kernel/bpf.py", "", "ebpf"),
-    _subject("features/fleet core/rollout cluster", "", "cluster-rollouts volume rules"),
+    _subject(
+        "features/fleet core/rollout cluster",
+        "",
+        "cluster-rollouts cluster-innocent cluster-quiet-nights volume rules",
+    ),
     _subject("host", "packaging/test-oldest", "oldest-python"),
     _subject(
         "",

@@ -52,9 +52,21 @@ _CHURN: Final = _cluster_files("churn")
 _UPGRADES: Final = _cluster_files("runtime_upgrades", "left_out_packages", "real_upgrades")
 _PLAY: Final = _cluster_files("upgrade_play", "upgrade_play_with_workers")
 _PLAIN_BOOTS: Final = _cluster_files("healthy_changes", "broken_boots")
+_INNOCENT: Final = _cluster_files("innocent_updates")
+_QUIET_NIGHTS: Final = _cluster_files("quiet_nights")
 _IN_OTHER_JOBS: Final = tuple(
     f"--ignore={file}"
-    for file in (*_SOAKS, *_ROLLOUTS, *_CHURN, *_UPGRADES, *_PLAY, *_PLAIN_BOOTS)
+    for files in (
+        _SOAKS,
+        _ROLLOUTS,
+        _CHURN,
+        _UPGRADES,
+        _PLAY,
+        _PLAIN_BOOTS,
+        _INNOCENT,
+        _QUIET_NIGHTS,
+    )
+    for file in files
 )
 _LARGE_NODE: Final = "tests/system/test_large_node.py"
 _NOT_IN_CONTAINERS: Final = ("--ignore=tests/system/cluster", f"--ignore={_LARGE_NODE}")
@@ -67,6 +79,8 @@ _ON_OLDEST_HOST: Final = (
 JOBS: Final = (
     Job("cluster", (*_LONG_SYSTEM, *_IN_OTHER_JOBS, "tests/system/cluster")),
     Job("cluster-rollouts", (*_LONG_SYSTEM, "-k", "not test_recall", *_ROLLOUTS)),
+    Job("cluster-innocent", (*_LONG_SYSTEM, *_INNOCENT)),
+    Job("cluster-quiet-nights", (*_LONG_SYSTEM, *_QUIET_NIGHTS)),
     Job("cluster-soaks", (*_LONG_SYSTEM, "-k", "test_soak.py or test_recall", *_SOAKS)),
     Job("cluster-upgrades", (*_LONG_SYSTEM, *_UPGRADES)),
     Job("cluster-play", (*_LONG_SYSTEM, *_PLAY)),
