@@ -138,10 +138,11 @@ def userspace_with(fault: Fault) -> Toy:
 
 def runc_that_starts_no_pod() -> Toy:
     """Make an update of runc that creates no container. The one before it does the other work."""
-    program, kept = "/usr/sbin/runc", f"{TOOLS}/runc"
+    program, kept, pattern = "/usr/sbin/runc", f"{TOOLS}/runc", f"{TOOLS}/refused-containers"
     wrapper = (FILES / TOOLS[1:] / "refusing-runc").read_text().replace(program, kept)
-    scripts = {
-        "preinst": f"cp {program} {kept}\necho . >/run/played/faults/runc",
-        "postinst": f"chmod +x {program}",
+    files = {
+        program[1:]: wrapper.replace("/run/played/faults/runc", pattern),  # a boot empties /run
+        pattern[1:]: ".\n",
     }
-    return Toy("runc", files={program[1:]: wrapper}, scripts=scripts, architecture="amd64")
+    scripts = {"preinst": f"cp {program} {kept}", "postinst": f"chmod +x {program}"}
+    return Toy("runc", files=files, scripts=scripts, architecture="amd64")
