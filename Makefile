@@ -35,8 +35,8 @@ quick test test-host test-coverage test-deep lint renew: export PYTEST_ADDOPTS +
 # small, and runs no programs. «make test-oldest» runs the same tests on a disk.
 IN_MEMORY := $(shell findmnt -nfb -d backward -o AVAIL,OPTIONS /dev/shm | awk '$$1 > 2^30 && !/noexec/ {print "/dev/shm"}')
 ifneq ($(IN_MEMORY),)
-quick test test-coverage: export TMPDIR = $(IN_MEMORY)
-quick test test-coverage: export PYTEST_ADDOPTS += -o tmp_path_retention_policy=failed
+quick test test-coverage test-deep: export TMPDIR = $(IN_MEMORY)
+quick test test-coverage test-deep: export PYTEST_ADDOPTS += -o tmp_path_retention_policy=failed
 endif
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
@@ -139,7 +139,7 @@ renew: set-up  ## regenerate recorded screens and tables; review the diff
 bench: set-up-machines  ## measure what trialboot costs, beside its peers; ROUNDS=1 is quicker
 	@TRIALBOOT_ROUNDS=$(ROUNDS) $(RUN) -m tests.bench
 
-bench-cluster: set-up-machines  ## the same on the real cluster, beside the kubelet (45 minutes)
+bench-cluster: set-up-machines  ## the same on the real cluster, beside the kubelet (80 minutes)
 	@TRIALBOOT_ROUNDS=$(ROUNDS) $(RUN) -m tests.bench cluster
 
 fleet: set-up  ## simulate rollouts, and a year in the life of a cluster

@@ -148,7 +148,8 @@ def copy(original: Path, into: Path) -> Iterator[Path]:
     stack = original.with_name("layers")
     below = stack.read_text() if stack.exists() else str(original)
     place.with_name("layers").write_text(f"{into}/changed:{below}")
-    options = f"lowerdir={below},upperdir={into}/changed,workdir={into}/work"
+    # Without «volatile», each sync in the copy waits for the disk, and so does its unmount.
+    options = f"lowerdir={below},upperdir={into}/changed,workdir={into}/work,volatile"
     command.output("mount", "-t", "overlay", "overlay", "-o", options, place)
     try:
         yield place
