@@ -75,10 +75,10 @@ test-oldest: set-up
 # CI's tests in containers and virtual machines.
 test-machines: test-system test-stories
 
-# These wait for much of their time, so three run at a time.
+# These wait for much of their time, so four run at a time.
 test-system: set-up-machines
 	$(RUN) -m tests.system.roots bookworm trixie
-	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=3 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
+	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=4 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
 # The tests on a real Kubernetes cluster. They share it, so they run in one process.
 test-cluster: set-up-machines

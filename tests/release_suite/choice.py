@@ -68,7 +68,8 @@ SUBJECTS: Final = (
         "",
         "rules cluster cluster-plain-boots churn silent-network lost-disks",
     ),
-    _subject("features/load_test host/kernel/bpf.py", "", "ebpf"),
+    _subject("features/load_test host/kernel/bpf.py", "", "ebpf rehearsals"),
+    _subject("features/rehearsal", "", "rehearsals"),
     _subject(
         "features/fleet core/rollout cluster",
         "",

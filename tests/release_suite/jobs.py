@@ -68,6 +68,7 @@ _IN_OTHER_JOBS: Final = tuple(
     )
     for file in files
 )
+_REHEARSALS: Final = "tests/vm/test_rehearsals.py"
 _LARGE_NODE: Final = "tests/system/test_large_node.py"
 _NOT_IN_CONTAINERS: Final = ("--ignore=tests/system/cluster", f"--ignore={_LARGE_NODE}")
 # systemd 247 lacks the call for an ordinary rollback and networkd's settings, which 249 has.
@@ -89,6 +90,7 @@ JOBS: Final = (
     Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", *_CHURN)),
     *_booted_jobs(),
     _machine_job("signed-grub", "tests/vm/test_carriers_under_uefi.py"),
+    Job("rehearsals", ("env", "TRIALBOOT_GUESTS=bookworm", *_PYTEST, "-m", "vm", _REHEARSALS)),
     Job("rules", (*_DEEPER, *_PYTEST, "-m", "deep", "--ignore=tests/interleavings")),
     Job("interleavings", (*_PYTEST, "-m", "long", "tests/interleavings")),
     Job("released-states", (*_PYTEST, "-m", "long", "tests/bus/test_upgrade_stops_nothing.py")),

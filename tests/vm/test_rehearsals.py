@@ -62,6 +62,7 @@ def test_rehearsal_detects_bpf_programs_refused_by_next_kernel(node: RehearsingN
     assert not were_programs_and_initrd_accepted(found)
 
 
+@pytest.mark.long
 def test_truncated_initrd_is_reported_even_if_cni_programs_load(node: RehearsingNode) -> None:
     """One guest is enough where nothing is refused; the kernel says what its initrd lacks."""
     whole = (node.root / f"boot/initrd.img-{node.runs}").read_bytes()
@@ -72,6 +73,7 @@ def test_truncated_initrd_is_reported_even_if_cni_programs_load(node: Rehearsing
     assert "truncated" in found.initrd
 
 
+@pytest.mark.long
 def test_good_initrd_finds_simulated_root_disk(
     image: Image, tmp_path: Path, kernels: tuple[Path, Path]
 ) -> None:
@@ -82,7 +84,7 @@ def test_good_initrd_finds_simulated_root_disk(
     assert (found.finds_root, found.initrd, found.unknown) == (True, "", "")
 
 
-@pytest.mark.long  # an initrd waits for its root for a while
+@pytest.mark.long
 def test_initrd_without_matching_modules_fails_to_find_root_disk(
     node: RehearsingNode,
 ) -> None:
@@ -122,7 +124,7 @@ def _ask(node: RehearsingNode) -> GuestResults:
     return report
 
 
-@pytest.mark.long  # a million steps take a while there
+@pytest.mark.long
 @pytest.mark.parametrize("series", [OLD, GOOD, BAD])
 def test_each_kernel_accepts_valid_bpf_objects_in_both_formats_cilium_uses(
     image: Image, tmp_path: Path, series: str
@@ -170,6 +172,7 @@ def _needs_mark(step: NetworkTestStep) -> bool:
     return "-j MARK" in step.text or ("legacy" in step.name and "-m mark" in step.text)
 
 
+@pytest.mark.long
 def test_missing_xt_mark_module_fails_only_rules_that_need_it(
     network: Network, tmp_path: Path
 ) -> None:
