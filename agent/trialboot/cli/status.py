@@ -97,7 +97,7 @@ def _wait_for_verdict(host: Host, display: LiveScreen | None, *, verbose: bool) 
     while not daemon_down.is_daemon_down(host) or daemon_down.is_daemon_starting(host):
         blocks: list[Block] = []
         if host.exists(STATE_FILE):
-            has_notes = any(host.path(SPOOL).glob("*.ev"))  # before the state that may have them
+            has_notes = _has_spooled_notes(host)  # before the state that may have them
             state = state_file.read_state(host)
             if not (state["due_verdict"] or state_file.stale_state_warning_lines(host, state)):
                 if patience > 0 and (has_notes or _may_lack_package_run(state)):
@@ -110,6 +110,14 @@ def _wait_for_verdict(host: Host, display: LiveScreen | None, *, verbose: bool) 
             blocks = blocks or [_starting_situation(host).headline]
             display.show([block for block in blocks if block != _HINT])
         host.sleep(_PAUSE)
+
+
+def _has_spooled_notes(host: Host) -> bool:
+    """Return whether the daemon has notes to read. Only root can see them."""
+    try:
+        return any(host.path(SPOOL).glob("*.ev"))
+    except PermissionError:
+        return False
 
 
 def _may_lack_package_run(state: StateJson) -> bool:

@@ -1,6 +1,7 @@
 """Tests `status --watch`, and the progress of commands that take minutes."""
 
 import re
+import tempfile
 from collections.abc import Sequence
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import replace
@@ -22,7 +23,7 @@ from tests.unit.report.states import (
     state,
     trial,
 )
-from tests.unit.screens.reader import Terminal
+from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
 from trialboot.core.daemon_paths import SPOOL
@@ -167,3 +168,15 @@ def test_watch_waits_a_minute_for_notes_that_the_daemon_has_not_read(shell: Shel
     began = shell.clock.monotonic()
     assert shell.run("status", "--watch", "--short") == 0
     assert shell.clock.monotonic() - began == 60
+
+
+def test_watch_works_for_a_user_who_may_not_see_the_notes() -> None:
+    with tempfile.TemporaryDirectory() as name:  # nobody may enter pytest's folders
+        shell = Shell(Path(name))
+        shell.knows(BLESSED)
+        shell.write(f"{SPOOL}/1-end.ev", "")
+        assert shell.run("status", "--short") == 0  # loads the modules, which only root may read
+        Path(name).chmod(0o755)
+        shell.host.path(SPOOL).parent.chmod(0o700)
+        with as_nobody():
+            assert shell.run("status", "--watch", "--short") == 0
