@@ -148,7 +148,9 @@ def rebooting(*lives):
         state = {"phase": phase, "verdict": {"outcome": "sound"}, "candidate": {"release": "6.2"}}
         state |= {"running": {"release": kernel, "fingerprint": kernel}}
         state |= {"known_good": {"fingerprint": "6.1"}}
-        return Result(0, f"{boot}\n{kernel}" if "boot_id" in script else json.dumps(state), "")
+        return Result(
+            0, f"{boot}\n{kernel or '6.1'}" if "boot_id" in script else json.dumps(state), ""
+        )
 
     return Shell(run, said.append, patience=3, pause=0), scripts, said
 
@@ -161,6 +163,14 @@ def test_reboot_is_ordered_once_and_followed_through_a_panic():
     assert reboot_until_judged(shell, "reboot").phase == "recovered"
     assert said == ["has booted 6.2", "has booted 6.1", "has rolled back from 6.2 to 6.1"]
     assert scripts.count("reboot") == 1
+
+
+def test_boot_whose_kernel_the_daemon_has_not_read_announces_no_further_rollback():
+    shell, _, said = rebooting(
+        *(None, ("third", "condemned", ""), ("third", "recovered", "6.1")),
+    )
+    reboot_until_judged(shell, "reboot")
+    assert [line for line in said if "roll" in line] == ["has rolled back from 6.2 to 6.1"]
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ _READ_BOOT: Final = "cat /proc/sys/kernel/random/boot_id /proc/sys/kernel/osrele
 _LONGEST_REBOOT: Final = 360
 """Pauses that a trial and its rollback may take: an hour."""
 _LONG_SILENCE: Final = 600.0
-"""Seconds. Even slow firmware has booted by then."""
+"""Seconds. Even slow firmware has booted by then, but a trial without a network may still run."""
 _KILLED: Final = 128
 
 
@@ -61,8 +61,9 @@ class _Watcher:
             self._error = str(error)
         if time.monotonic() - self._seen_at > _LONG_SILENCE:
             self._report(
-                "has not answered for ten minutes. Look at its console, and reset it if it "
-                "hangs. The play goes on waiting"
+                "has not answered for ten minutes. Without a network, a trial rolls back by "
+                "itself about ten minutes after its boot. If the node stays away after that, "
+                "look at its console, and reset it if it hangs. The play goes on waiting"
             )
         return None
 
@@ -89,6 +90,8 @@ class _Watcher:
 
 def _describe_rollback(state: NodeState) -> str:
     """Return how far a rollback has got; empty without one."""
+    if state.phase == "condemned" and not state.kernel:
+        return ""  # the daemon has not read yet what this boot runs
     if state.phase == "condemned" and not state.runs_known_good:
         return f"{state.candidate} has failed its trial, and the node rolls back"
     if state.phase in {"condemned", "recovered"} and state.candidate:
