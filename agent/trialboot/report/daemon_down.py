@@ -63,7 +63,7 @@ def why_daemon_is_delayed(host: Host) -> str:
     unit = next((unit for unit in _STARTED_FIRST if _has_pending_job(host, unit)), "")
     return unit and (
         f"trialbootd waits for {unit}, which has not finished starting («journalctl -b -u "
-        f"{unit}»). It starts anyway five minutes after the boot"
+        f"{unit}»). It starts anyway, at the latest five minutes after the boot"
     )
 
 

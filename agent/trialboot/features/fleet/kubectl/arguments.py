@@ -19,7 +19,7 @@ from trialboot.report.layout.screen_layout import (
     render_blocks,
 )
 
-PASSED_ON: Final = ("context", "kubeconfig", "cluster", "user", "as", "request-timeout")
+PASSED_ON: Final = ("context", "kubeconfig", "cluster", "server", "user", "as", "request-timeout")
 """The options that each call of kubectl gets."""
 _COMMANDS: Final = {
     "status": "show the rollout: nodes, updates, who waits for whom (the default)",

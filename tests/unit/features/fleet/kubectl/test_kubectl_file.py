@@ -43,6 +43,8 @@ def test_options_and_environment_reach_each_call_of_kubectl(plugin: Path, tmp_pa
     done = run(plugin, tmp_path, kubectl, "--context", "a b", "status", "--kubeconfig=k")
     assert done.stdout.startswith("ROLLING OUT: kernel 6.12.9-amd64: 1 trying, 2 cleared\n")
     assert done.stderr == "from the environment: --context=a b --kubeconfig=k\n" * 2
+    done = run(plugin, tmp_path, kubectl, "status", "--server=https://s2:6443", "--user=u")
+    assert done.stderr == "from the environment: --server=https://s2:6443 --user=u\n" * 2
 
 
 @pytest.mark.parametrize(

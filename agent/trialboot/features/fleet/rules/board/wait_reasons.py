@@ -35,6 +35,7 @@ class BoardWaitReason(Enum):
     SECOND_TRIAL = "{node} is to try it a second time: {why}"
     PAUSE = "its trial on {node} was inconclusive less than an hour ago: {why}"
     SERVER_AWAY = "the control plane node {node} is being rebooted, or not sound yet"
+    SERVER_UPGRADES = "the control plane node {node} is in its turn to upgrade, or in its soak"
     SERVER_UNREADY = "the control plane node {node} is not Ready"
     SERVER_UNKNOWN = "{node} is on trial, and may be a control plane node: {why}"
 

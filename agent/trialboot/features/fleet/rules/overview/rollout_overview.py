@@ -273,8 +273,16 @@ def _status_if_upgrading(
         found = NodeRolloutStatus(node=node, stage=RolloutStage.UPGRADING, since=report.at)
         if not node.is_ready and is_reboot_overdue(report, now):
             yield replace(found, stage=RolloutStage.SILENT, why="it is not back from its upgrade")
-        elif node.reason not in WORSE_REASONS:
+        elif node.reason not in WORSE_REASONS and not _has_failed_in_turn(node, report, reports):
             yield found
+
+
+def _has_failed_in_turn(node: ParsedNodeObject, turn: Entry, reports: Sequence[Entry]) -> bool:
+    """Return whether a trial has failed in a turn to upgrade, which outlasts the rollback."""
+    summary = node.summary
+    failures = (x for x in filter(is_report_about_update, reports) if isinstance(x, Rejected))
+    has_failure = bool(summary and summary.failure and not summary.waits)
+    return has_failure and any(each.at > turn.at for each in failures)
 
 
 def _status_of_returning_node(

@@ -47,7 +47,9 @@ def why_control_plane_node_must_wait(board: Board, node: str, *, upgrades: bool 
             continue
         is_server = not isinstance(servers, Unknown) and report.node in servers
         if is_server or is_control_plane_turn(report):
-            return BoardWaitReason.SERVER_AWAY.describe(report.node)
+            is_away = any(each.is_under_way for each in board.reports_by(report.node))
+            reason = BoardWaitReason.SERVER_AWAY if is_away else BoardWaitReason.SERVER_UPGRADES
+            return reason.describe(report.node)
         if isinstance(servers, Unknown):
             return BoardWaitReason.SERVER_UNKNOWN.describe(report.node, servers.why)
     down = [name for name in board.nodes.unready if name != node]

@@ -9,6 +9,7 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.answers import GO
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
+from tests.unit.features.fleet.rules.package_polls import upgrading
 from tests.unit.features.fleet.rules.samples import at, board, says
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.rollout.board import (
@@ -214,3 +215,10 @@ def test_server_with_a_loss_holds_upgrades_again_in_its_next_boot(trial):
 def test_server_that_merely_lacks_a_route_gives_the_turn_back():
     trial = lost("routes", is_bearable=True, is_mere_loss=True)
     assert keep_control_plane_turn(board(HELD), "me", trial, at(900), is_due=False) is None
+
+
+def test_server_in_its_turn_to_upgrade_is_not_said_to_reboot():
+    on = replace(board(upgrading("me")), nodes=NodeObjectFacts(servers=frozenset({"me"})))
+    assert why_control_plane_node_must_wait(on, "s2") == (
+        "the control plane node me is in its turn to upgrade, or in its soak"
+    )
