@@ -31,6 +31,9 @@ class BoardWaitReason(Enum):
     YOUNG = "twice the budget have got it, and it has not run long enough on {node}"
     BROKEN = "healthy nodes do not reboot while the budget is in use by {node}: {why}"
     MAJORITY = "most of the control plane waits until it has run for «servers_wait» on {node}"
+    LAST_UPDATE = (
+        "most of the control plane waits until {node} has run its last update for «servers_wait»"
+    )
     SERVER_BEHIND = "{node} has missed the last update of the control plane, and goes first"
     SECOND_TRIAL = "{node} is to try it a second time: {why}"
     PAUSE = "its trial on {node} was inconclusive less than an hour ago: {why}"

@@ -71,7 +71,9 @@ def wait_for_majority_of_servers(
     if awaited and 2 * (count_distinct_nodes(exposed) + 1) >= len(servers):
         first = min(awaited, key=running_since)
         end = add_seconds(running_since(first), wait)
-        yield replace(BoardWaitReason.MAJORITY.answer(first.node), until=end)
+        is_same = is_entry_about_any_part(first, young)
+        reason = BoardWaitReason.MAJORITY if is_same else BoardWaitReason.LAST_UPDATE
+        yield replace(reason.answer(first.node), until=end)
     may_yield = find_kernel_part(update) and own and has_run_update_for(wait, own, now)
     if may_yield and not is_chosen and (behind := _find_server_behind(own, running, servers, now)):
         yield replace(BoardWaitReason.SERVER_BEHIND.answer(behind), until=add_seconds(now, wait))

@@ -290,6 +290,13 @@ def test_server_is_told_when_its_wait_should_end(entries, until):
     assert (answer.answer, answer.until) == (WAIT, until)
 
 
+@pytest.mark.parametrize(
+    ("update", "words"), [(NEW, "until it has run for"), (OLD, "until a has run its last update")]
+)
+def test_server_is_told_for_which_update_it_waits(update, words):
+    assert words in ask(cluster(proven("a", update=update), servers="abx"), control_plane=True).why
+
+
 def test_nodes_are_listed_only_if_the_answer_depends_on_them():
     found, server = board(report(Trying, at=at(0))), this_node(BLESSED, is_control_plane=True)
     askers = (waiting_node(), server, this_node(BLESSED))

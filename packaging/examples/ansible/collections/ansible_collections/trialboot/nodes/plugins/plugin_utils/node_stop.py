@@ -52,7 +52,7 @@ def _settle_cordon(upgrade: NodeUpgrade, state: NodeState | None) -> str:
             upgrade.kubectl.cordon(progress.node_name)
         elif is_as_found or (state and state.is_unharmed(progress.old_faults)):
             if upgrade.return_to_service():
-                return "The node is not cordoned."
+                return "The node is not cordoned now."  # «why» may not know that yet
             return "The node stays cordoned, because that cordon is not this play's."
         elif not (progress.is_drained or progress.was_cordoned):
             return ""
