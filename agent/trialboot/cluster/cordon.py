@@ -92,7 +92,7 @@ def advise_on_foreign_cordon(node: Body, name: str) -> str:
     if managers == {_PLAY}:
         return "if that play has stopped, run it again: it uncordons the node once that is sound"
     if managers == {KURED}:
-        return "kured ends that after its reboot, or when it gives up the drain"
+        return "kured ends that once its reboot leaves the node sound, or if it gives up the drain"
     return f"«kubectl uncordon {name}» ends that"
 
 
