@@ -171,7 +171,7 @@ def test_watch_waits_a_minute_for_notes_that_the_daemon_has_not_read(shell: Shel
 
 
 def test_watch_works_for_a_user_who_may_not_see_the_notes() -> None:
-    with tempfile.TemporaryDirectory() as name:  # nobody may enter pytest's folders
+    with tempfile.TemporaryDirectory() as name:  # only root may enter pytest's folders
         shell = Shell(Path(name))
         shell.knows(BLESSED)
         shell.write(f"{SPOOL}/1-end.ev", "")

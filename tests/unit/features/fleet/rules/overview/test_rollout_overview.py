@@ -100,12 +100,20 @@ def test_node_with_a_turn_to_upgrade_is_shown_by_how_it_fares(facts, minute, sta
     assert standing(node("w1", STEADY, **facts), turn).stage == stage
 
 
-@pytest.mark.parametrize(("failed_at", "stage"), [(10, "upgrading"), (30, "failed")])
-def test_trial_that_has_failed_in_a_turn_to_upgrade_is_shown(failed_at, stage):
+@pytest.mark.parametrize(
+    ("summary", "failed_at", "stage"),
+    [
+        (RECOVERED, 30, "failed"),
+        (RECOVERED, 10, "upgrading"),
+        (STEADY, 30, "upgrading"),
+        (replace(ARMED, failure="its known-good has crashed"), 30, "upgrading"),
+    ],
+)
+def test_trial_that_has_failed_in_a_turn_to_upgrade_is_shown(summary, failed_at, stage):
     """The turn in which the play has installed the kernel outlasts the rollback."""
     failure = report("w1", BoardReportKind.WORSE, failed_at)
     turn = replace(upgrading("w1"), at=at(20), earlier=(failure,))
-    assert standing(node("w1", RECOVERED), turn).stage == stage
+    assert standing(node("w1", summary), turn).stage == stage
 
 
 @pytest.mark.parametrize(

@@ -293,7 +293,7 @@ def test_server_is_told_when_its_wait_should_end(entries, until):
 @pytest.mark.parametrize(
     ("update", "words"), [(NEW, "until it has run for"), (OLD, "until a has run its last update")]
 )
-def test_server_is_told_for_which_update_it_waits(update, words):
+def test_reason_names_the_update_for_which_a_server_waits(update, words):
     assert words in ask(cluster(proven("a", update=update), servers="abx"), control_plane=True).why
 
 
