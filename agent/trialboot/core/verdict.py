@@ -70,7 +70,7 @@ class Check:
     is_runtime_only: bool = False
     """No rule sets or reads it. The records and the JSON of 0.8.0 have it."""
     refusals: tuple[str, ...] = ()
-    """The reasons that quote a refusal by the kernel. They explain the other failures."""
+    """The reasons that show a refusal by the kernel or the runtime. They explain the others."""
     stops_work: tuple[str, ...] = ()
     """The broken subjects which show that the node's work fails, for a cause on the node."""
     known_losses: tuple[str, ...] = ()

@@ -27,6 +27,7 @@ from trialboot.core.checks.pod_state import (
     describe_container_failure,
     has_crashed,
     has_exited,
+    has_got_sandbox,
     has_run,
     has_running_container,
     is_pulling_or_building,
@@ -236,8 +237,11 @@ def _check_workloads(
     lost = {one.subject: _pods_of_item(one.subject, baseline, view) for one in failed}
     refused = tuple(subject for subject, pods in lost.items() if any(map(is_refused, pods)))
     late = [pod for pods in lost.values() for pod in pods]
+    blame = _blame_runtime_for_all_sandboxes(view) if failed else ()
     return replace(
         check,
+        reasons=(*blame, *check.reasons),
+        refusals=blame,
         may_recover=bool(young) and not failed,
         untried=tuple(untried),
         clear=refused,
@@ -312,6 +316,15 @@ def _does_node_stop_all_containers(baseline: Baseline, view: ClusterView) -> boo
     return not any(map(has_run, pods)) and any(
         is_stopped_by_runtime(pod, ran) or lacks_sandbox(pod) for pod in pods
     )
+
+
+def _blame_runtime_for_all_sandboxes(view: ClusterView) -> tuple[str, ...]:
+    """Return a reason if a Ready node starts no sandbox, not even one that needs no CNI."""
+    if view.unready or any(map(has_got_sandbox, view.pods)):
+        return ()
+    pods = (pod for pod in view.pods if pod.in_host_network and not pod.is_shut_down)
+    words = "the container runtime starts no pod, not even {} in the host's network"
+    return tuple(words.format(pod.name) for pod in pods if lacks_sandbox(pod))[:1]
 
 
 def _pods_of_item(subject: str, baseline: Baseline, view: ClusterView) -> list[NodePod]:

@@ -18,7 +18,7 @@ from tests.unit.core.checks.cluster_views import (
     unready,
     view,
 )
-from tests.unit.core.checks.nodes import CILIUM, Node
+from tests.unit.core.checks.nodes import CILIUM, Node, agent
 from tests.unit.core.checks.stories import Story, expected, learned_from, same, told, unsure, worse
 from trialboot.core.baseline.baseline import (
     BaselineAmendments,
@@ -52,6 +52,7 @@ from trialboot.core.timestamp import Timestamp, add_seconds
 from trialboot.core.verdict import Check, CheckAnswer
 
 CSI, ETCD, APP = pod("csi"), pod("etcd", "static", in_host_network=True), pod("app", "")
+PROXY = pod("proxy", in_host_network=True)
 HEALTHY = view(CSI, ETCD, APP, gpus=8)
 STALE = ClusterView(is_of_this_boot=False)
 AWAY = Unknown("no answer")
@@ -335,6 +336,38 @@ STORIES: dict[str, Story] = {
         with_pods(ETCD, APP),
         with_pods(ETCD, down(APP, "ContainerCreating")),
         f"{NONE_STARTS}: container main: ContainerCreating",
+    ),
+    "the runtime starts no sandbox at all, and so no agent": worse(
+        with_pods(PROXY, APP).with_cni(agents=(agent("cilium-agent"), agent("kube-proxy"))),
+        with_pods(left_over(PROXY, "Unknown"), left_over(APP, "Unknown")),
+        "the container runtime starts no pod, not even ns/proxy-x7k2p in the host's network",
+        "kube-proxy does not run, it did before",
+        f"{NONE_STARTS}{UNSTARTED}",
+        f"daemonset ns/proxy is not ready, it was before{UNSTARTED}",
+    ),
+    "no sandbox starts on a Node that says why": worse(
+        with_pods(PROXY),
+        node(pods=(left_over(PROXY, "Unknown"),), unready="container runtime is down"),
+        "the Node is not Ready, it was before: container runtime is down",
+        f"daemonset ns/proxy is not ready, it was before{UNSTARTED}",
+    ),
+    "one pod in the host's network has a sandbox": elsewhere(
+        with_pods(CSI, left_over(ETCD, "Unknown"), APP),
+        f"static ns/etcd is not ready, it was before{UNSTARTED}",
+    ),
+    **{
+        f"the only pod in the host's network {why}": worse(
+            with_pods(APP),
+            with_pods(replace(left_over(PROXY, "Unknown"), **state), left_over(APP, "Unknown")),
+            f"{NONE_STARTS}{UNSTARTED}",
+        )
+        for why, state in (
+            ("waits for a volume", {"has_volumes": True}),
+            ("was shut down", {"is_shut_down": True}),
+        )
+    },
+    "a new pod in the host's network has no sandbox yet": same(
+        with_pods(APP), with_pods(left_over(PROXY, "Unknown"))
     ),
     "only a pod is left that never ran": same(
         with_pods(ETCD, APP), with_pods(ETCD, refused(pod("new", "")))
