@@ -19,7 +19,7 @@ from trialboot.features.fleet.kubectl.access_nodes_and_board import (
     read_stored_board,
 )
 from trialboot.features.fleet.kubectl.explain_blockers import with_explained_blockers
-from trialboot.features.fleet.kubectl.package_rows import with_package_failures
+from trialboot.features.fleet.kubectl.package_rows import with_package_failures, with_package_soaks
 from trialboot.features.fleet.kubectl.status_headline import (
     format_count,
     format_node_names,
@@ -169,7 +169,7 @@ def _read_statuses_and_board(kubectl: Kubectl) -> tuple[list[NodeRolloutStatus],
     found = derive_node_statuses(nodes, board, kubectl.timestamp())
     if board:
         board = with_node_facts(board, nodes)
-        found = with_package_failures(found, board, kubectl.timestamp())
+        found = with_package_failures(with_package_soaks(found, board), board, kubectl.timestamp())
         board = replace(board, unread=(*board.unread, *find_unmatched_settings(found, board)))
     return found, board
 

@@ -1,4 +1,4 @@
-"""Lays out failures of packages in the plugin: the suspects, and the nodes that have them."""
+"""Lays out packages in the plugin: soaks, failures, and the nodes that have the suspects."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.rollout.board import Board
-from trialboot.core.rollout.board_entries import PackagesFailed
+from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
 from trialboot.core.rollout.packages.package_results import get_source
 from trialboot.core.rollout.packages.waiting_packages import choose_step
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
@@ -22,6 +22,7 @@ from trialboot.features.fleet.rules.packages.package_reports import (
     is_version_stopped,
     list_package_failures,
 )
+from trialboot.features.fleet.rules.packages.package_soak import list_new_versions
 from trialboot.report.layout.screen_layout import (
     Block,
     Headline,
@@ -62,6 +63,21 @@ def _list_current_failures(
         for each in failures
         if each.at > since or each.overflows or any(_find_nodes(found, each.suspects))
     ]
+
+
+def with_package_soaks(
+    found: Sequence[NodeRolloutStatus], board: Board
+) -> list[NodeRolloutStatus]:
+    """Return the standings, with the versions that each upgrading node soaks for the others."""
+    return [_with_soak(each, board) for each in found]
+
+
+def _with_soak(standing: NodeRolloutStatus, board: Board) -> NodeRolloutStatus:
+    if standing.stage is not RolloutStage.UPGRADING or not board.rules.soak:
+        return standing
+    turns = (x for x in board.reports_by(standing.node.name) if isinstance(x, Upgrading))
+    new = sorted(version for turn in turns for version in list_new_versions(board, turn.suspects))
+    return replace(standing, why=f"it soaks {join_names(new, 2)}") if new else standing
 
 
 def with_package_failures(

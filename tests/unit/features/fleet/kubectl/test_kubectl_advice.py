@@ -15,9 +15,11 @@ from tests.unit.features.fleet.rules.clusters import (
     node,
     upgrading,
 )
+from tests.unit.features.fleet.rules.package_polls import PROOF
 from trialboot.core.rollout.board_entries import Undecided
 from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
+from trialboot.features.fleet.rules.packages.package_reports import digest_version
 
 UNWELL = replace(PACKAGE_FAILURE, is_unhealthy=True)
 
@@ -52,6 +54,19 @@ def test_node_on_which_a_package_has_failed_is_not_steady(entry, headline, comma
 def test_new_turn_of_a_repaired_node_is_shown():
     entry = merge_reports_into_entry(upgrading("w1"), PACKAGE_FAILURE)
     assert ask("why w1", entry).startswith("UPGRADING: w1")
+
+
+def test_turn_names_only_versions_that_still_need_a_soak():
+    turn = upgrading("w1")
+    soaked = replace(PROOF, node="w2", proven=tuple(map(digest_version, turn.suspects)))
+    assert "it soaks systemd@" in ask("why w1", turn)
+    assert "it soaks" not in ask("why w1", turn, soaked)
+    assert "it soaks" not in ask("why w1", turn, soak="0")
+
+
+def test_soak_of_packages_does_not_hide_why_a_node_is_worse():
+    worse = node("w1", STEADY, reason="NetworkWorse", message="forwarding is off")
+    assert "forwarding is off" in ask("why w1", upgrading("w1"), first=worse)
 
 
 def test_lasting_loss_has_a_headline_even_if_it_stops_no_version():
