@@ -266,8 +266,10 @@ class Cluster:
         return all(self.known_good(n) == release and not self.is_cordoned(n) for n in TRYING)
 
     def is_armed(self, name: str, release: str) -> bool:
+        """Tell whether a node has armed a kernel. The phase shows before the loader is set."""
         state = self.nodes[name].state()
-        return state.get("phase") == "armed" and state["candidate"]["release"] == release
+        is_chosen = state.get("phase") == "armed" and state["candidate"]["release"] == release
+        return is_chosen and "busy" not in state["may_reboot"]["holds"]
 
     def is_cordoned(self, name: str) -> bool:
         return self.node_object(name)["spec"].get("unschedulable") is True
