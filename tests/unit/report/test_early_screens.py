@@ -172,3 +172,10 @@ def test_status_says_if_no_pod_has_started_since_the_upgrade(
 ) -> None:
     screen = show(shell, node(are_new_pods_untested=is_untested))
     assert ("new pods untested: no container has started" in screen) is is_untested
+
+
+@pytest.mark.parametrize("names", [(), ("shop/web", "shop/db")])
+def test_status_names_failing_applications_for_which_no_update_is_blamed(shell, names):
+    screen = show(shell, node(asked=replace(ASKED, failing_applications=names)))
+    assert ("failing applications that have worked before" in screen) is bool(names)
+    assert ", ".join(names) in screen

@@ -99,6 +99,7 @@ def build_status_screen(
         *_accepted_loss_rows(state, verbose=verbose),
         *_cluster_rows(state, verbose=verbose),
         *_new_pod_rows(state),
+        *_failing_application_rows(state),
         *(warning_rows(state, verbose=verbose) if is_full else ()),
         *labeled_rows("no reboot", [why for why in holds if why != situation.text]),
         *labeled_rows("no upgrade", [x["why"] for x in waits if x["what"] == "upgrade"]),
@@ -122,6 +123,12 @@ def _new_pod_rows(state: StateJson) -> Iterator[Row]:
         yield "new pods", _TO_BE_TESTED
     elif state["new_pods_untested"]:
         yield "new pods", _UNTESTED
+
+
+def _failing_application_rows(state: StateJson) -> Iterator[Row]:
+    """Yield what the alerts name, also if no update is blamed for it."""
+    if state["fleet"] and (names := state["fleet"]["failing_applications"]):
+        yield "failing", f"applications that have worked before: {', '.join(names)}"
 
 
 def _skipped_upgrade_rows(state: StateJson) -> Iterator[Row]:
