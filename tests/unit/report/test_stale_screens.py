@@ -9,6 +9,7 @@ from tests.unit.report.states import AT, NEW, PROVEN, condemned, next_boot, stat
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
+from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
 from trialboot.report.advice.status_with_advice import WATCH
 
@@ -20,6 +21,17 @@ def test_snapshot_from_before_a_blessing_shows_no_change_without_a_trial():
     assert "next boot the same as this boot" in shown.status(stale)
     assert not any("→" in line for line in shown.following(stale))
     assert shown.why(stale)[0].startswith("OK: 6.1-new passed its trial")
+
+
+def test_why_tells_of_a_known_loss_right_after_a_blessing():
+    route = "route: default via 10.0.0.1 dev eth0 table 254"
+    lacking = Check(name="routes", answer=CheckAnswer.PASS, known_losses=(route,))
+    judged, story = replace(PROVEN, checks=(lacking,)), told("blessed: 6.1-new has passed")
+    kept = trial(Phase.STEADY, known_good=NEW.boot_set, running=NEW, judged=judged, story=story)
+    losses = {"accepted": [], "offered": [route], "frees_update": False}
+    screen = " ".join(shown.why(state(kept, stale=True) | {"losses": losses}))
+    assert not screen.startswith("OK")
+    assert route in screen
 
 
 def test_update_is_not_called_held_back_before_the_board_was_asked():

@@ -65,7 +65,7 @@ from trialboot.report.screens.status_screen import (
     trouble_rows,
     undecided_check_reasons,
 )
-from trialboot.report.state.monitoring_summary import is_verdict_worse
+from trialboot.report.state.monitoring_summary import is_verdict_worse, list_known_losses_of_state
 from trialboot.report.state.next_boot import is_same_boot_set
 from trialboot.report.state.observe_mode import (
     describe_observed_boot,
@@ -199,7 +199,9 @@ def _is_fault_newer_than_last_trial(state: StateJson) -> bool:
 
 
 def _is_calm(state: StateJson, situation: StatusWithAdvice) -> bool:
-    """Return whether the node is sound, and waits at most for its own routine work."""
+    """Return whether the node is sound, lacks nothing, and waits at most for routine work."""
+    if list_known_losses_of_state(state):
+        return False
     verdict = state["verdict"]
     is_sound = state["phase"] == Phase.STEADY and verdict and verdict["outcome"] == Outcome.SOUND
     is_routine = situation.word == WAITING and situation.command == WATCH and not state["refused"]
