@@ -351,7 +351,7 @@ STORIES: dict[str, Story] = {
         "the Node is not Ready, it was before: container runtime is down",
         f"daemonset ns/proxy is not ready, it was before{UNSTARTED}",
     ),
-    "one pod in the host's network has a sandbox": elsewhere(
+    "only a pod in the host's network gets no sandbox": elsewhere(
         with_pods(CSI, left_over(ETCD, "Unknown"), APP),
         f"static ns/etcd is not ready, it was before{UNSTARTED}",
     ),
