@@ -907,3 +907,11 @@ def test_run_that_the_shutdown_of_a_short_boot_has_ended_is_no_crash_loop(uptime
     restarted = view(replace(SHOP, restarted_at=ago(60)))
     (found,) = learn_usual_application_health(restarted, NOW, booted=ago(uptime)).applications
     assert found.works is works
+
+
+def test_runtime_is_not_blamed_while_the_check_of_workloads_passes():
+    seen = view(left_over(PROXY, "Unknown"))
+    _, workloads, _ = build_cluster_checks(
+        learned_from(with_pods(APP)), seen, strict=set(CheckName)
+    )
+    assert (workloads.answer, workloads.reasons) == (CheckAnswer.PASS, ())

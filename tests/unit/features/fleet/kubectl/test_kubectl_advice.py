@@ -66,7 +66,9 @@ def test_turn_names_only_versions_that_still_need_a_soak():
 
 def test_soak_of_packages_does_not_hide_why_a_node_is_worse():
     worse = node("w1", STEADY, reason="NetworkWorse", message="forwarding is off")
-    assert "forwarding is off" in ask("why w1", upgrading("w1"), first=worse)
+    said = ask("status", upgrading("w1"), first=worse)
+    assert "forwarding is off" in said
+    assert "it soaks" not in said
 
 
 def test_lasting_loss_has_a_headline_even_if_it_stops_no_version():
