@@ -235,6 +235,7 @@ def upgrade(node: Member, *, has_trialboot: bool = True) -> None:
 def observe(node: Member) -> dict[str, Any]:
     """Return a node's cluster, and its own answer to whether it may reboot."""
     node.poll()
+    node.poll()  # what the first poll has led to, such as a rollback, may reach the board only now
     return {"may-reboot": node.trialboot("may-reboot --no-reserve"), **node.describe_cluster()}
 
 
