@@ -30,6 +30,8 @@ from tests.unit.core.checks import (
     test_host_items,
     test_incidents,
     test_inconclusive,
+    test_known_losses,
+    test_moved_failures,
     test_moves,
     test_moving_addresses,
     test_new_pods,
@@ -145,7 +147,7 @@ TABLES = (
     test_running_agents, test_verdict, test_answers, test_failed_earlier_in_boot, test_amendments,
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
-    test_failed_work, test_failure_cause, test_new_pods,
+    test_failed_work, test_failure_cause, test_new_pods, test_known_losses, test_moved_failures,
 )  # fmt: skip
 
 
