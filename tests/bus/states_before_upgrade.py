@@ -208,7 +208,7 @@ STATES: Final = {
     "unused-turn": State(_TURN, "turn", "0.9.0"),
     "in-turn": State((*_TURN, install), "turn sound", "0.9.0"),
     "in-turn-with-old-loss": State((*_LOSE, *_TURN, install), "turn worse", "0.9.0"),
-    "passed-turn": State((*_TURN, install, verify), "no-turn sound", "0.9.0"),
+    "passed-turn": State((*_TURN, install, verify, verify), "no-turn sound", "0.9.0"),
     "failed-packages": State(_FAIL, "failure cordoned", "0.9.0"),
     "downgraded-packages": State((*_FAIL, repair, downgrade, verify), "failure sound", "0.9.0"),
     "doubted-packages": State((*_FAIL, repair, verify), "failure sound", "0.9.0"),
