@@ -185,7 +185,7 @@ def _make_room(node: Node) -> None:
 
 def _remove_firmware(node: Node) -> None:
     node.apt("purge firmware-toynic")
-    node.wait_phase("armed")
+    node.wait_armed()
 
 
 def _upgrade_unprotected(node: Node) -> None:

@@ -146,6 +146,15 @@ class Guest(Machine):
     def wait_phase(self, phase: str) -> dict[str, Any]:
         return self.wait_state(f"phase {phase}", lambda s: s["phase"] == phase)
 
+    def wait_armed(self) -> dict[str, Any]:
+        """Wait until a change is armed. The phase shows before the boot loader is set."""
+
+        def is_armed(state: dict[str, Any]) -> bool:
+            holds = state.get("may_reboot", {}).get("holds", ())  # early releases name none
+            return state["phase"] == "armed" and "busy" not in holds
+
+        return self.wait_state("a change is armed", is_armed)
+
     def wait_judged(self, phase: str = "") -> dict[str, Any]:
         """Wait until the boot that runs has its verdict, and is in this phase if one is named."""
         boot = self.boot_id()

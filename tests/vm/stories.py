@@ -77,7 +77,7 @@ def upgrade(node: Guest, packages: str = "") -> None:
     node.say(f"apt-get install {packages}")
     node.install(packages)
     node.say("apt-get is done")
-    node.wait_phase("armed")
+    node.wait_armed()
     node.say(f"armed: {node.state()['next']['sentence']}")
 
 
@@ -300,7 +300,7 @@ _NO_INITRD = "sed -i '/^GRUB_CMDLINE_LINUX=/s,\"$, rdinit=/none\",' /etc/default
 def survive_panicking_argument(node: Node) -> None:
     """Give the blessed 7.x an argument with which it panics, and come back without it."""
     node.exec(f"{_NO_INITRD} && update-grub", timeout=300)
-    node.wait_phase("armed")
+    node.wait_armed()
     node.show("next")
     node.reboot_into(node.newer)
     assert "trialboot.boot=" in node.command_line()

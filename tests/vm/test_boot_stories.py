@@ -126,7 +126,7 @@ def test_healthy_boot_hands_watchdog_over_from_initrd_to_systemd(
 def _hand_over(node: Node) -> None:
     """The initrd that arms it is a change like any other: it is tried, and blessed."""
     node.exec(f"update-initramfs -u -k {node.good}", timeout=400)
-    node.wait_phase("armed")
+    node.wait_armed()
     trial = stories.reboot_into_trial(node, node.good)
     kernel_log = node.exec("dmesg").stdout
     assert "trialboot: the watchdog is started" in kernel_log

@@ -56,7 +56,7 @@ def install_kernel_that_panics(node: DnfNode) -> None:
 def cut_power_and_survive_panic(node: DnfNode) -> None:
     """Cut the power seconds after the candidate is armed: it is still tried exactly once."""
     old, bad = node.image.kernels[OLD], node.image.kernels[NEXT]
-    node.wait_phase("armed")
+    node.wait_armed()
     assert node.wait_until(lambda: node.once_release() == bad, 480)
     node.kill()
     node.say("armed; the power is cut")
@@ -114,7 +114,7 @@ def run_dnf_on_known_good(node: DnfNode) -> None:
     node.dnf("dnf5 upgrade linux-firmware-3.0")
     assert node.read("/lib/firmware/toynic/nic.bin") == "GOOD 3.0\n"
     node.exec("rpm --verify linux-firmware trialboot --noconfig")
-    node.wait_phase("armed")
+    node.wait_armed()
     assert node.wait_until(node.once_release, 480) == node.image.kernels[USUAL]
     assert_no_unit_failed(node)
 

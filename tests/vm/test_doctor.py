@@ -40,7 +40,7 @@ def test_setting_panic_via_doctor_changes_cmdline_and_arms_trial(node: Node) -> 
     node.exec("trialboot doctor --set panic", timeout=300)
     assert "panic=10" in node.exec(f"cat {FILE}").stdout
     assert doctor(node)["panic= of the next boot"] == "fine"
-    node.wait_phase("armed")
+    node.wait_armed()
     node.say("the changed command line is armed for a trial")
     node.exec("trialboot doctor --unset panic", timeout=300)
     assert doctor(node)["panic= of the next boot"] == "lowers the protection"

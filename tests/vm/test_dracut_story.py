@@ -69,13 +69,13 @@ def _install(node: Node, files: list[Path]) -> None:
     if node.exists("/usr/sbin/update-initramfs"):
         _make_initrd(node, "")
     else:
-        node.wait_phase("armed")
+        node.wait_armed()
 
 
 def _make_initrd(node: Node, words: str) -> None:
     """Run dracut as an administrator does, and wait until the change is armed."""
     node.exec(f"dracut --force {words} /boot/initrd.img-{node.good} {node.good}", timeout=900)
-    node.wait_phase("armed")
+    node.wait_armed()
 
 
 def _assert_known_good_of_dracut(node: Node) -> None:

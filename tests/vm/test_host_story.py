@@ -122,7 +122,7 @@ def reboot_with_argument(node: Node, argument: str) -> str:
     """Add a kernel argument and reboot into its trial. Return the boot id."""
     line = f'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX {argument}"'
     node.exec(f"echo '{line}' >> /etc/default/grub && update-grub", timeout=600)
-    node.wait_phase("armed")
+    node.wait_armed()
     boot = stories.reboot_into_trial(node, node.good)
     assert argument in node.command_line()
     return boot

@@ -89,7 +89,7 @@ def test_german_grub_menu_stays_german_through_arm_trial_and_disarm(
     stories.repair_cni(fresh)
     line = f"{GERMAN} DEBIAN_FRONTEND=noninteractive apt-get install -y linux-image-{fresh.newer}"
     fresh.exec(line, timeout=900)
-    assert fresh.wait_phase("armed")["next"]["wanted"]["release"] == fresh.newer
+    assert fresh.wait_armed()["next"]["wanted"]["release"] == fresh.newer
     assert fresh.default_release() == fresh.good
     stories.reboot_into_trial(fresh)
     stories.wait_blessed(fresh)

@@ -76,7 +76,7 @@ def _begin_trial(node: Node, old: str) -> None:
         " && systemctl restart trialbootd",
         timeout=300,
     )
-    node.wait_phase("armed")
+    node.wait_armed()
     assert node.default_release() == old
     stories.reboot_into_trial(node, node.good)
     node.wait_phase("trial")

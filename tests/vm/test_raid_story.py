@@ -52,7 +52,7 @@ def test_raid1_rollback_works_and_one_shot_moves_to_surviving_disk(node: Node, h
     assert loaderfiles.boot_order(node) == order, "the firmware's boot order is as before"
     lose(node, member)
     node.trialboot("retry")
-    node.wait_phase("armed")
+    node.wait_armed()
     (other,) = loaderfiles.pending(node)
     assert other != member
     node.say(f"tried again, with the one-shot on {other}")

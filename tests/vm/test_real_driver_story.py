@@ -80,7 +80,7 @@ def _fail_trial(node: Node, release: str, cause: str) -> None:
 
 
 def _keep_kernel_despite_bad_package(node: Node, good: str) -> None:
-    node.wait_phase("armed")
+    node.wait_armed()
     _wait_for_one_shot(node, "/boot/trialboot/")
     assert _is_held_back(node)
     node.show("next")

@@ -49,7 +49,7 @@ def test_armed_host_upgrades_to_debian_13_and_new_kernel_is_blessed(
         assert node.exec("dpkg --audit").stdout == ""
         say("Debian 13 is installed")
 
-        node.wait_phase("armed")
+        node.wait_armed()
         told = node.show("next")
         new = re.search(rf"{re.escape(node.good)} → (\S+\+deb13\S*-amd64)", told)
         assert new, told

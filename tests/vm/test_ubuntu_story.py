@@ -52,7 +52,7 @@ def retry_without_panic(node: Node) -> str:
     """Try the candidate again, without a panic, until it is blessed; return its command line."""
     node.exec("systemctl disable spoiler.service")
     node.trialboot("retry")
-    node.wait_phase("armed")
+    node.wait_armed()
     stories.reboot_into_trial(node)
     on_trial = node.command_line()
     stories.wait_blessed(node)

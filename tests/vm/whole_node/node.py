@@ -66,7 +66,7 @@ class WholeNode(Guest):
         setting = f'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX {argument}"\n'
         self.write("/etc/default/grub.d/argument.cfg", setting)
         self.exec("update-grub", timeout=300)
-        self.wait_phase("armed")
+        self.wait_armed()
 
     def wait(self, what: str, good: Callable[[], object], seconds: float = 300) -> None:
         """Wait until it is so, or fail with the evidence."""
