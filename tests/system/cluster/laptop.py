@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from tests.fakes import kured
@@ -62,7 +63,7 @@ def commands_of_manual() -> list[str]:
 class Laptop:
     """A home folder, and a shell in the folder of the release."""
 
-    def __init__(self, home: Path, server: KubeServer) -> None:
+    def __init__(self, home: Path, server: KubeServer, sockets: str) -> None:
         self.home = home
         self.release = home / "release"
         self._enter = server.enter
@@ -73,6 +74,8 @@ class Laptop:
             "LANG": "C.UTF-8",
             "KUBECONFIG": str(server.admin_config),
             "ANSIBLE_PIPELINING": "true",
+            # A socket's path has at most 107 bytes, and a test's folder may take most of them.
+            "ANSIBLE_SSH_CONTROL_PATH_DIR": sockets,
             # An operator is not root, so a task on this machine must not need sudo.
             "ANSIBLE_BECOME_ALLOW_SAME_USER": "true",
         }
@@ -116,7 +119,17 @@ def laptop(
     home: Path, package: Path, server: KubeServer, switch: Switch, nodes: Collection[Node]
 ) -> Iterator[Laptop]:
     """Lend a laptop with what the manual requires before its first command."""
-    made = Laptop(home, server)
+    with TemporaryDirectory(prefix="ssh-", ignore_cleanup_errors=True) as sockets:
+        made = Laptop(home, server, sockets)
+        _prepare(made, package, nodes)
+        with _served(home / "charts", switch) as url:
+            made.type(f"helm repo add kubereboot {url}")
+            yield made
+
+
+def _prepare(made: Laptop, package: Path, nodes: Collection[Node]) -> None:
+    """Give a laptop the files of a release, a key that all nodes accept, and kured's chart."""
+    home = made.home
     shutil.copy(package, made.release / f"trialboot_{__version__}_all.deb")
     shutil.copytree(ansible.EXAMPLES, made.release, dirs_exist_ok=True)
     shutil.copy(kured.VALUES, made.release)
@@ -128,9 +141,6 @@ def laptop(
         key = (home / ".ssh/key.pub").read_text()
         write(node.place, f"home/{USER}/.ssh/authorized_keys", key)
     made.type(f"helm package --destination ~/charts '{_KURED}' && helm repo index ~/charts")
-    with _served(home / "charts", switch) as url:
-        made.type(f"helm repo add kubereboot {url}")
-        yield made
 
 
 @contextmanager
