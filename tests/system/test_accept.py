@@ -29,6 +29,7 @@ ExecStart=/usr/sbin/ip address add 10.7.0.11/24 dev eth1
 ExecStart=/usr/sbin/ip link set eth1 up
 """
 """A container has no hardware, so a tunnel stands in for the card."""
+SLOW_CHECK = "required.d/slow"
 MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 BACKUP = f"""\
 [Service]
@@ -64,12 +65,13 @@ def shut_down_once_armed(node: Node) -> None:
     node.shut_down()
 
 
-def begin_verification(node: Node) -> None:
-    """Make the node wait for its card again, as it does half of the time."""
+def begin_slow_verification(node: Node) -> None:
+    """Begin a verification that would outlast its deadline, so that `accept` must restart it."""
+    Installed(node.place).add_check(SLOW_CHECK, "exec sleep 1000")
     manager = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
     node.machine.run(("busctl", "call", *manager, "Verify"))
-    last_line = ("journalctl", "--unit=trialboot-verify.service", "--lines=1")
-    node.machine.wait_for(last_line, "waiting for links")
+    node.machine.wait_for(("systemctl", "status", "--full"), "sleep 1000")
+    (node.place / "etc/trialboot/checks.d" / SLOW_CHECK).unlink()
 
 
 @pytest.fixture
@@ -112,7 +114,7 @@ def test_pasted_command_puts_node_in_service_on_the_new_kernel(cluster) -> None:
     status, why = (show(node, command, "trialboot accept") for command in ("status", "why"))
     line = why[why.index("trialboot accept") :].partition("\n")[0]
     assert line in status
-    begin_verification(node)
+    begin_slow_verification(node)
     _, said = node.machine.try_run(("sh", "-c", line), timeout=300)
     print(f"$ {line}\n{said}")
     assert f"the next reboot tries {NEW}" in said
