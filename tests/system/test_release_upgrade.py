@@ -21,6 +21,7 @@ from tests.vm.releases import TRIXIE
 pytestmark = pytest.mark.long
 
 OLD, NEW, *_ = KERNELS
+MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 KEEP_FILES = ("-o", "Dpkg::Options::=--force-confold")
 """Nobody is there to be asked about changed configuration."""
 
@@ -71,12 +72,14 @@ def test_armed_node_upgrades_to_debian_13_and_new_kernel_is_blessed(node: Node) 
     machine.run(
         ("sh", "-c", f"mkdir -p {folder}; echo 'boot.probation_days = 0' >{folder}/a.toml")
     )
+    # The status says «armed» before the one-shot is set.
+    machine.wait_for(MAY_REBOOT, "code=0", timeout=60)
     node.shut_down()
     node.boot()
     assert (node.booted.release, node.booted.is_known_good) == (NEW, False)
     machine.wait_for(("trialboot", "status"), f"known-good  {NEW}", timeout=200)
     # The status names it before its files are kept and the boot loader is set.
-    machine.wait_for(("sh", "-c", "trialboot may-reboot; echo code=$?"), "code=0", timeout=60)
+    machine.wait_for(MAY_REBOOT, "code=0", timeout=60)
     node.shut_down()
     node.boot()
     assert (node.booted.release, node.booted.is_known_good) == (NEW, True)
