@@ -49,6 +49,7 @@ deadline_seconds = 90
 interval_seconds = 1
 check_seconds = 100
 """
+MAY_REBOOT: Final = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 _HELD: Final = "srv/held"
 _HOLD: Final = f"while [ -e /{_HELD} ]; do sleep 0.1; done"
 

@@ -10,7 +10,7 @@ import pytest
 from tests.fakes import kubelet, pki
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import write
-from tests.system.cluster_node import CONFIGURATION, Node, bootable, furnished, running
+from tests.system.cluster_node import CONFIGURATION, MAY_REBOOT, Node, bootable, furnished, running
 from tests.system.conftest import Lend
 from tests.system.packages import Installed
 from tests.system.switch import SERVER, Switch
@@ -28,9 +28,8 @@ ExecStart=/usr/sbin/ip link add eth1 type vxlan id 7 dstport 4789
 ExecStart=/usr/sbin/ip address add 10.7.0.11/24 dev eth1
 ExecStart=/usr/sbin/ip link set eth1 up
 """
-"""A container has no hardware, so a tunnel stands in for the card."""
+"""A tunnel stands in for the card. Unlike a real card, it can become a known loss."""
 SLOW_CHECK = "required.d/slow"
-MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 BACKUP = f"""\
 [Service]
 ExecStart=/bin/sh -c 'grep -q {OLD} /srv/boot/osrelease && exec sleep infinity'

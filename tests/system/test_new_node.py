@@ -3,14 +3,13 @@
 from pathlib import Path
 
 from tests.fakes.folder import write
-from tests.system.cluster_node import CONFIGURATION, furnished, running
+from tests.system.cluster_node import CONFIGURATION, MAY_REBOOT, furnished, running
 from tests.system.conftest import Lend
 from tests.system.packages import Installed
 from tests.system.switch import Switch
 from tests.system.toys import KERNELS
 
 OLD, NEW = KERNELS
-MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 
 
 def test_new_node_starts_no_trial_until_baseline_is_learned(

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.system import ansible, cluster_node, roots
-from tests.system.cluster_node import CONFIGURATION, Node
+from tests.system.cluster_node import CONFIGURATION, MAY_REBOOT, Node
 from tests.system.conftest import PACKAGE, Lend
 from tests.system.packages import Installed
 from tests.system.switch import Switch
@@ -20,7 +20,6 @@ pytestmark = pytest.mark.long
 
 OLD, NEW = KERNELS
 SETTING = "/etc/trialboot/trialboot.d/10-upgrade.toml"
-MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 PLAYS = "packaging/examples/ansible"
 
 

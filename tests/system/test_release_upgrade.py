@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.system import cluster_node, next_release, roots, toys
-from tests.system.cluster_node import CONFIGURATION, Node
+from tests.system.cluster_node import CONFIGURATION, MAY_REBOOT, Node
 from tests.system.conftest import PACKAGE
 from tests.system.packages import apt
 from tests.system.switch import Switch
@@ -21,7 +21,6 @@ from tests.vm.releases import TRIXIE
 pytestmark = pytest.mark.long
 
 OLD, NEW, *_ = KERNELS
-MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 KEEP_FILES = ("-o", "Dpkg::Options::=--force-confold")
 """Nobody is there to be asked about changed configuration."""
 
