@@ -1,3 +1,3 @@
 """trialboot: every changed boot is a trial that goes back by itself."""
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
