@@ -20,6 +20,7 @@ from trialboot.core.formats.kernel_command_line import (
 from trialboot.core.menus.booted_entry import (
     find_booted_candidate_fingerprint,
     find_booted_entry,
+    find_entry_of_booted_kernel,
     was_booted_from_known_good_entry,
 )
 from trialboot.core.menus.menu import (
@@ -83,10 +84,13 @@ def _provisional_set_if_files_changed(
     context: NextBootContext, trial: Trial, stored: BootedSet
 ) -> BootedSet | None:
     """Return a provisional boot set for an armed host that can no longer keep what it booted."""
-    if trial.pinned or read_mode(context.host) is not Mode.ARMED:
+    is_kept = trial.known_good == stored.detail.boot_set  # from before a «disarm»
+    if trial.pinned or is_kept or read_mode(context.host) is not Mode.ARMED:
         return None
     # Not `stored.entry`: the menu's first entry keeps its id when it gets a newer kernel.
-    entry = try_read(lambda: _entry_for_command_line(context, _booted_entry_command_line(context)))
+    entry = try_read(
+        lambda: _entry_of_running_kernel(context, _booted_entry_command_line(context))
+    )
     if isinstance(entry, Unknown):
         return None
     present = read_boot_set_details(context, entry)
@@ -100,10 +104,10 @@ def _provisional_set_if_files_changed(
 def _find_provisional_boot_set(
     context: NextBootContext, trial: Trial, entry: EntryId, present: BootSetDetails, why: str
 ) -> BootedSet | None:
-    """Return the running entry with its present files, if that is the only fallback; or None."""
+    """Return the running entry with its present files, if that can be a fallback; or None."""
     if trial.pinned or isinstance(context.menu, Unknown):
         return None
-    menu, runs = context.menu, context.kernel
+    menu = context.menu
     wanted = try_read(
         lambda: value_or_raise_host_error(
             read_boot_set_details(
@@ -112,11 +116,7 @@ def _find_provisional_boot_set(
         )
     )
     if isinstance(wanted, Unknown) or not can_be_first_known_good(
-        present,
-        wanted,
-        context.snapshot,
-        release=runs.release,
-        build=parse_kernel_build_string(runs.version),
+        present, wanted, context.snapshot, release=context.kernel.release
     ):
         return None
     return replace(_make_booted_set(context, entry, present), provisional=why)
@@ -172,7 +172,12 @@ def _booted_entry_command_line(context: NextBootContext) -> str:
 def _find_booted_set_by_menu_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
     if found := _infer_candidate_without_boot_partition(context, line, trial):
         return found
-    menu_entry = _entry_for_command_line(context, line)
+    try:
+        menu_entry = _entry_for_command_line(context, line)
+    except HostError:
+        if found := _provisional_set_with_other_arguments(context, line, trial):
+            return found
+        raise
     entry, detail = menu_entry.id, read_boot_set_details(context, menu_entry)
     if isinstance(detail, Unknown):
         return _find_booted_candidate(context, entry, trial) or value_or_raise_host_error(detail)
@@ -185,6 +190,33 @@ def _find_booted_set_by_menu_entry(context: NextBootContext, line: str, trial: T
             or value_or_raise_host_error(Unknown(why))
         )
     return _make_booted_set(context, entry, detail)
+
+
+def _provisional_set_with_other_arguments(
+    context: NextBootContext, line: str, trial: Trial
+) -> BootedSet | None:
+    """Return the running kernel with the arguments that the menu gives it now; or None.
+
+    Not with those of this boot, which somebody may have typed for one occasion.
+    """
+    entry = try_read(lambda: _entry_of_running_kernel(context, line))
+    if isinstance(entry, Unknown):
+        return None
+    present = read_boot_set_details(context, entry)
+    if isinstance(present, Unknown):
+        return None
+    why = "the menu gives it other arguments than this boot has"
+    return _find_provisional_boot_set(context, trial, entry.id, present, why)
+
+
+def _entry_of_running_kernel(context: NextBootContext, line: str) -> MenuEntry:
+    """Return the entry with this command line, or else its kernel's. Raises `HostError`."""
+    try:
+        return _entry_for_command_line(context, line)
+    except HostError:
+        if entry := find_entry_of_booted_kernel(value_or_raise_host_error(context.menu), line):
+            return entry
+        raise
 
 
 def _entry_for_command_line(context: NextBootContext, line: str) -> MenuEntry:

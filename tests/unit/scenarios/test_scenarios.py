@@ -699,7 +699,7 @@ def asks_for_a_reboot(host: Node) -> bool:
 def rehearsal_exit_code(said: str) -> int:
     """Give what --exit-code must end with, by the first line."""
     boots = said.splitlines()[0].partition(": the next boot is ")[2]
-    if boots == "not known":
+    if said.startswith("UNKNOWN"):
         return 2
     # In these stories the known-good runs.
     return 0 if boots.startswith("the same as this boot") or "the known-good" in boots else 1

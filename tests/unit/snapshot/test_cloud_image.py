@@ -59,11 +59,10 @@ def test_missing_firmware_tree_is_treated_as_empty_unless_a_module_needs_it(
     boot_after_all(host)
     host.write("/proc/modules", "".join(f"{name} 1 0 - Live 0x0\n" for name in loaded.split()))
     (tmp_path / "lib/trialboot").mkdir()
-    running = look(host).running
-    if "bnx2" in loaded:  # it asks for firmware, and may have found it
-        assert why(running).startswith("the firmware tree has changed since this boot")
-    else:
-        assert set_of(running).firmware == hash_file_tree(HashedFileTree(files=()))
+    found = look(host)
+    assert set_of(found.running).firmware == hash_file_tree(HashedFileTree(files=()))
+    # bnx2 asks for firmware, and may have found it.
+    assert ("the firmware tree has changed" in found.provisional) == ("bnx2" in loaded)
 
 
 def test_switch_to_initrdless_boot_is_an_objection_that_names_the_grub_setting(

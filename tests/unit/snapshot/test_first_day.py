@@ -1,4 +1,4 @@
-"""A host that was updated since its boot: when its first reboot has a fallback."""
+"""A host that was updated since its boot: its present files are its first fallback."""
 
 import time
 from pathlib import Path
@@ -13,7 +13,7 @@ from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Judgement, SnapshotTaken
 from trialboot.core.trial.next_boot_summary import make_booted_event
-from trialboot.core.trial.state import Trial
+from trialboot.core.trial.state import Trial, with_boot_loader_given_back
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.trial.trial_settings import TrialSettings
@@ -87,17 +87,46 @@ def test_kernel_installed_between_arming_and_reboot_is_tried(tmp_path: Path) -> 
     host = updated_before_installation(tmp_path)
     host.arm()
     before = host.look()
-    assert isinstance(before.running, Unknown)
     host.install_next()
     assert_first_reboot_is_a_trial(host, step(Trial(), make_booted_event(before), ARMED).trial)
 
 
-def test_running_kernel_rebuilt_since_boot_cannot_be_provisional_known_good(
+def rebuild_kernel(host: Node) -> None:
+    host.install_kernel(OLD, build="#2 SMP")
+
+
+def change_arguments(host: Node) -> None:
+    menu = host.host.read_text("/boot/grub/grub.cfg")
+    host.write("/boot/grub/grub.cfg", menu.replace(" quiet", " quiet crashkernel=512M"))
+
+
+@pytest.mark.parametrize("change", [lambda _: None, rebuild_kernel, change_arguments])
+@pytest.mark.parametrize("begin", [updated_before_installation, updated_while_observed])
+def test_present_files_are_the_fallback_although_no_update_waits(
+    tmp_path: Path, begin, change
+) -> None:
+    host = begin(tmp_path)
+    change(host)
+    host.arm()
+    found = host.look()
+    assert found.provisional
+    assert found.running.boot_set == found.wanted.boot_set
+
+
+def test_running_kernel_that_was_removed_is_no_fallback(tmp_path: Path) -> None:
+    host = updated_before_installation(tmp_path).install_next()
+    host.write(host.image.format(OLD), host.host.path(host.image.format(NEW)).read_bytes())
+    assert isinstance(host.look().running, Unknown)
+
+
+def test_known_good_from_before_a_disarm_is_not_replaced_by_a_provisional_one(
     tmp_path: Path,
 ) -> None:
-    host = updated_before_installation(tmp_path).install_next()
-    host.install_kernel(OLD, build="#2 SMP")
-    assert isinstance(host.look().running, Unknown)
+    host = node(tmp_path)
+    trial = host.prove()
+    host.remember(with_boot_loader_given_back(trial))
+    host.install_firmware({ICE: "ice 1.3.36.0"})
+    assert host.look().running == trial.running
 
 
 def test_pinned_known_good_is_never_replaced_by_a_provisional_one(tmp_path: Path) -> None:

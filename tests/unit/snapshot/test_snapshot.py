@@ -220,15 +220,20 @@ def test_change_in_any_of_several_initrds_is_detected(host: Debian) -> None:
         (f"/lib/firmware/{FIRMWARE}", "the firmware tree has changed since this boot"),
     ],
 )
-def test_file_changed_since_boot_makes_running_boot_set_unknown(
+def test_file_changed_since_boot_makes_running_boot_set_provisional(
     host: Debian, path: str, told: str
 ) -> None:
     boot_after_all(host)
     host.write(path, "rebuilt")
     next_boot = look(host)
-    assert why(next_boot.running).startswith(told)
-    assert next_boot.sentence.startswith(f"What the next boot changes is not known: {told}")
-    assert set_of(next_boot.wanted).release == OLD
+    assert next_boot.provisional.endswith(f"has never booted with its present files: {told}")
+    assert set_of(next_boot.running) == set_of(next_boot.wanted)
+
+
+def test_initrd_emptied_since_boot_is_no_provisional_boot_set(host: Debian) -> None:
+    boot_after_all(host)
+    host.write(f"/boot/initrd.img-{OLD}", "")
+    assert why(look(host).running).startswith(f"/boot/initrd.img-{OLD} has changed since")
 
 
 def test_running_boot_set_stays_known_after_trialboot_is_purged_and_reinstalled(
@@ -245,19 +250,16 @@ def test_running_boot_set_stays_known_after_trialboot_is_purged_and_reinstalled(
     assert look(host).running == before
 
 
-@pytest.mark.parametrize(
-    ("release", "arguments", "told"),
-    [
-        (NEW, ARGUMENTS, f"/vmlinuz-{OLD} is {OLD}, but {NEW} runs"),
-        (OLD, "typed by hand", "no entry of the menu boots"),
-    ],
-    ids=["another release than the entry holds", "a command line that no entry has"],
-)
-def test_running_boot_set_is_unknown_if_no_menu_entry_matches(
-    host: Debian, release: str, arguments: str, told: str
-) -> None:
-    host.boots(release, command_line=f"BOOT_IMAGE=/vmlinuz-{OLD} {arguments}")
-    assert told in why(look(host).running)
+def test_running_boot_set_is_unknown_if_its_entry_holds_another_release(host: Debian) -> None:
+    host.boots(NEW, command_line=f"BOOT_IMAGE=/vmlinuz-{OLD} {ARGUMENTS}")
+    assert f"/vmlinuz-{OLD} is {OLD}, but {NEW} runs" in why(look(host).running)
+
+
+def test_arguments_typed_for_this_boot_are_not_kept(host: Debian) -> None:
+    host.boots(OLD, command_line=f"BOOT_IMAGE=/vmlinuz-{OLD} typed by hand")
+    found = look(host)
+    assert found.provisional.endswith("the menu gives it other arguments than this boot has")
+    assert set_of(found.running) == set_of(found.wanted)
 
 
 def test_missing_firmware_directory_is_treated_as_empty_tree(host: Debian) -> None:
@@ -274,10 +276,10 @@ def test_dangling_firmware_symlink_makes_firmware_unknown(host: Debian) -> None:
     assert "/lib/firmware: No such file" in why(snapshot.take_snapshot(host.host, {}).firmware)
 
 
-def test_firmware_deleted_since_boot_makes_running_boot_set_unknown(host: Debian) -> None:
+def test_firmware_deleted_since_boot_makes_running_boot_set_provisional(host: Debian) -> None:
     boot_after_all(host)
     shutil.rmtree(host.root / "lib/firmware")
-    assert why(look(host).running).startswith("the firmware tree has changed since this boot")
+    assert look(host).provisional.endswith("the firmware tree has changed since this boot")
 
 
 # --- what cannot be read ------------------------------------------------------------------------

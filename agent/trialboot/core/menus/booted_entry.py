@@ -4,7 +4,7 @@ import re
 from typing import Final
 
 from trialboot.core.basic_host_facts import EntryId, Unknown
-from trialboot.core.formats.kernel_command_line import get_argument_value
+from trialboot.core.formats.kernel_command_line import get_argument_value, without_our_panic
 from trialboot.core.menus.menu import (
     BOOT_WORD,
     CANDIDATE,
@@ -16,6 +16,7 @@ from trialboot.core.menus.menu import (
     SYSTEMD_BOOT,
     TWICE,
     Menu,
+    MenuEntry,
 )
 
 _DOUBLED: Final = re.compile(r"\\\\(?=x[0-9A-Fa-f]{2})")
@@ -30,6 +31,18 @@ def find_booted_entry(menu: Menu, command_line: str) -> EntryId | Unknown:
     """Return the entry that a running kernel was booted from; the first if several match."""
     entries = possible_booted_entries(menu, command_line)
     return entries if isinstance(entries, Unknown) else entries[0]
+
+
+def find_entry_of_booted_kernel(menu: Menu, command_line: str) -> MenuEntry | None:
+    """Return the host's first entry for the kernel file that was booted, with any arguments.
+
+    Not one that starts without an initrd first: this boot may show that the host needs it.
+    """
+    image = boot_image_path(command_line)
+    own = (entry for entry in menu.entries if entry.id not in OUR_ENTRIES)
+    if menu.loader == SYSTEMD_BOOT:
+        return next((entry for entry in own if entry.id == menu.booted), None)
+    return next((entry for entry in own if entry.kernel == image and not entry.again), None)
 
 
 def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
@@ -106,7 +119,7 @@ def _match_grub_entries(
 
 def _comparable_kernel_arguments(line: str) -> list[str]:
     """Split a command line, without our arguments and GRUB's (Ubuntu's comes from a variable)."""
-    words = _DOUBLED.sub(r"\\", line).split()
+    words = _DOUBLED.sub(r"\\", without_our_panic(line)).split()
     return [word for word in words if not word.startswith(_ADDED_BY_GRUB)]
 
 
@@ -151,7 +164,7 @@ def _match_entries_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId,
 
 def _arguments_without_initrd(line: str) -> list[str]:
     """Split a command line without the `initrd=` that systemd-boot adds; it adds no BOOT_IMAGE."""
-    return [word for word in line.split() if not word.startswith("initrd=")]
+    return [word for word in without_our_panic(line).split() if not word.startswith("initrd=")]
 
 
 def _drop_trialboot_arguments(words: list[str]) -> list[str]:

@@ -19,7 +19,7 @@ class KeptBootFiles:
     devicetree: str = ""
     """The path; empty if the boot set has no device tree."""
     words: tuple[str, ...] = ()
-    """The `trialboot.*` kernel arguments: the fingerprint, and the location of the kept trees."""
+    """Our kernel arguments: `panic=`, the fingerprint, and the location of the kept trees."""
     entry: EntryId = KNOWN_GOOD
     """Which of our entries it is for."""
 

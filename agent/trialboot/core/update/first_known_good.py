@@ -1,7 +1,7 @@
 """Decides whether the running kernel's entry, with its present files, can be a first known-good.
 
-On a host that was updated since its boot, what runs is no longer on disk. If a new kernel waits,
-the running kernel with the present firmware, modules and initrd is the only fallback from it.
+On a host that was updated since its boot, what runs is no longer on disk. The present files are
+then the only fallback from later updates. The host would boot them anyway, or something newer.
 """
 
 from trialboot.core.update.compare_boots import list_boot_changes, list_failed_pre_checks
@@ -9,13 +9,14 @@ from trialboot.core.update.host_snapshot import BootSetDetails, Snapshot
 
 
 def can_be_first_known_good(
-    present: BootSetDetails, wanted: BootSetDetails, taken: Snapshot, *, release: str, build: str
+    present: BootSetDetails, wanted: BootSetDetails, taken: Snapshot, *, release: str
 ) -> bool:
-    """Return whether `present` is a fallback from `wanted` to the running `release` and `build`.
+    """Return whether `present` is the running `release`, and a fallback from `wanted`.
 
-    It must pass the same pre-checks as a candidate, because it has never booted as it is.
+    It must pass the same pre-checks as a candidate, because it has never booted as it is. Those
+    compare two boot sets, which may be the same here, so it must also be whole by itself.
     """
-    is_running_kernel = present.boot_set.release == release and present.build.startswith(build)
-    if not build or not is_running_kernel or wanted.boot_set.release == release:
+    has_initrd = present.boot_set.initrd or present.has_second_start
+    if present.boot_set.release != release or not has_initrd or present.initrd_damage:
         return False
     return not list_failed_pre_checks(list_boot_changes(wanted, present, taken))

@@ -147,6 +147,9 @@ def _summarize_wanted_boot_set(state: StateJson) -> NextBootHeadline:
     next_boot = require_present(state["next"])
     new = boot_set_display_name(state, next_boot["wanted"])
     if not _drop_changes_of_passed_trial(state, next_boot["changes"] or []):
+        if next_boot["boots_another"] is None and next_boot["not_seen"]:
+            boots = f"{new}, which may differ from this boot"
+            return NextBootHeadline(TextColor.WARNING, "UNKNOWN", boots, next_boot["not_seen"][0])
         seen = ", as far as can be seen" if next_boot["not_seen"] else ""
         return NextBootHeadline(TextColor.GOOD, "NO CHANGE", f"the same as this boot{seen}")
     if failure_that_boots_next(state):

@@ -2,7 +2,11 @@
 
 import pytest
 
-from trialboot.core.formats.kernel_command_line import is_fips_enabled
+from trialboot.core.formats.kernel_command_line import (
+    OUR_PANIC,
+    is_fips_enabled,
+    normalize_command_line,
+)
 
 
 @pytest.mark.parametrize(
@@ -18,3 +22,17 @@ from trialboot.core.formats.kernel_command_line import is_fips_enabled
 )
 def test_last_fips_argument_wins(line: str, *, expected: bool) -> None:
     assert is_fips_enabled(line) is expected
+
+
+@pytest.mark.parametrize(
+    ("line", "identity"),
+    [
+        (f"ro {OUR_PANIC} quiet", "ro quiet"),
+        (f"{OUR_PANIC} ro", "ro"),
+        (f"panic=0 {OUR_PANIC}", "panic=0"),
+        ("ro panic=10", "ro panic=10"),
+        (f"ro {OUR_PANIC}0", "ro panic=100"),
+    ],
+)
+def test_only_our_own_panic_argument_is_no_part_of_the_identity(line: str, identity: str) -> None:
+    assert normalize_command_line(line) == identity

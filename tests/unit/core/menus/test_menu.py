@@ -14,8 +14,9 @@ from tests.unit.answers import known, why_not
 from tests.unit.core.menus.menus import menu_of
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import LoaderError
+from trialboot.core.formats.kernel_command_line import OUR_PANIC
 from trialboot.core.menus.bls import EntryFile
-from trialboot.core.menus.booted_entry import find_booted_entry
+from trialboot.core.menus.booted_entry import find_booted_entry, find_entry_of_booted_kernel
 from trialboot.core.menus.grub import (
     GrubScriptFile,
     format_environment,
@@ -35,6 +36,7 @@ from trialboot.core.menus.menu import (
     GRUB_BLS,
     KNOWN_GOOD,
     NOT_STARTED,
+    SYSTEMD_BOOT,
     Menu,
     ResolvedEntry,
     may_have_one_shot,
@@ -553,6 +555,7 @@ ONE = f"menuentry 'One' --id one {{\n linux /vmlinuz {ARGUMENTS}\n initrd /initr
     [
         (ONE, f"/vmlinuz {ARGUMENTS}", "one"),
         (ONE, f"(hd0,gpt2)/vmlinuz {ARGUMENTS}", "one"),
+        (ONE, f"/vmlinuz {ARGUMENTS} {OUR_PANIC}", "one"),
         (PLAIN, f"/vmlinuz-6.1.0-56-amd64 {PLAIN_LINE}", OLD),
         (OURS, "/trialboot/aaaa/vmlinuz quiet trialboot.boot=aaaa", KNOWN_GOOD),
     ],
@@ -571,6 +574,15 @@ def test_booted_entry_is_identified_from_cmdline(text, line, entry):
 )
 def test_cmdline_matching_no_entry_gives_unknown(line, why):
     assert why in why_not(find_booted_entry(menu_of(ONE), line))
+
+
+def test_entry_of_booted_kernel_is_found_whatever_its_arguments():
+    menu = menu_of(ONE)
+    assert find_entry_of_booted_kernel(menu, "BOOT_IMAGE=/vmlinuz other").id == "one"
+    assert find_entry_of_booted_kernel(menu, "BOOT_IMAGE=/gone other") is None
+    assert find_entry_of_booted_kernel(menu_of(OURS), "BOOT_IMAGE=/trialboot/aaaa/vmlinuz") is None
+    selected = replace(menu, loader=SYSTEMD_BOOT, booted="one")
+    assert find_entry_of_booted_kernel(selected, "other").id == "one"
 
 
 @pytest.mark.parametrize(

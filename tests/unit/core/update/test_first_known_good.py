@@ -1,4 +1,4 @@
-"""When the running kernel's entry, with its present files, is a fallback from a new kernel."""
+"""When the running kernel's entry, with its present files, is the first fallback."""
 
 from dataclasses import replace
 from typing import Final
@@ -45,27 +45,31 @@ def detail(release: str) -> BootSetDetails:
 OLD, NEW = detail("old"), detail("new")
 
 
-@pytest.mark.parametrize("banner", [BUILD, f"{BUILD} (Ubuntu 5.15.0-160.170-generic)"])
-def test_running_kernel_can_be_provisional_known_good_if_next_kernel_differs(banner: str) -> None:
-    assert can_be_first_known_good(
-        replace(OLD, build=banner), NEW, TAKEN, release="old", build=BUILD
-    )
+@pytest.mark.parametrize("wanted", [OLD, NEW])
+def test_running_kernel_can_be_provisional_known_good(wanted: BootSetDetails) -> None:
+    assert can_be_first_known_good(OLD, wanted, TAKEN, release="old")
 
 
 @pytest.mark.parametrize(
-    ("present", "wanted", "build"),
+    "present",
     [
-        pytest.param(OLD, OLD, BUILD, id="no other kernel waits"),
-        pytest.param(detail("older"), NEW, BUILD, id="another release"),
-        pytest.param(OLD, NEW, "#2 SMP Ubuntu", id="another build"),
-        pytest.param(OLD, NEW, "", id="the running build is not known"),
-        pytest.param(replace(OLD, initrd_damage="empty"), NEW, BUILD, id="empty initrd"),
-        pytest.param(
-            replace(OLD, modules=replace(OLD.modules, names=())), NEW, BUILD, id="no driver"
-        ),
+        pytest.param(detail("older"), id="another release"),
+        pytest.param(replace(OLD, initrd_damage="empty"), id="empty initrd"),
+        pytest.param(replace(OLD, modules=replace(OLD.modules, names=())), id="no driver"),
     ],
 )
 def test_mismatched_or_damaged_boot_set_cannot_be_provisional_known_good(
-    present: BootSetDetails, wanted: BootSetDetails, build: str
+    present: BootSetDetails,
 ) -> None:
-    assert not can_be_first_known_good(present, wanted, TAKEN, release="old", build=build)
+    assert not can_be_first_known_good(present, NEW, TAKEN, release="old")
+
+
+@pytest.mark.parametrize(
+    "present",
+    [
+        pytest.param(replace(OLD, initrd_damage="cut short"), id="initrd cut short"),
+        pytest.param(replace(OLD, boot_set=replace(OLD.boot_set, initrd="")), id="no initrd"),
+    ],
+)
+def test_damaged_boot_set_is_no_fallback_even_if_no_other_waits(present: BootSetDetails) -> None:
+    assert not can_be_first_known_good(present, present, TAKEN, release="old")

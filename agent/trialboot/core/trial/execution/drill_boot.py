@@ -49,7 +49,7 @@ class DrillBootFacts:
 def drill_recovery_obstacles(failure: DrillFault, reset: AutomaticResetFacts) -> tuple[str, ...]:
     """Return why this failure would leave the host waiting for a person; empty if it resets."""
     if failure is DrillFault.PANIC:
-        return obstacles_to_reboot_after_panic("running", reset.command_line)
+        return obstacles_to_reboot_after_panic("drill's", reset.command_line)
     if failure is DrillFault.NETWORK:
         return _network_drill_obstacles(reset.remote_root)
     return (

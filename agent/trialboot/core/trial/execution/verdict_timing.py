@@ -88,7 +88,7 @@ def is_repeated_sound_verdict(before: Trial, after: Trial, next_boot: NextBoot |
         and after.phase is Phase.STEADY
         and next_boot is not None
         and next_boot.changes == ()
-        and not (next_boot.provisional or next_boot.baseline_wait)
+        and not next_boot.baseline_wait
     )
 
 

@@ -115,6 +115,8 @@ def will_next_boot_set_differ(
             if isinstance(running, BootSetWithEntry) and running.entry == KNOWN_GOOD
             else None
         )
+    if next_boot.provisional and next_boot.changes == ():
+        return None
     good, is_back = trial.known_good, trial.pinned and next_boot.changes == ()
     if good is None or not (
         is_back
