@@ -22,6 +22,4 @@ packages:
 runcmd:
   # Keep this line last, after the node has joined its cluster: cloud-init reports only a failure of
   # the last command.
-  - >-
-    trialboot config --check && trialboot doctor --set panic &&
-    trialboot doctor --set upgrades && trialboot arm
+  - trialboot config --check && trialboot arm

@@ -203,7 +203,7 @@ if [ "$1" -eq 1 ]; then
     if [ -n "$armed" ]; then
         echo "trialboot is armed, by $armed; to only observe: trialboot disarm"
     else
-        echo "trialboot only observes; next: trialboot doctor"
+        echo "trialboot only observes; next: trialboot arm"
     fi
 fi
 exit 0

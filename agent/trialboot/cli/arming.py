@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from trialboot.cli.arming_steps import default_settings_undone_on_error, finish_arming
 from trialboot.cli.configuration import why_daemon_cannot_read
 from trialboot.cli.daemon_client import explain_call_failure, require_root
 from trialboot.cli.terminal import (
@@ -34,14 +35,16 @@ from trialboot.core.daemon_paths import MANAGER
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
 from trialboot.core.formats.toml_file import decode_toml_bytes, encode_with_original_bom_and_eol
 from trialboot.core.formats.toml_settings import flatten_settings
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.protection.protection_level import is_below_minimum_protection
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.rules.facts_and_rows import BoardStatus
 from trialboot.features.doctor.screen import (
+    ACCEPT_RISKS,
+    RISKY,
     command_to_lower_min_protection,
-    make_armed_host_headline,
     render_findings,
 )
 from trialboot.host.files import reraise_oserror_as, write_durably
@@ -53,7 +56,6 @@ from trialboot.report.disarm_warning import read_warning_before_disarm
 from trialboot.report.layout.screen_layout import (
     Block,
     Headline,
-    SuggestedCommand,
     TextColor,
     render_blocks,
 )
@@ -66,37 +68,43 @@ mode = "observe"
 """
 
 
-def arm_command(host: Host, *, accepted: str | None) -> int:
-    """Set the mode to armed, unless this host could not undo a trial."""
+def arm_command(host: Host, *, accepted: str | None, accepts_risks: bool = False) -> int:
+    """Give this host the default settings and a fallback, and set the mode to armed.
+
+    A host that is armed already is not refused for a risk, because that would not disarm it.
+    """
     require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
     files = _config_files_with_armed_mode(_read_config_if_daemon_has_access(host), None)
     examined = read_host_facts(host)
-    diagnosis = diagnose(replace(examined, is_armed=True))
-    level = diagnosis.level
+    if accepts_risks or examined.is_armed or accepted == MinimumProtection.USERSPACE_ONLY:
+        examined = replace(examined, accepts_panics=True)
+    diagnosis = diagnose(examined)
+    level = diagnosis.level_once_armed
     if not isinstance(level, ProtectionLevel) or arming_obstacles(diagnosis):
-        headline = Headline(TextColor.BAD, "NOT ARMED", "a failed trial could not be undone")
-        _print_screen_to_stderr([headline, "", *render_findings(diagnosis)])
-        return LoaderError.exit_code
+        return _refuse("a failed trial could not be undone", *render_findings(diagnosis))
+    if diagnosis.risks and not accepts_risks:
+        return _refuse(RISKY, *render_findings(diagnosis), "", ACCEPT_RISKS)
     least, wanted = None, parse_config_files(files).config.boot.least_protection
     if is_below_minimum_protection(level, wanted.level):
         least = _confirm_lower_protection(diagnosis, level, wanted, accepted)
         if least is None:
             return LoaderError.exit_code
-    _write_armed_mode_and_reload(host, least)
+    needs_panic = not examined.accepts_panics
+    with default_settings_undone_on_error(
+        host, examined.missing, needs_panic=needs_panic
+    ) as changes:
+        _write_armed_mode_and_reload(host, least)
     if isinstance(examined.board, BoardStatus) and examined.board.seen:
         with suppress(HostError):  # the board may be newer than the daemon's last poll
             host.call(*MANAGER, "LookAtBoard")
-    _print_screen_to_stderr(
-        [
-            make_armed_host_headline(diagnosis),
-            "",
-            *render_findings(diagnosis),
-            "",
-            SuggestedCommand("trialboot status"),
-        ]
-    )
+    _print_screen_to_stderr(finish_arming(host, changes))
     return 0
+
+
+def _refuse(why: str, *blocks: Block) -> int:
+    _print_screen_to_stderr([Headline(TextColor.BAD, "NOT ARMED", why), "", *blocks])
+    return LoaderError.exit_code
 
 
 def _confirm_lower_protection(
@@ -149,7 +157,7 @@ def disarm_command(host: Host, *, yes: bool = False) -> int:
         print_message_to_stderr(
             f"{DISARMED} overrides the other files; «trialboot arm» removes it"
         )
-    for setting in doctor_setting_files.DoctorSetting:
+    for setting in DoctorSetting:
         if doctor_setting_files.drop_in_exists(host, setting):
             path = doctor_setting_files.list_drop_in_paths(host, setting)[0]
             print_message_to_stderr(

@@ -26,10 +26,10 @@ from trialboot.cli.arguments import (
 from trialboot.cli.parser import Subcommand, parse_command_line
 from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.text.safe_text import sanitize_user_reason
 from trialboot.host.host import Host
-from trialboot.writers.doctor_setting_files import DoctorSetting
 
 _SETTINGS: Final = [str(setting) for setting in DoctorSetting]
 _FAILURES: Final = ["panic", "hang", "network"]
@@ -72,7 +72,7 @@ GROUPS: Final = {
         Subcommand(
             "cli.doctor.doctor_command",
             "show whether to arm this host, and what it recovers from",
-            "trialboot doctor --set panic",
+            "trialboot doctor --set metrics",
             JSON,
             VERBOSE,
             make_flag(
@@ -87,7 +87,10 @@ GROUPS: Final = {
                     help="write this setting to a drop-in",
                 ),
                 make_option(
-                    "--unset", dest="to_unset", choices=_SETTINGS, help="remove that drop-in"
+                    "--unset",
+                    dest="to_unset",
+                    choices=_SETTINGS,
+                    help="remove that drop-in, for good",
                 ),
             ),
         ),
@@ -145,13 +148,18 @@ GROUPS: Final = {
         Subcommand(
             "cli.arming.arm_command",
             "let trialboot act: each update boots once, as a trial",
-            "trialboot doctor && trialboot arm",
+            "trialboot arm",
             make_option(
                 "--accept-protection",
                 dest="accepted",
                 choices=_LEVELS,
                 metavar="LEVEL",
                 help="arm a host with only this protection, and lower boot.least_protection",
+            ),
+            make_flag(
+                "--accept-risks",
+                "arm despite a key in a TPM, a small /boot, or a panic that would not reboot",
+                dest="accepts_risks",
             ),
         ),
         Subcommand(

@@ -5,12 +5,12 @@ from trialboot.cli.daemon_client import require_root
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.protection.protection_level import is_below_minimum_protection
 from trialboot.features.doctor.read_host_facts import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.screen import diagnosis_to_json, render_doctor_screen
 from trialboot.host.host import Host
-from trialboot.writers import doctor_setting_files
 
 
 def doctor_command(
@@ -26,9 +26,9 @@ def doctor_command(
     if to_set or to_unset:
         require_root()
     if to_set:
-        return settings.apply_setting(host, doctor_setting_files.DoctorSetting(to_set))
+        return settings.apply_setting(host, DoctorSetting(to_set))
     if to_unset:
-        return settings.remove_setting(host, doctor_setting_files.DoctorSetting(to_unset))
+        return settings.remove_setting(host, DoctorSetting(to_unset))
     diagnosis = diagnose(read_host_facts(host))
     if as_json:
         print_json(diagnosis_to_json(diagnosis))

@@ -1,7 +1,7 @@
 """Implements `doctor --set` and `--unset`: settings for more protection, each in its own file.
 
-A setting without the intended effect is removed again. If it needs a restart of systemd or a new
-initrd, the command says so and does neither.
+A setting without the intended effect is removed again. `--unset` of a default setting lasts: an
+armed host does not get it back by itself.
 """
 
 from collections.abc import Mapping
@@ -9,16 +9,18 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.cli.terminal import print_message_to_stderr
-from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.errors import HostError, LoaderError, TrialbootError
+from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.formats.networkd_files import find_enabled_cleanup
-from trialboot.core.menus.menu import OUR_ENTRIES, resolve_wanted_entry
+from trialboot.core.protection.doctor_setting import DEFAULT_SETTINGS, DoctorSetting
 from trialboot.core.protection.protection_assessment import (
     hardware_watchdog_obstacles,
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
-from trialboot.features.doctor import grubby
+from trialboot.features.doctor.default_settings import (
+    remove_default_setting,
+    write_default_setting,
+)
 from trialboot.features.doctor.read_host_settings import read_metrics_socket_status
 from trialboot.features.doctor.read_networkd import read_networkd
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
@@ -31,31 +33,25 @@ from trialboot.features.doctor.rules.watchdogs_and_units import initrd_rebuild_c
 from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd
 from trialboot.loaders import panic_and_watchdog_settings
-from trialboot.loaders.detection import loader_for_menu
-from trialboot.loaders.grub import Grub
-from trialboot.loaders.grub_bls import GrubBls
-from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
-from trialboot.readers.boot_time_settings import find_systemd_drop_in_that_sets, read_networkd_conf
+from trialboot.loaders.menu_files import read_menu
+from trialboot.readers.boot_time_settings import find_systemd_conf_that_sets, read_networkd_conf
 from trialboot.records.skipped_upgrade_records import forget_skipped_upgrade
 from trialboot.records.waiting_package_records import LEFT_OUT
 from trialboot.writers import doctor_setting_files
-from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting, list_drop_in_paths
+from trialboot.writers.doctor_setting_files import DROP_INS, list_drop_in_paths
 
-_TRIAL: Final = "is an update: armed, the next boot is a trial"
-_PANIC: Final = "panic=10"
 _DRACUT: Final = "/usr/bin/dracut"
 _LOST_ROOT: Final = (
     "dracut ignores panic= when it cannot find the root, and waits: «--set watchdog-in-initrd» "
     "ends that, or «rd.timeout=180 rd.shell=0 rd.emergency=reboot» if no password is typed at boot"
 )
 _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
-    DoctorSetting.PANIC: f"a changed command line {_TRIAL}",
-    DoctorSetting.WATCHDOG: (
-        "in force from the next boot on, or now with «systemctl daemon-reexec»"
-    ),
+    DoctorSetting.PANIC: "in force from the next update's trial on",
+    DoctorSetting.WATCHDOG: "in force now",
     # An initrd that still starts the watchdog sees that the file is gone, and stops it again.
     DoctorSetting.WATCHDOG_IN_INITRD: (
-        f"in force in initrds that are built from now on: «{{rebuild}}». A rebuilt initrd {_TRIAL}"
+        "in force in initrds that are built from now on: «{rebuild}». A rebuilt initrd is an "
+        "update: armed, the next boot is a trial"
     ),
     DoctorSetting.METRICS: "in force now",
     DoctorSetting.NETWORKD: "in force from networkd's next start on; it need not be restarted now",
@@ -66,7 +62,9 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
 
 def apply_setting(host: Host, setting: DoctorSetting) -> int:
     """Write a setting. Raises `HostError` or `LoaderError`; then nothing has changed."""
-    if already := _write_setting(host, setting):
+    already = _write_setting(host, setting)
+    doctor_setting_files.store_opt_out(host, setting, is_out=False)
+    if already:
         print_message_to_stderr(f"{already} already: nothing to do")
         return 0
     print_message_to_stderr(f"written: {', '.join(list_drop_in_paths(host, setting))}")
@@ -86,9 +84,7 @@ def _write_setting(host: Host, setting: DoctorSetting) -> str:
         case DoctorSetting.NETWORKD:
             _keep_foreign_routes(host)
         case DoctorSetting.UPGRADES:
-            is_changed = doctor_setting_files.write_drop_in(host, setting)
-            _reload_units(host)
-            return "" if is_changed else "automatic upgrades take turns"
+            return "" if write_default_setting(host, setting) else "automatic upgrades take turns"
         case DoctorSetting.METRICS:
             if not _expose_metrics(host):
                 return "metrics are served on all addresses"
@@ -100,29 +96,34 @@ def _write_setting(host: Host, setting: DoctorSetting) -> str:
 
 def remove_setting(host: Host, setting: DoctorSetting) -> int:
     """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays."""
-    if not doctor_setting_files.drop_in_exists(host, setting):
+    doctor_setting_files.store_opt_out(host, setting, is_out=True)
+    if setting is DoctorSetting.WATCHDOG:  # only systemd can take it over from an initrd
+        doctor_setting_files.remove_drop_in(host, DoctorSetting.WATCHDOG_IN_INITRD)
+    if doctor_setting_files.drop_in_exists(host, setting):
+        _remove_setting(host, setting)
+        print_message_to_stderr(f"removed; {_describe_when_setting_takes_effect(host, setting)}")
+    else:
         path = list_drop_in_paths(host, setting)[0]
         print_message_to_stderr(f"{path} is not there: nothing to remove")
-        return 0
-    needs_it = doctor_setting_files.drop_in_exists(host, DoctorSetting.WATCHDOG_IN_INITRD)
-    if setting is DoctorSetting.WATCHDOG and needs_it:
-        raise HostError("first «trialboot doctor --unset watchdog-in-initrd»: systemd feeds it")
-    grub = _require_grub_loader(host) if setting is DoctorSetting.PANIC else None
-    doctor_setting_files.remove_drop_in(host, setting)
+    if setting in DEFAULT_SETTINGS:
+        print_message_to_stderr(f"it stays unset until «trialboot doctor --set {setting}»")
+    return 0
+
+
+def _remove_setting(host: Host, setting: DoctorSetting) -> None:
+    if setting in DEFAULT_SETTINGS:
+        remove_default_setting(host, setting)
+    else:
+        doctor_setting_files.remove_drop_in(host, setting)
     try:
-        if grub:
-            _add_or_remove_panic_in_boot_entries(host, grub)
         if setting is DoctorSetting.METRICS:
             _restart_metrics_socket(host)
         if setting is DoctorSetting.UPGRADES:
-            _reload_units(host)
             forget_skipped_upgrade(host)
             LEFT_OUT.remove(host)
     except TrialbootError:
         doctor_setting_files.write_drop_in(host, setting)
         raise
-    print_message_to_stderr(f"removed; {_describe_when_setting_takes_effect(host, setting)}")
-    return 0
 
 
 def _describe_when_setting_takes_effect(host: Host, setting: DoctorSetting) -> str:
@@ -135,70 +136,19 @@ def _set_panic_argument(host: Host) -> bool:
     """Put panic= on the next command line; return False if it is there already."""
     if host.exists(_DRACUT):
         print_message_to_stderr(_LOST_ROOT)
-    if not _panic_reset_obstacles_for_next_boot(host):
+    line = panic_and_watchdog_settings.find_next_command_line(read_menu(host))
+    if not obstacles_to_reboot_after_panic("next", line):
         return False
-    grub = _require_grub_loader(host)
-    doctor_setting_files.write_drop_in(host, DoctorSetting.PANIC)
-    try:
-        _add_or_remove_panic_in_boot_entries(host, grub)
-        if against := _panic_reset_obstacles_for_next_boot(host):
-            cause = "; another file sets GRUB_CMDLINE_LINUX after ours" * isinstance(grub, Grub)
-            raise LoaderError(f"{against[0]}{cause}")
-    except TrialbootError:
-        doctor_setting_files.remove_drop_in(host, DoctorSetting.PANIC)
-        _add_or_remove_panic_in_boot_entries(host, grub)
-        raise
-    if isinstance(grub, GrubBls):
-        print_message_to_stderr(
-            f"added {_PANIC} with grubby, and to /etc/default/grub and /etc/kernel/cmdline"
-        )
+    write_default_setting(host, DoctorSetting.PANIC)
     return True
-
-
-def _add_or_remove_panic_in_boot_entries(host: Host, grub: Grub | GrubBls) -> None:
-    """Give the host's own entries our panic= if its file exists; otherwise take it from them."""
-    if isinstance(grub, Grub):
-        grub.regenerate_menu_file()
-        return
-    own = [entry for entry in grub.state().entries if entry.kernel and entry.id not in OUR_ENTRIES]
-    if doctor_setting_files.drop_in_exists(host, DoctorSetting.PANIC):
-        edit = grubby.add_kernel_argument
-        entries = [
-            entry for entry in own if obstacles_to_reboot_after_panic("next", entry.arguments)
-        ]
-    else:
-        edit = grubby.remove_kernel_argument
-        entries = [entry for entry in own if _PANIC in entry.arguments.split()]
-    paths = {menu_path_to_host_path(host, entry.kernel) for entry in entries}
-    edit(host, _PANIC, sorted(path for path in paths if isinstance(path, str)))
-
-
-def _require_grub_loader(host: Host) -> Grub | GrubBls:
-    loader = loader_for_menu(host, read_menu(host))
-    if isinstance(loader, GrubBls) and not grubby.is_grubby_installed(host):
-        raise LoaderError("grubby is not installed: «dnf install grubby», then try again")
-    if isinstance(loader, Grub | GrubBls):
-        return loader
-    why = loader.why if isinstance(loader, Unknown) else "its boot loader is not GRUB"
-    raise LoaderError(
-        f"{why}: put {_PANIC} on the command line by hand, with systemd-boot in "
-        "/etc/kernel/cmdline; see platforms.md"
-    )
-
-
-def _panic_reset_obstacles_for_next_boot(host: Host) -> tuple[str, ...]:
-    menu = read_menu(host)
-    wanted = menu if isinstance(menu, Unknown) else resolve_wanted_entry(menu)
-    line = wanted if isinstance(wanted, Unknown) else wanted.entry.arguments
-    return obstacles_to_reboot_after_panic("next", line)
 
 
 def _enable_runtime_watchdog(host: Host) -> None:
     _require_hardware_watchdog(host)
-    doctor_setting_files.write_drop_in(host, DoctorSetting.WATCHDOG)
-    source = find_systemd_drop_in_that_sets(host, "RuntimeWatchdogSec")
+    write_default_setting(host, DoctorSetting.WATCHDOG)
+    source = find_systemd_conf_that_sets(host, "RuntimeWatchdogSec")
     if source != DROP_INS[DoctorSetting.WATCHDOG].path:
-        doctor_setting_files.remove_drop_in(host, DoctorSetting.WATCHDOG)
+        remove_default_setting(host, DoctorSetting.WATCHDOG)
         raise HostError(f"{source} sets RuntimeWatchdogSec after ours")
 
 
@@ -216,10 +166,7 @@ def _enable_initrd_watchdog(host: Host) -> None:
     if against := runtime_watchdog_obstacles(
         panic_and_watchdog_settings.read_watchdog_timeout(host)
     ):
-        raise HostError(
-            f"{against[0]}: first «trialboot doctor --set watchdog», then "
-            "«systemctl daemon-reexec»"
-        )
+        raise HostError(f"{against[0]}: first «trialboot doctor --set watchdog»")
     doctor_setting_files.write_drop_in(host, DoctorSetting.WATCHDOG_IN_INITRD)
 
 
@@ -257,14 +204,9 @@ def _expose_metrics(host: Host) -> bool:
     return True
 
 
-def _reload_units(host: Host) -> None:
+def _restart_metrics_socket(host: Host) -> None:
     if is_booted_with_systemd(host):
         host.run(("systemctl", "daemon-reload"))
-
-
-def _restart_metrics_socket(host: Host) -> None:
-    _reload_units(host)
-    if is_booted_with_systemd(host):
         # A socket does not start while its service runs.
         host.run(("systemctl", "stop", "trialboot-metrics.service", METRICS_SOCKET))
         host.run(("systemctl", "start", METRICS_SOCKET))

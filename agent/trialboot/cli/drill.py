@@ -92,7 +92,7 @@ def _why_drill_impossible(host: Host, failure: DrillFault, state: StateJson) -> 
     if isinstance(menu, Menu) and menu.carrier and menu.carrier.kind == KEXEC:
         return "trials are started by kexec here, and no boot loader would start the drill"
     reset = panic_and_watchdog_settings.read_reboot_on_failure_facts(
-        host, host.read_text("/proc/cmdline").strip()
+        host, panic_and_watchdog_settings.find_next_command_line(menu)
     )
     return "; ".join(drill_recovery_obstacles(failure, reset))
 

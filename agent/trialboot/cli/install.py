@@ -10,6 +10,7 @@ from typing import Final
 from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_and_confirm
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.features.doctor.renew_drop_in import renew_drop_in
 from trialboot.features.install import install_system_files
 from trialboot.features.install.install_system_files import PythonEnvironment
@@ -138,7 +139,7 @@ def uninstall_command(
         return 0
     warn_and_confirm(read_warning_before_disarm(host), yes=yes)
     _stop_daemon_and_restore_loader(host, environment or current_python_environment())
-    for setting in doctor_setting_files.DoctorSetting:
+    for setting in DoctorSetting:
         if doctor_setting_files.drop_in_exists(host, setting):
             try:
                 doctor_setting_files.remove_drop_in(host, setting)

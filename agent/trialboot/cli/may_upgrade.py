@@ -23,6 +23,7 @@ from trialboot.cli.upgrade_question import (
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.errors import TrialbootError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.rollout.packages.upgrade_stops import find_remembered_stop
 from trialboot.features.fleet.upgrade_turns import takes_upgrade_turns
 from trialboot.host.files import is_file_locked
@@ -34,7 +35,7 @@ from trialboot.records.skipped_upgrade_records import (
     load_skipped_upgrade,
     save_skipped_upgrade,
 )
-from trialboot.writers.doctor_setting_files import DoctorSetting, drop_in_exists
+from trialboot.writers.doctor_setting_files import drop_in_exists
 from trialboot.writers.upgrade_blacklist import write_upgrade_blacklist
 
 WAITS: Final = 3

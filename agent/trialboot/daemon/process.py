@@ -57,6 +57,7 @@ from trialboot.report.to_json.accepted_losses_json import losses_to_json
 from trialboot.report.to_json.state_json import StateFileInputs
 
 RENDER: Final = "trialboot-render.service"
+PROTECT: Final = "trialboot-protect.service"
 WATCHDOG: Final = 60.0
 RENDER_AGAIN: Final = 1200.0
 """Seconds after which the metrics page is rewritten even without a change: a stale one alerts."""
@@ -78,8 +79,7 @@ class Daemon:
     """Connects the parts of the daemon with the scheduler, and with what wakes it."""
 
     def __init__(self, host: Host, bus: Bus) -> None:
-        self._host = host
-        self._bus = bus
+        self._host, self._bus = host, bus
         self._failed_firmware = load_fleet_firmware_failures(host)
         self._behind = PendingUpdateTracker(host)
         self._loop = Loop()
@@ -112,11 +112,8 @@ class Daemon:
         )
         self._fleet.on_poll = self._pass_on_news_of_poll
         self._waits: object = None
-        self._rehearsals = RehearsalScheduler(
-            tools,
-            lambda: not runner.verdict_can_wait or snapshots.has_unsettled_changes,
-            snapshots.due,
-        )
+        self._rehearsals = RehearsalScheduler(tools, self._has_urgent_work, snapshots.due)
+        self._protect = scheduler.add_worker(self._make_protect_worker())
         self._judging = VerdictHandler(tools, snapshots, runner, settings)
         self._verifications = self._judging.verifications
         self._packages = packages = PackageResultTracker(
@@ -149,6 +146,19 @@ class Daemon:
             scheduler.run_due_work()
         self._publisher.write_state_file()
         self._loop.close()
+
+    def _make_protect_worker(self) -> Worker:
+        return Worker(
+            PROTECT,
+            DueTime(self._host),
+            must_wait=self._has_urgent_work,
+            is_needed=lambda: self._runner.mode is Mode.ARMED,
+            may_be_masked=True,
+        )
+
+    def _has_urgent_work(self) -> bool:
+        """Return whether this boot lacks its verdict, or a package run is not over."""
+        return not self._runner.verdict_can_wait or self._snapshots.has_unsettled_changes
 
     def _sleep(self, seconds: float) -> None:
         """Wait for an event. Meanwhile an idle node's sentinel has its answer without asking."""
@@ -283,6 +293,7 @@ class Daemon:
     def _read_settings(self) -> None:
         if not self._settings.read(self._runner.decision.trial):
             self._reload.plan(TRY_AGAIN)
+        self._protect.due.mark()
 
     def _reload_config_and_recheck(self) -> None:
         self._read_settings()

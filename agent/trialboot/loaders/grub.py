@@ -166,6 +166,19 @@ class Grub(Loader):
         """Generate the menu again from the host's settings, check it, and rename it into place."""
         self._regenerate_menu(Fingerprint(self.state().known_good))
 
+    def update_our_panic_in_menu(self) -> Menu | Unknown:
+        """Generate the menu after the setting for our `panic=` has changed, and return it.
+
+        It replaces grub.cfg only if nothing else differs. A menu that was edited by hand, or is
+        older than its settings, stays until a known-good is pinned, which takes care of that.
+        """
+        present = self.state()
+        with open_grub_cfg_draft(self.host) as draft:
+            made = self._generate_draft_menu(draft, Fingerprint(present.known_good), present)
+            if host_menu_backup.is_host_menu_apart_from_panic(self.host, draft.text()):
+                draft.replace_grub_cfg()
+        return made
+
     def _describe_carrier_and_obstacles(self) -> tuple[str, tuple[str, ...]]:
         carrier, by_hand = choose_carrier(self.host), find_menu_regeneration_obstacles(self.host)
         if isinstance(carrier, Unknown):

@@ -16,6 +16,7 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.formats.kernel_command_line import (
     find_removed_arguments,
     normalize_command_line,
+    without_our_panic,
 )
 from trialboot.core.menus.menu import MenuEntry
 from trialboot.host.files import remove_durably, remove_leftover_temp_file, write_durably
@@ -121,6 +122,20 @@ def was_host_menu_edited_by_hand(host: Host) -> bool:
         return _hash_menu(host.path(COPY).read_bytes()) != host.path(_GENERATED_HASH).read_bytes()
     except OSError:
         return False
+
+
+def is_host_menu_apart_from_panic(host: Host, made: str) -> bool:
+    """Return whether grub.cfg is what grub-mkconfig has made, without our `panic=`.
+
+    Blanks do not count: an argument that is added to an empty variable brings one. Raises
+    `OSError`.
+    """
+    present = host.path(GRUB_CFG).read_text("utf-8", "surrogateescape")
+    old, new = (
+        _encode_utf8(without_our_panic(text)).replace(_NO_ENTRY, b"").split()
+        for text in (present, made)
+    )
+    return old == new
 
 
 def choose_menu_content_to_restore(host: Host, made: str) -> bytes:

@@ -40,6 +40,12 @@ def read_protection_facts(
     )
 
 
+def find_next_command_line(menu: Menu | Unknown) -> str | Unknown:
+    """Return the arguments of the entry that the host's own configuration boots next."""
+    wanted = menu if isinstance(menu, Unknown) else resolve_wanted_entry(menu)
+    return wanted if isinstance(wanted, Unknown) else wanted.entry.arguments
+
+
 def read_reboot_on_failure_facts(host: Host, command_line: str | Unknown) -> AutomaticResetFacts:
     """Read what decides whether a failure of this boot, on this command line, ends in a reset."""
     root = find_mount_for_path(host, "/")

@@ -68,15 +68,15 @@ def read_boot_time_settings(host: Host) -> tuple[BootTimeSetting, ...] | Unknown
         return Unknown(f"{error.filename}: {error.strerror}")
 
 
-def find_systemd_drop_in_that_sets(host: Host, key: str) -> str:
-    """Return the drop-in that sets one of systemd's own settings; empty if none does.
+def find_systemd_conf_that_sets(host: Host, key: str) -> str:
+    """Return the file that sets one of systemd's own settings; empty if none does.
 
-    The last file by name wins, whatever its folder (systemd-system.conf(5)). Raises
+    The last drop-in by name wins, whatever its folder (systemd-system.conf(5)). Raises
     `HostError`.
     """
     sets = re.compile(rf"^[ \t]*{re.escape(key)}[ \t]*=", re.MULTILINE)
     with reraise_oserror_as(HostError):
-        files = _list_drop_ins(host, "systemd/system.conf.d", _FOLDERS)
+        files = _list_conf_with_drop_ins(host, "systemd/system.conf")
         return next(
             (
                 path
@@ -90,9 +90,13 @@ def find_systemd_drop_in_that_sets(host: Host, key: str) -> str:
 def read_networkd_conf(host: Host) -> dict[str, str]:
     """Return the text of networkd.conf(5) and its drop-ins, in order. Raises `HostError`."""
     with reraise_oserror_as(HostError):
-        mains = [*filter(host.exists, (f"{top}/systemd/networkd.conf" for top in _FOLDERS))]
-        paths = (*mains[:1], *_list_drop_ins(host, "systemd/networkd.conf.d", _FOLDERS))
+        paths = _list_conf_with_drop_ins(host, "systemd/networkd.conf")
         return {path: _read_regular_file_or_empty(host, path) for path in paths}
+
+
+def _list_conf_with_drop_ins(host: Host, name: str) -> tuple[str, ...]:
+    mains = [*filter(host.exists, (f"{top}/{name}" for top in _FOLDERS))]
+    return (*mains[:1], *_list_drop_ins(host, f"{name}.d", _FOLDERS))
 
 
 def read_network_files(host: Host) -> dict[str, list[str]]:

@@ -47,8 +47,7 @@ def trial_protection_gaps(state: StateJson) -> list[str]:
     """Return what the next boot would not recover from, if it is a trial."""
     if state["phase"] != Phase.ARMED or not state["next"] or is_waiting_for_fleet(state):
         return []
-    protection = state["next"]["protection"]
-    return [why for why in protection["reasons"] if why not in protection["this_boot_only"]]
+    return state["next"]["protection"]["reasons"]
 
 
 def protection_warning_lines(state: StateJson) -> list[str]:

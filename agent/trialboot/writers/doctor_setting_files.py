@@ -8,24 +8,16 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.daemon_paths import APT_CONFIG, UPGRADE_STOPS
+from trialboot.core.daemon_paths import APT_CONFIG, PANIC_SETTING, UPGRADE_STOPS
 from trialboot.core.errors import HostError
-from trialboot.core.python_compat import TextEnum
+from trialboot.core.formats.kernel_command_line import OUR_PANIC
+from trialboot.core.protection.doctor_setting import DEFAULT_SETTINGS, DoctorSetting
 from trialboot.host.files import remove_durably, write_durably
 from trialboot.host.host import Host
 
 MARK: Final = "# Written by trialboot"
-
-
-class DoctorSetting(TextEnum):
-    """A setting, by its name on the command line."""
-
-    PANIC = "panic"
-    WATCHDOG = "watchdog"
-    WATCHDOG_IN_INITRD = "watchdog-in-initrd"
-    METRICS = "metrics"
-    NETWORKD = "networkd"
-    UPGRADES = "upgrades"
+OPT_OUTS: Final = "/etc/trialboot/unset"
+"""A file here, with the name of a default setting, keeps an armed host from getting it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,12 +62,15 @@ ExecCondition=/bin/sh -c '\\
     echo "no: trialboot may-upgrade has ended with status $$code"; exit 1'
 ExecStopPost=-timeout 60 trialboot may-upgrade --done
 """
+_ADD_PANIC: Final = f"""\
+case " $GRUB_CMDLINE_LINUX $GRUB_CMDLINE_LINUX_DEFAULT" in
+*" panic="[-1-9]*) ;;
+*) GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX {OUR_PANIC}" ;;
+esac
+"""
 
 DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
-    DoctorSetting.PANIC: DropIn(
-        "/etc/default/grub.d/trialboot-panic.cfg",
-        'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX panic=10"\n',
-    ),
+    DoctorSetting.PANIC: DropIn(PANIC_SETTING, _ADD_PANIC),
     DoctorSetting.WATCHDOG: DropIn(
         "/etc/systemd/system.conf.d/50-trialboot-watchdog.conf",
         "[Manager]\nRuntimeWatchdogSec=60\nRebootWatchdogSec=10min\n",
@@ -103,8 +98,8 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
         _SHARE_BLACKLIST,
     ),
 }
-"""The hooks that build initrds read the third. Fedora and RHEL do not read the first: there it
-only records that `doctor` has added the argument."""
+"""The hooks that build initrds read the third. Only Debian's GRUB reads the first: elsewhere it
+only records that the argument was added."""
 
 
 def list_drop_in_paths(host: Host, setting: DoctorSetting) -> tuple[str, ...]:
@@ -116,7 +111,7 @@ def list_drop_in_paths(host: Host, setting: DoctorSetting) -> tuple[str, ...]:
 
 def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
     """Write the files of a setting; return whether that changed one. Raises `HostError`."""
-    header = f"{MARK} (doctor --set {setting}); «trialboot doctor --unset {setting}» removes it.\n"
+    header = f"{MARK}; «trialboot doctor --unset {setting}» removes it.\n"
     drop_in, paths = DROP_INS[setting], list_drop_in_paths(host, setting)
     content = header + (drop_in.lines_without_dnf if drop_in.path in paths else "") + drop_in.lines
     found = _read_own_files(host, setting)
@@ -148,6 +143,23 @@ def _as_host_error(path: str) -> Iterator[None]:
 def drop_in_exists(host: Host, setting: DoctorSetting) -> bool:
     """Return whether a file of a setting exists."""
     return any(map(host.exists, list_drop_in_paths(host, setting)))
+
+
+def list_opt_outs(host: Host) -> frozenset[DoctorSetting]:
+    """Return the default settings that the operator has unset. Raises `OSError`."""
+    return frozenset(x for x in DEFAULT_SETTINGS if host.exists(f"{OPT_OUTS}/{x}"))
+
+
+def store_opt_out(host: Host, setting: DoctorSetting, *, is_out: bool) -> None:
+    """Store whether an armed host goes without a default setting. Raises `HostError`."""
+    path = f"{OPT_OUTS}/{setting}"
+    with _as_host_error(path):
+        if not is_out:
+            remove_durably(host.path(path))
+        elif setting in DEFAULT_SETTINGS:
+            host.path(OPT_OUTS).mkdir(parents=True, exist_ok=True)
+            note = f"{MARK}; «trialboot doctor --set {setting}» removes it.\n"
+            write_durably(host.path(path), note.encode(), mode=0o644)
 
 
 def _read_own_files(host: Host, setting: DoctorSetting) -> dict[str, str]:

@@ -1,8 +1,7 @@
 ---
 # Installs trialboot on nodes with apt or dnf, gives them the same settings and arms them in turn.
 # With arm=false, new nodes only observe. Nothing is rebooted. Run it again for new nodes and for
-# new settings. An armed node's automatic upgrades take turns, unless upgrades_take_turns=false.
-# The folder 'collections' has to stay beside this file.
+# new settings. The folder 'collections' has to stay beside this file.
 - name: Check the inventory
   ansible.builtin.import_playbook: collections/ansible_collections/trialboot/nodes/playbooks/check_inventory.yml
 
@@ -91,16 +90,16 @@
 
     - name: Let this host end its own failures
       ansible.builtin.command: trialboot doctor --set {{ item }}
-      loop: "{{ protection | default(['panic'] if arm | default(true) | bool else []) }}"
+      loop: "{{ protection | default([]) }}"
       register: set
       changed_when: "'nothing to do' not in set.stdout + set.stderr"
 
     - name: Let automatic upgrades take turns, or not
       ansible.builtin.command: >-
-        trialboot doctor --{{ 'set' if upgrades_take_turns | default(true) | bool else 'unset' }} upgrades
+        trialboot doctor --{{ 'set' if upgrades_take_turns | bool else 'unset' }} upgrades
       register: turns
       changed_when: "'nothing to' not in turns.stdout + turns.stderr"
-      when: arm | default(true) | bool or upgrades_take_turns is defined
+      when: upgrades_take_turns is defined
 
     - name: Serve the metrics on all addresses, or only on loopback
       ansible.builtin.command: trialboot doctor --{{ 'set' if metrics | bool else 'unset' }} metrics
@@ -117,8 +116,9 @@
       register: before
 
     - name: Arm it, with the new settings
-      ansible.builtin.command: trialboot arm
-      changed_when: before.mode != 'armed'
+      ansible.builtin.command: trialboot arm {{ '--accept-risks' if accept_risks | default(false) | bool else '' }}
+      register: armed
+      changed_when: before.mode != 'armed' or armed.stderr is search('(?m)^  (set|kept) ')
       when: arm | default(true) | bool
 
     - name: Load the new settings, and leave the mode as it is
@@ -127,7 +127,7 @@
         state: reloaded
       when: not arm | default(true) | bool and written is changed
 
-# The first verdict takes a minute or more, so the nodes wait for it together.
+# 'trialboot arm' also succeeds on a node whose boot cannot be kept yet.
 - name: Wait for the first known-good
   hosts: *nodes
   any_errors_fatal: true

@@ -235,7 +235,6 @@ def test_doctor_writes_nothing(node: Shell) -> None:
 def test_arm_lists_failure_types_that_host_cannot_recover_from(node: Shell) -> None:
     assert node.run("arm") == 0
     said = node.err
-    assert "protection panic-only" in said
     assert "  hang            NO        no hardware watchdog found\n" in said
     assert node.config().mode is Mode.ARMED
 
@@ -313,9 +312,10 @@ def test_accept_protection_option_lowers_configured_minimum(node: Shell) -> None
 
 
 def test_arm_fails_if_protection_is_below_accepted_level(node: Shell) -> None:
-    node.write("/proc/cmdline", "BOOT_IMAGE=/vmlinuz ro\n")
+    menu = node.host.read_text("/boot/grub/grub.cfg")
+    node.write("/boot/grub/grub.cfg", menu.replace("panic=10", "panic=0"))
     node.configure(ASKING)
-    assert node.run("arm", "--accept-protection", "panic-only") == 74
+    assert node.run("arm", "--accept-risks", "--accept-protection", "panic-only") == 74
     assert "protection userspace-only is below" in node.err
     assert node.file.read_text() == ASKING
 

@@ -319,7 +319,7 @@ def test_arm_and_disarm_trigger_daemon_config_reload(node: Shell, command: str) 
     assert node.run(command) == 0
     assert node.asked == ["Reload"]
     assert node.out == ""
-    assert node.err.startswith("ARMED: " if command == "arm" else "disarmed: ")
+    assert node.err.startswith("WAITING: this host is armed" if command == "arm" else "disarmed: ")
 
 
 @pytest.mark.parametrize(

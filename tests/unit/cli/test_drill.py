@@ -120,9 +120,10 @@ def test_drill_refused_by_daemon_prints_only_the_refusal(node: Node) -> None:
 def test_drill_is_refused_without_watchdog_or_panic_timeout(node: Node) -> None:
     assert node.run("hang", "--yes") == 74
     assert "there is no hardware watchdog" in node.err
-    (node.root / "proc/cmdline").write_text("ro quiet\n")
+    menu = node.root / "boot/grub/grub.cfg"
+    menu.write_text(menu.read_text().replace(" panic=10", ""))
     assert node.run("panic", "--yes") == 74
-    assert "panic= is not on the running command line" in node.err
+    assert "panic= is not on the drill's command line" in node.err
     assert node.asked == []
 
 

@@ -73,9 +73,6 @@ WATCHDOG = "/sys/class/watchdog/watchdog0/identity"
     ("path", "content", "level", "why"),
     [
         (WATCHDOG, "Software Watchdog\n", ProtectionLevel.PANIC_ONLY, ""),
-        ("/proc/cmdline", "ro quiet", ProtectionLevel.USERSPACE_ONLY, "running"),
-        ("/proc/cmdline", "ro panic=0", ProtectionLevel.USERSPACE_ONLY, "running"),
-        ("/proc/cmdline", "ro panic=x", ProtectionLevel.USERSPACE_ONLY, "running"),
         ("/proc/self/mountinfo", MOUNTS.format("btrfs"), ProtectionLevel.NONE, "btrfs"),
         ("/proc/self/mountinfo", MOUNTS.format("zfs"), ProtectionLevel.NONE, "zfs"),
         ("/proc/self/mountinfo", MOUNTS.format("f2fs"), ProtectionLevel.NONE, "f2fs"),
@@ -99,6 +96,15 @@ def test_each_missing_safeguard_lowers_protection_with_reason(tmp_path, path, co
     assert why in found.reasons[0]
 
 
+@pytest.mark.parametrize("line", ["ro quiet", "ro panic=0", "ro panic=x"])
+def test_lack_of_panic_argument_in_this_boot_is_no_risk_of_a_trial(tmp_path, line):
+    host = node_host(tmp_path)
+    write(tmp_path, "/proc/cmdline", line)
+    found = protection_of(Grub(host))
+    assert (found.level, found.reasons) == (ProtectionLevel.FULL, ())
+    assert "running command line" in found.this_boot_only[0]
+
+
 @pytest.mark.parametrize("usec", [0, -1])
 def test_unarmed_watchdog_gives_panic_only_protection(tmp_path, usec):
     found = protection_of(Grub(node_host(tmp_path, usec=usec)))
@@ -114,7 +120,7 @@ def test_protection_is_none_if_host_data_is_unreadable(tmp_path):
     (tmp_path / "sys/class/watchdog/watchdog0/identity").mkdir()
     found = protection_of(Grub(host))
     assert found.level is ProtectionLevel.NONE
-    assert len(found.reasons) == 4
+    assert len(found.reasons) == 3
     (tmp_path / "proc/self/mountinfo").write_text("29 1 0:25 / /\n\nx - y", encoding="utf-8")
     assert "no mount" in protection_of(Grub(host)).reasons[0]
     (tmp_path / "proc/self/mountinfo").unlink()

@@ -331,14 +331,12 @@ def test_protection_is_none_if_one_shot_cannot_be_used(tmp_path, spoil, why):
     assert why in found.reasons[0]
 
 
-def test_missing_mountinfo_and_cmdline_are_reported_as_unknown(tmp_path):
+def test_missing_mountinfo_is_reported_as_unknown(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     (tmp_path / "proc/self/mountinfo").unlink()
-    (tmp_path / "proc/cmdline").unlink()
     reasons = " ".join(protection_of(SystemdBoot(host.host)).reasons)
     assert "may be written is not known" in reasons
     assert "the file system of /boot/efi is not known" in reasons
-    assert "the running command line is not known" in reasons
 
 
 def test_panic_and_watchdog_settings_determine_protection_level(tmp_path):

@@ -7,9 +7,10 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.host.host import Host
 from trialboot.writers import doctor_setting_files
-from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting
+from trialboot.writers.doctor_setting_files import DROP_INS
 
 
 def leave(root: Path) -> None:

@@ -53,6 +53,7 @@ EXPOSURE = {
     "trialboot-plan.service": 15,
     "trialboot-pin.service": 22,
     "trialboot-take.service": 19,  # as pin
+    "trialboot-protect.service": 22,  # as pin
     "trialboot-prove.service": 16,
     "trialboot-reach@.service": 22,  # sends packets of all kinds
     "trialboot-snapshot.service": 19,

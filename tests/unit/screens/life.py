@@ -29,8 +29,10 @@ from trialboot.core.errors import (
     RebootUnderWayError,
     TrialbootError,
 )
+from trialboot.core.formats.kernel_command_line import OUR_PANIC
 from trialboot.core.menus.grub import format_environment
 from trialboot.core.packages.transaction import Journal
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.rollout.armed_update import (
     find_armed_update,
     find_fleet_refusal,
@@ -120,11 +122,8 @@ class _Menus(Mkconfig):
         head, mark, tail = text.rpartition("### BEGIN /etc/grub.d/10_linux ###")
         if self.top == OLD:
             tail = tail.replace(NEW, "TOP").replace(OLD, NEW).replace("TOP", OLD)
-        is_set = (
-            self.root
-            / doctor_setting_files.DROP_INS[doctor_setting_files.DoctorSetting.PANIC].path[1:]
-        ).exists()
-        added = " panic=10" if is_set and "panic=" not in self.arguments else ""
+        is_set = (self.root / doctor_setting_files.DROP_INS[DoctorSetting.PANIC].path[1:]).exists()
+        added = f" {OUR_PANIC}" if is_set and "panic=" not in self.arguments else ""
         return head + mark + tail.replace(" panic=10", self.arguments + added)
 
 

@@ -12,6 +12,7 @@ from tests.unit.screens.verdicts import (
     SOUND,
 )
 from trialboot.core.menus.grub import format_environment
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.verdict import Verdict
 from trialboot.writers import doctor_setting_files
 
@@ -25,10 +26,10 @@ def steady_with_a_known_good(root: Path) -> Life:
 
 
 def set_up_as_in_the_readme(root: Path) -> Life:
-    """Install, watch, set panic, arm and watch. The trial of panic=10 is then still to come."""
+    """Install and arm a host that has its distribution's kernel arguments."""
     node = life(root, arguments="")
     node.judge(SOUND)
-    doctor_setting_files.write_drop_in(node.host, doctor_setting_files.DoctorSetting.PANIC)
+    doctor_setting_files.write_drop_in(node.host, DoctorSetting.PANIC)
     node.menu(OLD)
     node.observe_changes()
     node.arm()

@@ -21,6 +21,7 @@ from tests.unit.screens.steady_nodes import set_up_as_in_the_readme
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
 from trialboot.core.baseline.baseline import BaselineCni
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.events import Retried
 from trialboot.core.verdict import Verdict
@@ -82,9 +83,7 @@ class Operator:
 
     def remove_arguments(self, words: str) -> None:
         if "panic=10" in words:
-            doctor_setting_files.remove_drop_in(
-                self.node.host, doctor_setting_files.DoctorSetting.PANIC
-            )
+            doctor_setting_files.remove_drop_in(self.node.host, DoctorSetting.PANIC)
         if ARGUMENT in words:
             self.node.grub.arguments = ""
         self.node.menu(self.node.grub.top)

@@ -21,6 +21,7 @@ from tests.unit.recorded import compare
 from tests.unit.report.states import observed
 from trialboot.core.basic_host_facts import CrashRecorders, Unknown
 from trialboot.core.menus.menu import GRUB_BLS, SAVED
+from trialboot.core.protection.doctor_setting import DEFAULT_SETTINGS, DoctorSetting
 from trialboot.core.protection.protection_assessment import (
     assess_protection,
     grubenv_write_obstacles,
@@ -28,7 +29,13 @@ from trialboot.core.protection.protection_assessment import (
 from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.features.doctor.rules.diagnosis import diagnose
-from trialboot.features.doctor.rules.facts_and_rows import BoardStatus, DoctorFacts, Severity
+from trialboot.features.doctor.rules.facts_and_rows import (
+    ARM,
+    BoardStatus,
+    DiskSpace,
+    DoctorFacts,
+    Severity,
+)
 from trialboot.features.doctor.screen import render_doctor_screen
 from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 
@@ -44,6 +51,7 @@ FRESH: Final = replace(
     observed=(),
     running="ro",
     following="ro",
+    missing=DEFAULT_SETTINGS,
     watchdogs=replace(DOGS, runtime=0.0, early=False, asked_early=False),
     lockups=(("softlockup_panic", 0),),
     keepers=CrashRecorders(),
@@ -78,15 +86,17 @@ def host(base: DoctorFacts, against_once: tuple[str, ...] = (), **other: Any) ->
 HOSTS: Final = {
     "new_virtual_machine": host(FRESH, watchdogs=replace(FRESH.watchdogs, identities=())),
     "new_server": host(FRESH),
-    "server_before_its_first_reboot": host(
-        FRESH, following="ro panic=10", watchdogs=replace(DOGS, early=False, asked_early=False)
+    "new_server_with_a_blacklisted_driver": host(
+        FRESH,
+        missing=(DoctorSetting.PANIC,),
+        watchdogs=replace(FRESH.watchdogs, identities=(), blacklisted="iTCO_wdt"),
     ),
+    "new_server_with_a_small_boot": host(FRESH, boot=DiskSpace(free=240 << 20, needed=114 << 20)),
     "new_fedora": host(
         FRESH,
         menu=replace(BARE, loader=GRUB_BLS, default_spec=SAVED),
         grub=None,
         rpm=True,
-        has_grubby=True,
         kernels=None,
     ),
     "after_weeks_of_observing": host(
@@ -131,8 +141,8 @@ def test_doctor_screen_matches_recorded_text_and_fits_terminal(name: str) -> Non
     text = "\n".join(["# 80 columns", *wide, "", "# 50 columns", *narrow, ""])
     compare(Path(__file__).with_name("doctor") / f"{name}.txt", text)
     assert len(wide) <= 24
-    assert max(map(len, wide)) <= 80
-    assert max(map(len, narrow)) <= 50
+    for lines, width in ((wide, 80), (narrow, 50)):  # a line to paste is never wrapped
+        assert max(len(line) for line in lines if "modprobe" not in line) <= width
 
 
 def test_danger_to_the_next_boot_is_shown_even_on_a_host_that_cannot_be_armed() -> None:
@@ -153,4 +163,4 @@ def test_each_finding_is_printed_at_most_once_and_always_in_verbose_mode(name: s
         assert full.count(f"  {row.subject}: ") == 1
         if row.severity is Severity.LOWERS:
             assert short.count(row.found) <= 1
-            assert not row.remedy or short.count(row.remedy) <= 1
+            assert row.remedy in {"", ARM} or short.count(row.remedy) <= 1

@@ -73,7 +73,7 @@ def test_metrics_follow_an_inconclusive_failure_to_its_second_trial(root: Path) 
     names = ("update_pending", "second_trial", "reboot_pending", 'boot_set_info{release="6.12')
     found = samples(node, *names)
     since = found.pop("update_pending_since_timestamp_seconds")
-    assert since == BEGIN.timestamp() + 470
+    assert since == BEGIN.timestamp() + 850
     found.pop(f'boot_set_info{{release="{NEW}",state="candidate"}}', None)
     assert found == {
         f'boot_set_info{{release="{NEW}",state="in_doubt"}}': 1,

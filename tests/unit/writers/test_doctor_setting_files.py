@@ -3,9 +3,10 @@
 import pytest
 
 from trialboot.core.errors import HostError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.host.host import Host
 from trialboot.writers import doctor_setting_files
-from trialboot.writers.doctor_setting_files import DROP_INS, MARK, DoctorSetting
+from trialboot.writers.doctor_setting_files import DROP_INS, MARK
 
 
 @pytest.mark.parametrize("setting", DoctorSetting)
@@ -14,7 +15,7 @@ def test_writing_and_removing_drop_in_are_idempotent(host: Host, setting: Doctor
     assert doctor_setting_files.write_drop_in(host, setting)
     assert not doctor_setting_files.write_drop_in(host, setting), "twice is once"
     text = host.read_text(DROP_INS[setting].path)
-    assert text.startswith(f"{MARK} (doctor --set {setting}); ")
+    assert text.startswith(f"{MARK}; «trialboot doctor --unset {setting}» ")
     assert text.endswith(DROP_INS[setting].lines)
     assert host.path(DROP_INS[setting].path).stat().st_mode & 0o777 == 0o644
     assert doctor_setting_files.drop_in_exists(host, setting)

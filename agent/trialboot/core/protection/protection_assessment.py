@@ -37,8 +37,7 @@ class ProtectionFacts:
 def assess_protection(facts: ProtectionFacts, notes: tuple[str, ...] = ()) -> Protection:
     """Judge the level of protection. A safeguard that is not known counts as absent."""
     once = facts.against_once
-    running = obstacles_to_reboot_after_panic("running", facts.running)
-    panic = (*running, *obstacles_to_reboot_after_panic("next", facts.following))
+    panic = obstacles_to_reboot_after_panic("next", facts.following)
     hang = (
         *hardware_watchdog_obstacles(facts.watchdogs),
         *runtime_watchdog_obstacles(facts.watchdog_seconds),
@@ -53,7 +52,7 @@ def assess_protection(facts: ProtectionFacts, notes: tuple[str, ...] = ()) -> Pr
     return Protection(
         level=level,
         reasons=(*once, *panic, *hang),
-        this_boot_only=running,
+        this_boot_only=obstacles_to_reboot_after_panic("running", facts.running),
         notes=notes,
         against_once=once,
         carrier="" if once else facts.carrier,
@@ -75,7 +74,7 @@ def grubenv_write_obstacles(file_system: str | Unknown, device: str | Unknown) -
 
 
 def obstacles_to_reboot_after_panic(which: str, command_line: str | Unknown) -> tuple[str, ...]:
-    """Return why a kernel panic does not end in a reset; `which` is `running` or `next`."""
+    """Return why a kernel panic does not end in a reset; `which` names the command line."""
     if isinstance(command_line, Unknown):
         return (f"the {which} command line is not known: {command_line.why}",)
     seconds = get_argument_value(command_line, "panic")

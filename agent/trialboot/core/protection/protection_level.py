@@ -26,7 +26,7 @@ class Protection:
     reasons: tuple[str, ...] = ()
     """Why the level is not higher. The operator can act on each reason."""
     this_boot_only: tuple[str, ...] = ()
-    """The reasons that do not hold for the next boot."""
+    """What the running boot lacks. The level is that of a trial, which is a later boot."""
     notes: tuple[str, ...] = ()
     """Remarks that do not lower the level, but are good to know."""
     against_once: tuple[str, ...] = ()

@@ -28,7 +28,6 @@ _AREAS: Final = (
 _UNNAMED: Final = "files"
 """The subject of a tree whose changed files are not known."""
 _PANIC: Final = "panic"
-"""The argument that «doctor --set panic» adds."""
 _BLACKLISTS: Final = ("module_blacklist", "modprobe.blacklist", "rd.driver.blacklist")
 
 
@@ -232,8 +231,6 @@ def advise_on_suspect_kernel_arguments(differences: BootSetDifferences) -> str:
         f"{' and '.join(steps) or 'restore the old order'} where the kernel's arguments are set "
         "(/etc/default/grub, /etc/kernel/cmdline or grubby), and update the boot menu"
     )
-    if new.startswith(f"{_PANIC}="):
-        return f"{step}; «trialboot doctor --unset panic» removes the one that trialboot has added"
     if len(suspects) > 1:
         return f"to test whether the arguments are the cause, {step}; the rest then gets a trial"
     return step

@@ -7,20 +7,31 @@ from typing import Final, TypeVar
 
 from trialboot.cluster.api import ApiClient
 from trialboot.cluster.longhorn import is_longhorn_node, why_longhorn_is_unreadable
-from trialboot.config import Config, is_armed, read_config
+from trialboot.config import Config, is_armed, parse_config_files, read_config, read_config_files
 from trialboot.core import daemon_paths
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.daemon_paths import MANAGER
 from trialboot.core.errors import ClusterError, LoaderError, RefusedError, TrialbootError
 from trialboot.core.menus.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, resolve_wanted_entry
+from trialboot.core.protection.doctor_setting import DoctorSetting
+from trialboot.core.protection.protection_assessment import hardware_watchdog_obstacles
 from trialboot.core.protection.protection_level import Protection
 from trialboot.core.rollout.board import BoardMembership
+from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial, desired_loader_state
-from trialboot.features.doctor import grubby, read_host_settings
+from trialboot.core.update.modules_and_devices import BootTimeSetting
+from trialboot.features.doctor import read_host_settings
+from trialboot.features.doctor.default_settings import read_default_setting_facts
 from trialboot.features.doctor.kernel_updates import read_kernel_packages
 from trialboot.features.doctor.read_networkd import read_networkd_if_used
+from trialboot.features.doctor.read_sealed_keys import find_key_sealed_to_tpm
+from trialboot.features.doctor.read_watchdog import find_blacklisted_watchdog_driver
 from trialboot.features.doctor.renew_drop_in import has_unsafe_drop_in
+from trialboot.features.doctor.rules.default_settings import (
+    DefaultSettingFacts,
+    list_missing_default_settings,
+)
 from trialboot.features.doctor.rules.facts_and_rows import (
     BoardStatus,
     DiskSpace,
@@ -58,6 +69,7 @@ from trialboot.loaders.menu_files import (
     read_menu,
 )
 from trialboot.loaders.uefi_boot_order import read_firmware_boot_alternatives
+from trialboot.readers.boot_time_settings import read_boot_time_settings
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.readers.upgrade_plan import has_automatic_upgrades, read_automatic_reboot
 from trialboot.records import (
@@ -72,7 +84,6 @@ from trialboot.writers.boot_store.free_space import (
     count_bytes_kept_on_boot_partition,
     measure_firmware_bytes,
 )
-from trialboot.writers.doctor_setting_files import DoctorSetting
 
 _T = TypeVar("_T")
 _UNITS: Final = ("/usr/lib/systemd/system", "/lib/systemd/system", "/etc/systemd/system")
@@ -98,6 +109,8 @@ def read_host_facts(host: Host) -> DoctorFacts:
     api = _create_api_client(host, config)
     is_rpm = read_host_settings.uses_rpm(host)
     is_this_boot = known.boot == _read_or_unknown(host.boot_id)
+    defaults = _read_or_unknown(lambda: read_default_setting_facts(host))
+    at_boot = empty_if_unknown(read_boot_time_settings(host))
     return DoctorFacts(
         as_root=os.geteuid() == 0,
         is_armed=is_armed(host) is True,
@@ -129,7 +142,14 @@ def read_host_facts(host: Host) -> DoctorFacts:
         ),
         running=_read_or_unknown(lambda: host.read_text("/proc/cmdline").strip()),
         following=wanted if isinstance(wanted, Unknown) else wanted.arguments,
-        watchdogs=_read_watchdog_facts(host, wanted),
+        is_unified_image=isinstance(wanted, MenuEntry) and wanted.image is not None,
+        panic_is_off_by=next(
+            (x.source for x in at_boot if (x.subject, x.value) == ("kernel.panic", "0")), ""
+        ),
+        accepts_panics=_read_or_unknown(lambda: _has_operator_accepted_panics(host)) is True,
+        missing=() if isinstance(defaults, Unknown) else list_missing_default_settings(defaults),
+        sealed_key=find_key_sealed_to_tpm(host),
+        watchdogs=_read_watchdog_facts(host, wanted, defaults, at_boot),
         grub=read_host_settings.read_grub_files(host) if controlled == GRUB else None,
         lockups=read_host_settings.read_lockup_sysctls(host),
         boot=_read_free_space_in_boot(host, wanted),
@@ -143,7 +163,6 @@ def read_host_facts(host: Host) -> DoctorFacts:
         secure_boot=read_host_settings.read_secure_boot(host),
         kexec=read_host_settings.read_kexec_bypass_reasons(host),
         rpm=is_rpm,
-        has_grubby=grubby.is_grubby_installed(host),
         has_dracut=host.exists("/usr/bin/dracut"),
         kernels=read_kernel_packages(host, is_rpm=is_rpm),
         disabled=read_host_settings.find_disabled_units(host),
@@ -242,20 +261,33 @@ def _build_known_good_facts(
     )
 
 
-def _read_watchdog_facts(host: Host, wanted: MenuEntry | Unknown) -> WatchdogFacts:
+def _has_operator_accepted_panics(host: Host) -> bool:
+    """Return whether `panic` was unset, or a file says that no more than userspace is needed."""
+    found = parse_config_files(read_config_files(host))
+    is_lowest = found.config.boot.least_protection.level is ProtectionLevel.USERSPACE_ONLY
+    is_chosen = is_lowest and "boot.least_protection" in found.origins
+    return is_chosen or DoctorSetting.PANIC in doctor_setting_files.list_opt_outs(host)
+
+
+def _read_watchdog_facts(
+    host: Host,
+    wanted: MenuEntry | Unknown,
+    defaults: DefaultSettingFacts | Unknown,
+    at_boot: tuple[BootTimeSetting, ...],
+) -> WatchdogFacts:
+    identities = panic_and_watchdog_settings.read_watchdog_identities(host)
+    written = frozenset() if isinstance(defaults, Unknown) else defaults.written
     return WatchdogFacts(
-        identities=panic_and_watchdog_settings.read_watchdog_identities(host),
+        identities=identities,
         runtime=panic_and_watchdog_settings.read_watchdog_timeout(host),
         reboot=panic_and_watchdog_settings.read_watchdog_timeout(host, "RebootWatchdogUSec"),
         early=_is_watchdog_armed_in_initrd(host, wanted),
-        asked_early=_read_or_unknown(
-            lambda: host.exists(panic_and_watchdog_settings.WATCHDOG_IN_INITRD)
-        )
-        is True,
-        asked_runtime=_read_or_unknown(
-            lambda: doctor_setting_files.drop_in_exists(host, DoctorSetting.WATCHDOG)
-        )
-        is True,
+        asked_early=DoctorSetting.WATCHDOG_IN_INITRD in written,
+        asked_runtime=DoctorSetting.WATCHDOG in written,
+        claim="" if isinstance(defaults, Unknown) else defaults.watchdog_claim,
+        blacklisted=find_blacklisted_watchdog_driver(host, at_boot)
+        if hardware_watchdog_obstacles(identities)
+        else "",
     )
 
 

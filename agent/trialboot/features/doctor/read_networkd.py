@@ -15,6 +15,7 @@ from trialboot.core.formats.networkd_files import (
     parse_cleanup_settings,
     parse_network_file,
 )
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.features.doctor.rules.facts_and_rows import (
     NetworkdFacts,
     NetworkdNetwork,
@@ -32,7 +33,7 @@ from trialboot.readers.links_and_routes.routes import (
     parse_route,
     parse_rule,
 )
-from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting
+from trialboot.writers.doctor_setting_files import DROP_INS
 
 _UNIT: Final = "systemd-networkd.service"
 _LINKS: Final = "/run/systemd/netif/links"

@@ -3,9 +3,10 @@
 from hashlib import sha256
 from typing import Final
 
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.host.host import Host
 from trialboot.host.systemd import is_booted_with_systemd
-from trialboot.writers.doctor_setting_files import DoctorSetting, list_drop_in_paths, write_drop_in
+from trialboot.writers.doctor_setting_files import list_drop_in_paths, write_drop_in
 
 _OF_0_9_0: Final = "a3a95782ce46b33cf976372348054d5c6a857e26202ed191494ea616cf8332c8"
 """The SHA-256 of that file."""

@@ -1,6 +1,6 @@
 """Formats a diagnosis for tools, and lays out the screens of `doctor` and `arm`."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
@@ -10,7 +10,7 @@ from trialboot.core.status_enums import Outcome, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoot
 from trialboot.features.doctor.rules import recoverable_failures
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
-from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity, note
+from trialboot.features.doctor.rules.facts_and_rows import ARM, DoctorRow, Severity, note
 from trialboot.features.doctor.rules.recoverable_failures import (
     RecoveryAnswer,
     assess_recovery_per_failure,
@@ -32,6 +32,7 @@ from trialboot.report.rows.common_screen_rows import WOULD, Row
 
 _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
     RecoveryAnswer.YES: success_text("yes"),
+    RecoveryAnswer.ONCE_ARMED: success_text("once armed"),
     RecoveryAnswer.PARTLY: warning_text("partly"),
     RecoveryAnswer.NO: error_text("NO"),
     RecoveryAnswer.UNKNOWN: warning_text("unknown"),
@@ -40,6 +41,8 @@ _UNSOUND: Final[Mapping[Outcome | None, str]] = {
     Outcome.WORSE: "this boot fails its checks",
     Outcome.UNSURE: "the checks cannot tell whether this boot works",
 }
+RISKY: Final = "it would not be safe on this host"
+ACCEPT_RISKS: Final = SuggestedCommand(f"{ARM} --accept-risks", "To arm it anyway:")
 _MAX_STOPPED: Final = 3
 _MARKS: Final[Mapping[Severity, Cell]] = {
     Severity.BLOCKS: error_text("problem"),
@@ -96,16 +99,14 @@ def _headline_and_next_command(
     if diagnosis.is_armed:
         return _make_protection_level_headline(diagnosis, "ARMED", shown), ""
     if diagnosis.outcome is None:
-        text = f"protection {diagnosis.level}, but this boot is still being checked"
+        text = f"protection {diagnosis.level_once_armed}, but this boot is still being checked"
         return Headline(TextColor.WARNING, "WAITING", text), SuggestedCommand(WATCH, "More:")
-    return _make_protection_level_headline(diagnosis, "READY TO ARM", shown), SuggestedCommand(
-        "trialboot arm"
-    )
+    return _make_protection_level_headline(diagnosis, "READY TO ARM", shown), SuggestedCommand(ARM)
 
 
 def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
     """Return why `arm` would refuse, and the command that helps; empty if it would not."""
-    level = diagnosis.level
+    level = diagnosis.level if diagnosis.is_armed else diagnosis.level_once_armed
     if diagnosis.blocking_rows:
         return "a failed trial could not be undone", ""
     if isinstance(level, Unknown):
@@ -114,6 +115,14 @@ def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
         return "the configuration has a mistake", SuggestedCommand("trialboot config --check")
     if not diagnosis.has_daemon:
         return "trialbootd does not answer", ""
+    return _acceptable_obstacle_and_command(diagnosis, level)
+
+
+def _acceptable_obstacle_and_command(
+    diagnosis: Diagnosis, level: ProtectionLevel
+) -> tuple[str, Block]:
+    if diagnosis.risks:
+        return RISKY, ""
     if is_below_minimum_protection(level, diagnosis.least):
         text = f"protection {level} is below boot.least_protection «{diagnosis.least}»"
         return text, command_to_lower_min_protection(level)
@@ -127,14 +136,14 @@ def make_armed_host_headline(diagnosis: Diagnosis) -> Headline:
 
 def command_to_lower_min_protection(level: ProtectionLevel) -> SuggestedCommand:
     """Return the command that lowers `boot.least_protection` to a level."""
-    return SuggestedCommand(f"trialboot arm --accept-protection {level}", "Or accept this level:")
+    return SuggestedCommand(f"{ARM} --accept-protection {level}", "Or accept this level:")
 
 
 def _make_protection_level_headline(
     diagnosis: Diagnosis, state: str, shown: Sequence[DoctorRow]
 ) -> Headline:
     """Return the first line for a host without an obstacle. It counts the warnings below it."""
-    text = f"protection {diagnosis.level}"
+    text = f"protection {diagnosis.level if diagnosis.is_armed else diagnosis.level_once_armed}"
     if count := sum(r.is_warning or r.severity is Severity.LOWERS for r in shown):
         return Headline(
             TextColor.WARNING, state, f"{text}, with {_format_count_with_noun(count, 'warning')}"
@@ -160,7 +169,8 @@ def render_findings(diagnosis: Diagnosis) -> list[Block]:
     return [
         _render_recovery_table(diagnosis, with_steps=True),
         "",
-        _render_findings_table(shown),
+        _render_findings_table(shown, diagnosis.risks),
+        *_render_long_commands(shown),
         "",
         _render_stopped_boots(diagnosis.stopped[:_MAX_STOPPED] if can_recover else (), lines=2),
         "",
@@ -172,7 +182,8 @@ def _render_verbose_findings(diagnosis: Diagnosis) -> list[Block]:
     return [
         _render_recovery_table(diagnosis, with_steps=False),
         "",
-        _render_findings_table(_all_rows_worst_first(diagnosis)),
+        _render_findings_table(_all_rows_worst_first(diagnosis), diagnosis.risks),
+        *_render_long_commands(diagnosis.rows),
         "",
         _render_stopped_boots(diagnosis.stopped, lines=0),
     ]
@@ -199,15 +210,21 @@ def _can_host_recover(diagnosis: Diagnosis) -> bool:
 def _rows_for_short_screen(diagnosis: Diagnosis) -> list[DoctorRow]:
     """Return the rows that the short screen shows below the table of failures."""
     unknown = [r for r in diagnosis.rows if r.severity is Severity.UNKNOWN and diagnosis.as_root]
-    if not _can_host_recover(diagnosis):
-        causes = diagnosis.blocking_rows or unknown[:1]  # most other findings follow from these
+    if not _can_host_recover(diagnosis) or diagnosis.risks:
+        # Most other findings follow from these, or can wait.
+        causes = diagnosis.blocking_rows or diagnosis.risks or unknown[:1]
         return [*causes, *(row for row in diagnosis.rows if row.is_urgent)]
     return [
         row
         for row in diagnosis.rows
-        if row.subject not in recoverable_failures.SUBJECTS
-        and (row.severity is Severity.LOWERS or row.is_prominent or row in unknown)
+        if (row.is_prominent or _is_shown_unasked(row, unknown))
+        and (diagnosis.is_armed or row.remedy != ARM)
     ]
+
+
+def _is_shown_unasked(row: DoctorRow, unknown: Sequence[DoctorRow]) -> bool:
+    is_in_table = row.subject in recoverable_failures.SUBJECTS
+    return not is_in_table and (row.severity is Severity.LOWERS or row in unknown)
 
 
 def _format_count_with_noun(number: int, noun: str) -> str:
@@ -219,16 +236,22 @@ def _render_recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
         return ""
     rows = [
         (each.failure, _ANSWERS[each.recovers], each.next_step if with_steps else "")
-        for each in assess_recovery_per_failure(diagnosis.rows)
+        for each in assess_recovery_per_failure(diagnosis.rows, is_armed=diagnosis.is_armed)
     ]
     return Table(rows, header=("FAILURE", "RECOVERS", ""))
 
 
-def _render_findings_table(rows: Iterable[DoctorRow]) -> Table:
+def _render_findings_table(rows: Iterable[DoctorRow], risks: Sequence[DoctorRow]) -> Table:
     cells: list[tuple[Cell, str]] = []
     for row in rows:
         mark = _MARKS[Severity.LOWERS if row.is_warning else row.severity]
+        mark = error_text("risk") if row in risks else mark
         cells.append((mark, f"{row.subject}: {row.found}"))
-        if row.remedy:
+        if row.remedy and not row.label:
             cells.append(("", f"→ {row.remedy}"))
     return Table(cells)
+
+
+def _render_long_commands(rows: Iterable[DoctorRow]) -> Iterator[Block]:
+    for row in rows:
+        yield from ("", SuggestedCommand(row.remedy, row.label)) if row.label else ()

@@ -5,7 +5,9 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
+from trialboot.core.daemon_paths import PANIC_SETTING
 from trialboot.core.errors import BootStoreError
+from trialboot.core.formats.kernel_command_line import OUR_PANIC
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import (
     BOOT_WORD,
@@ -14,11 +16,13 @@ from trialboot.core.menus.menu import (
     KNOWN_GOOD,
     MODULES_WORD,
 )
+from trialboot.core.protection.protection_assessment import obstacles_to_reboot_after_panic
 from trialboot.core.status_enums import short_fingerprint
 from trialboot.core.update.file_tree import hash_file_tree
 from trialboot.host.file_systems.hashes import MODULE_ENDINGS, Cache, file_sha256, hash_tree
 from trialboot.host.files import read_with_one_retry
 from trialboot.host.host import Host
+from trialboot.loaders.boot_files import path_exists
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 from trialboot.writers.boot_store import manifest
 from trialboot.writers.boot_store.file_layout import (
@@ -73,12 +77,14 @@ def boot_files(host: Host, fingerprint: Fingerprint, entry: EntryId = KNOWN_GOOD
         FIRMWARE_WORD: kept_firmware_path(fingerprint) if kept.firmware and uses_second else "",
         MODULES_WORD: kept_modules_path(kept.boot_set) if kept.modules and uses_second else "",
     }
+    lacks_panic = obstacles_to_reboot_after_panic("kept", kept.boot_set.command_line)
+    panic = [OUR_PANIC] if lacks_panic and path_exists(host, PANIC_SETTING) else []
     return KeptBootFiles(
         boot_set=kept.boot_set,
         kernel=f"{folder}/{KERNEL}",
         initrds=tuple(f"{folder}/{name}" for name in (*names, *([SECOND] if uses_second else []))),
         devicetree=f"{folder}/{DEVICETREE}" if kept.boot_set.devicetree else "",
-        words=tuple(f"{word}={value}" for word, value in words.items() if value),
+        words=(*panic, *(f"{word}={value}" for word, value in words.items() if value)),
         entry=entry,
     )
 

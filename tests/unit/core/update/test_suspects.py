@@ -111,7 +111,7 @@ def test_panic_argument_is_left_out_beside_another_change():
 
 
 def test_panic_argument_alone_is_undone_only_after_a_boot_without_a_verdict():
-    assert "«trialboot doctor --unset panic»" in advise_on_suspect_kernel_arguments(with_panic())
+    assert "remove «panic=10»" in advise_on_suspect_kernel_arguments(with_panic())
     checked = with_panic(reasons=("link a is gone",))
     assert advise_on_suspect_kernel_arguments(checked).startswith("panic= cannot cause this")
     assert list_names_of_differences(checked) == ["argument panic=10 (new)"]

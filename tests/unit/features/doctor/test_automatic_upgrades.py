@@ -6,8 +6,9 @@ import pytest
 
 from tests.unit.cli.shell import Shell
 from tests.unit.features.doctor.old_drop_in import DROP_IN_OF_0_9_0
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.workers import renew_drop_in
-from trialboot.writers.doctor_setting_files import DoctorSetting, list_drop_in_paths
+from trialboot.writers.doctor_setting_files import list_drop_in_paths
 
 DNF = ["dnf-automatic-install", "dnf-automatic", "dnf5-automatic"]
 

@@ -10,10 +10,11 @@ from tests.fakes.folder import NOON, folder_host, write
 from tests.unit.cli.shell import Screen, Shell
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.networkd_files import FOREIGN_ROUTES, FOREIGN_RULES
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.features.doctor.read_networkd import read_networkd, read_networkd_if_used
 from trialboot.features.doctor.rules.facts_and_rows import RunningNetworkd
 from trialboot.host.host import Host
-from trialboot.writers.doctor_setting_files import DoctorSetting, drop_in_exists, write_drop_in
+from trialboot.writers.doctor_setting_files import drop_in_exists, write_drop_in
 
 BOTH = (FOREIGN_ROUTES, FOREIGN_RULES)
 LATE = "/usr/lib/systemd/networkd.conf.d/90-site.conf"

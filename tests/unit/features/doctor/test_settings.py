@@ -2,70 +2,27 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import pytest
 
-from tests.unit.boot_hosts import (
-    FEDORA_NEW,
-    FEDORA_OLD,
-    MACHINE,
-    controlled_fedora,
-    protected,
-    systemd_boot,
-)
+from tests.unit.boot_hosts import MACHINE, NEW, controlled_systemd_boot
 from tests.unit.cli.shell import Shell
-from tests.unit.core.trial.flat import flat_trial
+from tests.unit.features.doctor.machines import (
+    BARE,
+    EARLY,
+    METRICS,
+    PANIC,
+    WATCHDOG,
+    WITH_OURS,
+    Fedora,
+    Machine,
+)
 from tests.unit.loaders.host_folder import PLAIN
-from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import HostError
-from trialboot.core.trial.state import Decision
+from trialboot.core.formats.kernel_command_line import OUR_PANIC
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.loaders.panic_and_watchdog_settings import WATCHDOG_IN_INITRD
-from trialboot.records import trial_records
-from trialboot.writers.doctor_setting_files import DROP_INS, DoctorSetting
-
-PANIC: Final = DROP_INS[DoctorSetting.PANIC].path
-WATCHDOG: Final = DROP_INS[DoctorSetting.WATCHDOG].path
-EARLY: Final = DROP_INS[DoctorSetting.WATCHDOG_IN_INITRD].path
-METRICS: Final = DROP_INS[DoctorSetting.METRICS].path
-BARE: Final = PLAIN.replace(" panic=10", "")
-
-
-class Machine(Shell):
-    """A GRUB host whose grub-mkconfig reads the drop-in."""
-
-    obeys = True
-    """Nothing replaces GRUB_CMDLINE_LINUX after our file."""
-    refuse = ""
-    runtime = 0
-
-    def __init__(self, root: Path) -> None:
-        super().__init__(protected(root))
-        self.ran: list[str] = []
-        self.write("/boot/grub/grub.cfg", BARE)
-
-    def has(self, path: str) -> bool:
-        return self.host.exists(path)
-
-    def menu(self) -> str:
-        return (self.root / "boot/grub/grub.cfg").read_text()
-
-    def cli(self, *argv: str) -> int:
-        return self.run("doctor", *argv)
-
-    def _call(self, *words: Any, **_: Any) -> Any:
-        return self.runtime if words[-1] == "RuntimeWatchdogUSec" else 0
-
-    def _run(self, argv: Sequence[str], **_: object) -> str:
-        self.ran.append(argv[0])
-        if argv[0] == self.refuse:
-            raise HostError(f"«{argv[0]}» exited with 1")
-        if argv[0] == "grub-mkconfig":
-            self.write(argv[2], PLAIN if self.obeys and self.has(PANIC) else BARE)
-        return ""
-
-    def with_watchdog(self) -> None:
-        self.write("/sys/class/watchdog/watchdog0/identity", "iTCO_wdt\n")
 
 
 @pytest.fixture
@@ -89,10 +46,9 @@ def test_set_panic_mentions_rd_emergency_only_on_dracut_hosts(
 def test_set_panic_and_unset_panic_update_drop_in_and_regenerate_menu(machine: Machine) -> None:
     assert machine.cli("--set", "panic") == 0
     assert machine.has(PANIC)
-    assert machine.menu() == PLAIN
+    assert machine.menu() == WITH_OURS
     said = machine.err
     assert f"written: {PANIC}" in said
-    assert "the next boot is a trial" in said
     assert machine.cli("--unset", "panic") == 0
     assert not machine.has(PANIC)
     assert machine.menu() == BARE
@@ -130,53 +86,47 @@ def test_unset_panic_keeps_drop_in_if_menu_generation_fails(machine: Machine) ->
     machine.refuse = "grub-mkconfig"
     assert machine.cli("--unset", "panic") == 74
     assert machine.has(PANIC)
-    assert machine.menu() == PLAIN
+    assert machine.menu() == WITH_OURS
 
 
-def test_set_panic_is_refused_on_systemd_boot(shell: Shell) -> None:
-    systemd_boot(shell.root)
-    assert shell.run("doctor", "--set", "panic") == 74
-    assert "/etc/kernel/cmdline" in shell.err
-    assert not shell.host.exists(PANIC)
+def test_menu_that_was_edited_by_hand_is_not_replaced_for_panic(machine: Machine) -> None:
+    edited = BARE.replace(" quiet", " quiet nomodeset")
+    machine.write("/boot/grub/grub.cfg", edited)
+    assert machine.cli("--set", "panic") == 0
+    assert (machine.has(PANIC), machine.menu()) == (True, edited)
+
+
+def test_value_that_the_operator_chooses_later_wins_over_ours(machine: Machine) -> None:
+    machine.cli("--set", "panic")
+    machine.set_arguments("panic=30")
+    assert machine.menu() == PLAIN.replace("panic=10", "panic=30")
+
+
+def test_unset_panic_removes_the_plain_argument_of_an_earlier_setting(machine: Machine) -> None:
+    earlier = '# Written by trialboot\nGRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX panic=10"\n'
+    machine.write(PANIC, earlier)
+    machine.write("/boot/grub/grub.cfg", PLAIN)
+    assert machine.cli("--unset", "panic") == 0
+    assert machine.menu() == BARE
 
 
 # --- panic= with boot entries -------------------------------------------------------------------
 
 
-class Fedora(Shell):
-    """An armed host with boot entries. Its grubby changes the entries of one kernel file."""
-
-    fails_at = ""
-
-    def __init__(self, root: Path) -> None:
-        super().__init__(root)
-        machine = of_fedora(controlled_fedora(root, "xfs", saved_entry=f"{MACHINE}-{FEDORA_OLD}"))
-        machine.pin()
-        trial = flat_trial(known_good=machine.boot_set, pinned=True)
-        trial_records.save_decision(self.host, Decision(trial=trial))
-        self.write("/usr/lib/sysimage/rpm/rpmdb.sqlite", "")
-        self.write("/usr/sbin/grubby", "")
-        self.write("/etc/kernel/cmdline", "root=/dev/mapper/fedora-root ro rhgb quiet \n")
-        self.write("/etc/default/grub", 'GRUB_CMDLINE_LINUX="rhgb quiet"\nGRUB_DEFAULT=saved\n')
-
-    def files(self) -> dict[str, str]:
-        entries = (self.root / "boot/loader/entries").iterdir()
-        paths = (*entries, self.root / "etc/default/grub", self.root / "etc/kernel/cmdline")
-        return {path.name: path.read_text() for path in paths}
-
-    def _run(self, argv: Sequence[str], **_: object) -> str:
-        program, kernel, change = argv
-        line = f"linux {kernel.removeprefix('--update-kernel=/boot')}\n"
-        entries = (self.root / "boot/loader/entries").iterdir()
-        matching = [entry for entry in entries if line in entry.read_text()]
-        if program != "grubby" or not matching or line == f"linux /vmlinuz-{self.fails_at}\n":
-            raise HostError("«grubby» exited with 1")
-        option, _equals, argument = change.partition("=")
-        end = {"--args": f" {argument}", "--remove-args": ""}[option]
-        for entry in matching:
-            text = entry.read_text().replace(f" {argument}", "")
-            entry.write_text(text.replace("\ngrub_users", f"{end}\ngrub_users"))
-        return ""
+def test_set_panic_reaches_present_and_later_entries_of_systemd_boot(shell: Shell) -> None:
+    controlled_systemd_boot(shell.root)
+    other = "title Arch\noptions root=UUID=other rw\nlinux /arch\n"
+    foreign = shell.write("/boot/efi/loader/entries/arch.conf", other)
+    entry = foreign.with_name(f"{MACHINE}-{NEW}.conf")
+    before = entry.read_text()
+    assert shell.run("doctor", "--set", "panic") == 0, shell.err
+    line = f"root=UUID=a ro systemd.machine_id={MACHINE} {OUR_PANIC}\n"
+    assert f"options    {line}" in entry.read_text()
+    assert shell.host.read_text("/etc/kernel/cmdline") == line
+    assert foreign.read_text() == other
+    assert shell.run("doctor", "--unset", "panic") == 0
+    assert entry.read_text() == before
+    assert "panic" not in shell.host.read_text("/etc/kernel/cmdline")
 
 
 def test_set_panic_updates_bls_entries_and_defaults_but_not_known_good(
@@ -187,32 +137,37 @@ def test_set_panic_updates_bls_entries_and_defaults_but_not_known_good(
     assert host.run("doctor", "--set", "panic") == 0
     after = host.files()
     assert {name for name in after if after[name] == before[name]} == {"trialboot-known-good.conf"}
-    assert after["grub"] == 'GRUB_CMDLINE_LINUX="rhgb quiet panic=10"\nGRUB_DEFAULT=saved\n'
-    assert after["cmdline"].split()[-2:] == ["quiet", "panic=10"]
+    assert after["grub"] == f'GRUB_CMDLINE_LINUX="rhgb quiet {OUR_PANIC}"\nGRUB_DEFAULT=saved\n'
+    assert after["cmdline"].endswith(f" quiet {OUR_PANIC} \n")
     assert host.run("doctor", "--set", "panic") == 0
     assert "nothing to do" in host.err
     assert host.run("doctor", "--unset", "panic") == 0
     assert host.files() == before
 
 
-def test_set_panic_is_undone_if_grubby_fails_halfway(tmp_path: Path) -> None:
+def test_set_panic_is_undone_if_a_file_cannot_be_edited(tmp_path: Path) -> None:
     host = Fedora(tmp_path)
-    host.fails_at, before = FEDORA_NEW, host.files()
+    before = host.files()
+    (tmp_path / "etc/kernel/.cmdline.draft").mkdir()
     assert host.run("doctor", "--set", "panic") == 74
     assert host.files() == before
     assert not host.host.exists(PANIC)
 
 
+def test_unset_panic_removes_the_plain_argument_from_entries(tmp_path: Path) -> None:
+    host = Fedora(tmp_path)
+    before = host.files()
+    host.write(PANIC, "# Written by trialboot\n")
+    host.write("/etc/kernel/cmdline", before["cmdline"].replace("quiet", "quiet panic=10"))
+    assert host.run("doctor", "--unset", "panic") == 0
+    assert host.files() == before
+
+
 def test_doctor_suggests_only_commands_that_work_on_a_bls_host(tmp_path: Path) -> None:
     host = Fedora(tmp_path)
     assert host.run("doctor", "--verbose") == 0
-    assert "doctor --set panic" in host.out
-    (tmp_path / "usr/sbin/grubby").unlink()
-    assert host.run("doctor", "--verbose") == 0
-    for command in ("update-grub", "update-initramfs", "apt-get", "apt ", "--set panic"):
+    for command in ("update-grub", "update-initramfs", "apt-get", "apt "):
         assert command not in host.out
-    assert host.run("doctor", "--set", "panic") == 74
-    assert "«dnf install grubby»" in host.err
 
 
 # --- metrics ------------------------------------------------------------------------------------
@@ -277,12 +232,11 @@ def test_set_watchdog_is_refused_without_hardware_watchdog(machine: Machine) -> 
 def test_set_watchdog_writes_runtime_and_reboot_timeouts(machine: Machine) -> None:
     machine.with_watchdog()
     assert machine.cli("--set", "watchdog") == 0
-    assert "systemctl daemon-reexec" in machine.err
     text = (machine.root / WATCHDOG.lstrip("/")).read_text()
     assert "[Manager]\nRuntimeWatchdogSec=60\nRebootWatchdogSec=10min\n" in text
-    assert machine.ran == [], "nothing is restarted silently"
+    assert machine.runtime
     assert machine.cli("--unset", "watchdog") == 0
-    assert not machine.has(WATCHDOG)
+    assert (machine.has(WATCHDOG), machine.runtime) == (False, 0)
 
 
 @pytest.mark.parametrize(
@@ -306,7 +260,7 @@ def test_set_watchdog_is_refused_if_later_drop_in_overrides_it(
 def test_initrd_watchdog_requires_systemd_runtime_watchdog(machine: Machine) -> None:
     machine.with_watchdog()
     assert machine.cli("--set", "watchdog-in-initrd") == 74
-    assert "first «trialboot doctor --set watchdog», then «systemctl daemon-reexec»" in machine.err
+    assert "first «trialboot doctor --set watchdog»" in machine.err
     machine.runtime = 60_000_000
     assert machine.cli("--set", "watchdog-in-initrd") == 0
     assert "update-initramfs -u -k all" in machine.err
@@ -314,18 +268,14 @@ def test_initrd_watchdog_requires_systemd_runtime_watchdog(machine: Machine) -> 
     assert EARLY == WATCHDOG_IN_INITRD
 
 
-def test_unset_watchdog_is_refused_while_initrd_watchdog_is_set(machine: Machine) -> None:
+def test_unset_watchdog_also_takes_it_from_the_initrd(machine: Machine) -> None:
     machine.with_watchdog()
-    machine.runtime = 60_000_000
     machine.cli("--set", "watchdog")
     machine.cli("--set", "watchdog-in-initrd")
-    assert machine.cli("--unset", "watchdog") == 74
-    assert "first «trialboot doctor --unset watchdog-in-initrd»" in machine.err
-    assert machine.has(WATCHDOG)
-    assert machine.cli("--unset", "watchdog-in-initrd") == 0
+    assert machine.has(EARLY)
     assert machine.cli("--unset", "watchdog") == 0
     assert not machine.has(WATCHDOG)
-    assert machine.ran == []
+    assert not machine.has(EARLY)
 
 
 @pytest.mark.parametrize("setting", DoctorSetting)

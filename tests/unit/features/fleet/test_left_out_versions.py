@@ -15,6 +15,7 @@ from tests.unit.features.fleet.upgrading_node import FAILED, node
 from trialboot.config import PATH
 from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.errors import HostError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.rollout.board_entries import UPGRADE, Upgrading
 from trialboot.features.fleet.rules.board.board_format import serialize_entry
 from trialboot.features.fleet.rules.polls.poll_times import RARELY, seconds_until_next_poll
@@ -25,7 +26,7 @@ from trialboot.records.package_result_records import REQUEST, STOPS, TURN
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.records.waiting_package_records import POLLED, load_waiting_packages
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers.doctor_setting_files import DoctorSetting, write_drop_in
+from trialboot.writers.doctor_setting_files import write_drop_in
 
 __all__ = ["node"]
 

@@ -15,6 +15,7 @@ from tests.unit.features.fleet.upgrading_node import FAILED, STOPPED, node
 from trialboot.cli import commands
 from trialboot.config import PATH
 from trialboot.core.errors import ConfigError, HostError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.rollout.board_entries import UPGRADE, Upgrading
 from trialboot.core.rollout.packages.package_results import UpgradeTurn
 from trialboot.features.fleet.rules.board.board_format import serialize_entry
@@ -23,7 +24,7 @@ from trialboot.records.fleet_records import LAST_ANSWER
 from trialboot.records.package_result_records import DONE, REQUEST, STOPS, TURN
 from trialboot.records.skipped_upgrade_records import load_skipped_upgrade
 from trialboot.workers import fleet as poll_worker
-from trialboot.writers.doctor_setting_files import DoctorSetting, write_drop_in
+from trialboot.writers.doctor_setting_files import write_drop_in
 
 __all__ = ["node"]
 

@@ -13,6 +13,7 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.cli import install as command
 from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.features.install import install_system_files
 from trialboot.features.install.install_system_files import (
     COMMAND,
@@ -268,7 +269,7 @@ def test_uninstall_restores_the_original_file_tree(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/contracts.json", "")
     before = {str(path) for path in machine.root.rglob("*")}
     machine.install()
-    doctor_setting_files.write_drop_in(machine.host, doctor_setting_files.DoctorSetting.WATCHDOG)
+    doctor_setting_files.write_drop_in(machine.host, DoctorSetting.WATCHDOG)
     machine.uninstall()
     assert {str(path) for path in machine.root.rglob("*")} == before
     order = [

@@ -195,9 +195,7 @@ def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
 def test_lack_of_panic_argument_in_current_boot_is_not_shown_as_risk_of_trial() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
     seen = next_boot(
-        protection=Protection(
-            level=ProtectionLevel.USERSPACE_ONLY, reasons=reasons, this_boot_only=reasons
-        )
+        protection=Protection(level=ProtectionLevel.FULL, reasons=(), this_boot_only=reasons)
     )
     armed = trial(Phase.ARMED, candidate=NEW)
     assert "risk no watchdog" in following(state(armed))

@@ -10,6 +10,7 @@ from trialboot.core.status_enums import ProtectionLevel
 from trialboot.core.update.needed_disk_space import SETS_FOR_PACKAGE_RUN, SETS_KEPT
 from trialboot.features.doctor.rules.facts_and_rows import (
     ALMOST_FULL,
+    ARM,
     DoctorFacts,
     DoctorRow,
     GrubConfigFacts,
@@ -159,7 +160,7 @@ def _check_boot_set_can_be_kept(host: DoctorFacts) -> DoctorRow | None:
 
 def _make_no_known_good_yet_row(host: DoctorFacts, kept: KnownGoodFacts | None) -> DoctorRow:
     """Describe a host on which nothing is kept yet, but can be."""
-    remedy = "" if host.is_armed else "trialboot arm"
+    remedy = "" if host.is_armed else ARM
     if host.provisional:
         return note(f"the first one is provisional: {host.provisional}", is_prominent=True)
     if kept is None:
@@ -212,9 +213,8 @@ def _check_known_good_entry_in_menu(host: DoctorFacts, menu: Menu) -> DoctorRow:
         return lowers(f"«{first.title}» comes before it", "update-grub")
     if not kept.entry_has_booted:
         text = "never booted on this host, so it is not known to boot"
-        return note(
-            text, "trialboot drill panic, on a drained node: it reboots twice", is_prominent=True
-        )
+        drill = "trialboot drill panic, on a drained node: it reboots twice"
+        return note(text) if host.provisional else note(text, drill, is_prominent=True)
     return fine("in the menu")
 
 
@@ -313,15 +313,25 @@ def check_free_space_in_boot(host: DoctorFacts) -> DoctorRow:
         return unknown(host.boot.why)
     free, needed = format_mebibytes(host.boot.free), format_mebibytes(host.boot.needed)
     text = f"{free} free, a boot set takes {needed}"
-    remove = "remove old kernels" if host.rpm else "apt-get autoremove"
-    remedy = f"{remove}, or see «/boot is full» in recovery.md"
-    if host.boot.free < max(host.boot.needed, ALMOST_FULL):
-        return lowers(text, remedy)
+    remedy = "remove kernels that nothing needs, or enlarge /boot: «/boot is full» in recovery.md"
     wanted = (SETS_FOR_PACKAGE_RUN + SETS_KEPT) * host.boot.needed - host.boot.kept
-    if host.boot.free < wanted:
-        risk = f"below {format_mebibytes(wanted)}, the kept files can make a kernel update fail"
-        return warning(f"{text}: {risk}", remedy)
-    return fine(text)
+    is_risk = host.boot.free < wanted
+    if is_risk:
+        text += f": below {format_mebibytes(wanted)}, the kept files can make a kernel update fail"
+    if host.boot.free < max(host.boot.needed, ALMOST_FULL):
+        return lowers(text, remedy, is_risk=is_risk)
+    return warning(text, remedy, is_risk=True) if is_risk else fine(text)
+
+
+def check_sealed_keys(host: DoctorFacts) -> DoctorRow | None:
+    """Judge whether a disk may stay locked: the known-good's entry changes what a TPM measures."""
+    if not host.sealed_key:
+        return None
+    text = (
+        f"{host.sealed_key} has a key that is sealed to a TPM: unless it is bound to PCR 7 alone, "
+        "an armed host asks for the recovery passphrase at each boot"
+    )
+    return warning(text, "see «Keys that are sealed to a TPM» in platforms.md", is_risk=True)
 
 
 def check_kexec_does_not_bypass_loader(host: DoctorFacts) -> DoctorRow:

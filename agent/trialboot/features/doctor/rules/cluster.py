@@ -3,10 +3,12 @@
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.features.doctor.rules.facts_and_rows import (
     BoardStatus,
     DoctorFacts,
     DoctorRow,
+    command_that_sets,
     fine,
     note,
     unknown,
@@ -111,10 +113,8 @@ def check_automatic_upgrades(host: DoctorFacts) -> DoctorRow | None:
         )
     if host.upgrades_take_turns:
         return fine("they take turns while this node is armed and has a rollout board")
-    return warning(
-        "they do not take turns, so a bad package reaches every node in one night",
-        "trialboot doctor --set upgrades",
-    )
+    text = "they do not take turns, so a bad package reaches every node in one night"
+    return warning(text, command_that_sets(host, DoctorSetting.UPGRADES))
 
 
 def check_automatic_reboots(host: DoctorFacts) -> DoctorRow | None:

@@ -6,10 +6,10 @@ level is also a row, with a remedy.
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import partial
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.protection.protection_level import Protection
 from trialboot.core.status_enums import Outcome, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, OutcomeIfArmed
@@ -35,8 +35,8 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "entries": boot_loader.check_ambiguous_entries,
     "menu": boot_loader.check_menu_needs_no_input,
     "room in /boot": boot_loader.check_free_space_in_boot,
-    "panic= of this boot": partial(watchdogs_and_units.check_panic_argument, "running"),
-    "panic= of the next boot": partial(watchdogs_and_units.check_panic_argument, "next"),
+    "panic= of this boot": watchdogs_and_units.check_panic_of_this_boot,
+    "panic= of the next boot": watchdogs_and_units.check_panic_of_next_boot,
     "hardware watchdog": watchdogs_and_units.check_hardware_watchdog,
     "RuntimeWatchdogSec": watchdogs_and_units.check_runtime_watchdog,
     "watchdog in the initrd": watchdogs_and_units.check_initrd_watchdog,
@@ -65,6 +65,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "automatic reboots": cluster.check_automatic_reboots,
     "kexec": boot_loader.check_kexec_does_not_bypass_loader,
     "Secure Boot": boot_loader.check_secure_boot,
+    "TPM": boot_loader.check_sealed_keys,
     "rpm host": boot_loader.warn_if_rpm_or_bls_host,
 }
 """The function that judges each subject. docs/operations/doctor.md lists the same subjects."""
@@ -98,6 +99,8 @@ class Diagnosis:
     """The worst first."""
     as_root: bool = True
     is_armed: bool = False
+    gets_panic: bool = False
+    """Arming would add `panic=`."""
     least: ProtectionLevel = ProtectionLevel.USERSPACE_ONLY
     """The configured `boot.least_protection`."""
     is_invalid: bool = False
@@ -112,6 +115,17 @@ class Diagnosis:
     def blocking_rows(self) -> tuple[DoctorRow, ...]:
         """The rows that prevent arming."""
         return tuple(row for row in self.rows if row.severity is Severity.BLOCKS)
+
+    @property
+    def risks(self) -> tuple[DoctorRow, ...]:
+        """The rows that prevent arming, unless the operator accepts them."""
+        return () if self.is_armed else tuple(row for row in self.rows if row.is_risk)
+
+    @property
+    def level_once_armed(self) -> ProtectionLevel | Unknown:
+        """The level after `arm`. That rebuilds no initrd, so it does not raise it to `full`."""
+        is_raised = self.gets_panic and self.level is ProtectionLevel.USERSPACE_ONLY
+        return ProtectionLevel.PANIC_ONLY if is_raised else self.level
 
 
 def diagnose(examined: DoctorFacts) -> Diagnosis:
@@ -128,6 +142,7 @@ def diagnose(examined: DoctorFacts) -> Diagnosis:
         rows=tuple(sorted(rows, key=lambda row: order.index(row.severity))),
         as_root=examined.as_root,
         is_armed=examined.is_armed,
+        gets_panic=DoctorSetting.PANIC in examined.missing,
         least=examined.least,
         is_invalid=bool(examined.invalid),
         has_daemon=not examined.daemon,

@@ -13,6 +13,7 @@ from trialboot.core.formats.networkd_files import NetworkFile
 from trialboot.core.menus.menu import Menu
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
 from trialboot.core.packages.automatic_upgrades import AutomaticReboot
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.protection.protection_level import Protection
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.sample.network_facts import Route, RoutingRule
@@ -21,6 +22,7 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.execution.observe_mode import ObservedBoot
 from trialboot.core.verdict import Verdict
 
+ARM: Final = "trialboot arm"
 ALMOST_FULL: Final = 64 << 20
 """Bytes. With less room than this, the host may soon fail to store decisions."""
 
@@ -52,6 +54,10 @@ class DoctorRow(NamedTuple):
     """A note about something that does not work."""
     is_urgent: bool = False
     """The screen shows this row even beside those that prevent arming."""
+    label: str = ""
+    """With it, the remedy stands below the table, where a long command is not wrapped."""
+    is_risk: bool = False
+    """`arm` refuses a host with this row, unless the operator accepts the risk."""
 
 
 blocks: Final = partial(DoctorRow, Severity.BLOCKS)
@@ -120,7 +126,11 @@ class WatchdogFacts:
     asked_early: bool = False
     """The operator has asked for the initrd to arm it."""
     asked_runtime: bool = False
-    """`doctor --set watchdog` has written its file."""
+    """Our file that makes systemd start it is written."""
+    claim: str = ""
+    """Who else uses the watchdog, or has decided on its use."""
+    blacklisted: str = ""
+    """On a host without a watchdog: a blacklisted driver that fits one of its devices."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -254,6 +264,16 @@ class DoctorFacts:
     """Command line of the kernel that runs."""
     following: str | Unknown
     """Command line of the entry that the host's configuration boots next."""
+    is_unified_image: bool = False
+    """That entry's command line is built into its kernel image."""
+    panic_is_off_by: str = ""
+    """The file that sets the sysctl kernel.panic to 0, which overrides the command line."""
+    accepts_panics: bool = False
+    """The operator has chosen that a panic may wait for somebody."""
+    missing: tuple[DoctorSetting, ...] = ()
+    """The default settings that `arm` would write."""
+    sealed_key: str = ""
+    """The file or the disk that names a key which is sealed to a TPM."""
     watchdogs: WatchdogFacts
     grub: GrubConfigFacts | Unknown | None
     """None if the boot loader is not GRUB."""
@@ -275,7 +295,6 @@ class DoctorFacts:
     """Why a reboot may bypass the boot loader."""
     rpm: bool
     """Kernels are rpm packages: this is untried on a real host."""
-    has_grubby: bool = False
     has_dracut: bool = False
     kernels: AptKernels | DnfKernels | Unknown | None = None
     """None without a package manager that is understood."""
@@ -317,3 +336,8 @@ class DoctorFacts:
     """What keeps evidence of a crash; None if that was not read."""
     no_trial: WhyUpdateAwaitsBaseline | None = field(default_factory=WhyUpdateAwaitsBaseline)
     """Why a change waits for the baseline; empty if it does not, None if only root may know."""
+
+
+def command_that_sets(host: DoctorFacts, setting: DoctorSetting) -> str:
+    """Return the command by which a host gets a setting."""
+    return ARM if setting in host.missing else f"trialboot doctor --set {setting}"

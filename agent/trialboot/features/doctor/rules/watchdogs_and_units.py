@@ -1,10 +1,11 @@
 """Judges the host for doctor: what turns a panic or a hang into a reset, and what acts then."""
 
 import math
+from shlex import quote
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.protection.protection_assessment import (
     hardware_watchdog_obstacles,
     initrd_watchdog_obstacles,
@@ -14,9 +15,12 @@ from trialboot.core.protection.protection_assessment import (
 from trialboot.core.update.needed_disk_space import FIRMWARE_TREES_KEPT
 from trialboot.features.doctor.rules.facts_and_rows import (
     ALMOST_FULL,
+    ARM,
     DoctorFacts,
     DoctorRow,
     KnownGoodFacts,
+    Severity,
+    command_that_sets,
     fine,
     format_mebibytes,
     lowers,
@@ -25,8 +29,6 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     warning,
 )
 
-_SET_WATCHDOG: Final = "trialboot doctor --set watchdog"
-_SET_EARLY: Final = "trialboot doctor --set watchdog-in-initrd"
 _STALE_SECONDS: Final = 3600.0
 """The age in seconds at which the state file is stale. The daemon rewrites it after each verdict,
 every ten minutes by default."""
@@ -49,30 +51,38 @@ def _row_from_problems(
     return judged(against[0], remedy)
 
 
-def check_panic_argument(which: str, host: DoctorFacts) -> DoctorRow:
-    """Judge whether a panic of the `running` or the `next` kernel ends in a reset."""
-    command_line = host.running if which == "running" else host.following
-    against = obstacles_to_reboot_after_panic(which, command_line)
-    return _row_from_problems(
-        against, "panic= is set", _remedy_for_missing_panic_argument(host), command_line
-    )
+def check_panic_of_this_boot(host: DoctorFacts) -> DoctorRow:
+    """Judge whether a panic of the running kernel ends in a reset. No trial depends on that."""
+    against = obstacles_to_reboot_after_panic("running", host.running)
+    return note(against[0]) if against else fine("panic= is set")
 
 
-def _remedy_for_missing_panic_argument(host: DoctorFacts) -> str:
-    """Return the next step to get panic= onto the running command line."""
-    loader = host.menu.loader if isinstance(host.menu, Menu) else ""
-    if not obstacles_to_reboot_after_panic("next", host.following):
-        return "set from the next boot on"
-    if loader == SYSTEMD_BOOT:
-        return "add panic=10 to /etc/kernel/cmdline: see platforms.md"
-    if loader == GRUB_BLS and not host.has_grubby:
-        return "install grubby, then run doctor again"
-    return "trialboot doctor --set panic"
+def check_panic_of_next_boot(host: DoctorFacts) -> DoctorRow:
+    """Judge whether a panic in a trial ends in a reset. It is a risk if arming would not help."""
+    is_risk = not host.accepts_panics
+    if file := host.panic_is_off_by:
+        text = f"{file} sets kernel.panic to 0: a panic waits for somebody"
+        return lowers(text, f"delete kernel.panic from {file}", is_risk=is_risk)
+    against = obstacles_to_reboot_after_panic("next", host.following)
+    remedy = command_that_sets(host, DoctorSetting.PANIC)
+    is_risk &= bool(against) and DoctorSetting.PANIC not in host.missing
+    if host.is_unified_image:
+        remedy = "add panic=10 to /etc/kernel/cmdline, and rebuild the unified kernel image"
+    row = _row_from_problems(against, "panic= is set", remedy, host.following)
+    return row._replace(is_risk=is_risk and row.severity is Severity.LOWERS)
 
 
 def check_hardware_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether there is hardware that ends a hang."""
     identities = host.watchdogs.identities
+    if driver := host.watchdogs.blacklisted:
+        return lowers(
+            f"its driver {driver} is blacklisted: a hang waits for somebody",
+            _command_that_loads(driver, has_dracut=host.has_dracut),
+            brief="its driver is blacklisted: see below",
+            is_prominent=True,
+            label="To load the watchdog's driver:",
+        )
     good = "" if isinstance(identities, Unknown) else ", ".join(identities)
     remedy = (
         "enable it in the firmware's setup, if it has one, and load its driver "
@@ -82,17 +92,28 @@ def check_hardware_watchdog(host: DoctorFacts) -> DoctorRow:
     return row._replace(brief="no hardware watchdog found")
 
 
+def _command_that_loads(driver: str, *, has_dracut: bool) -> str:
+    """Return how to load a driver now and in each boot. modules-load.d obeys a blacklist."""
+    name = quote(driver)
+    for_dracut = quote(f'force_drivers+=" {driver} "')
+    keep = (
+        f"echo {for_dracut} >>/etc/dracut.conf.d/watchdog.conf"
+        if has_dracut
+        else f"echo {name} >>/etc/initramfs-tools/modules"
+    )
+    return f"modprobe {name} && {keep} && {ARM}"
+
+
 def check_runtime_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether systemd arms the watchdog. If not, an initrd does not arm it either."""
-    seconds = host.watchdogs.runtime
+    dogs, seconds = host.watchdogs, host.watchdogs.runtime
+    against = runtime_watchdog_obstacles(seconds)
+    if against and dogs.claim:
+        return lowers(f"off, because {dogs.claim}", brief=f"left alone: {dogs.claim}")
     good = "" if isinstance(seconds, Unknown) else _describe_timeout(seconds)
-    remedy = "systemctl daemon-reexec" if host.watchdogs.asked_runtime else _SET_WATCHDOG
-    return _row_from_problems(
-        runtime_watchdog_obstacles(seconds),
-        good,
-        _remedy_if_host_has_watchdog(host, remedy),
-        seconds,
-    )
+    remedy = command_that_sets(host, DoctorSetting.WATCHDOG)
+    remedy = "systemctl daemon-reexec" if dogs.asked_runtime else remedy
+    return _row_from_problems(against, good, _remedy_if_host_has_watchdog(host, remedy), seconds)
 
 
 def _describe_timeout(seconds: float) -> str:
@@ -107,11 +128,15 @@ def _remedy_if_host_has_watchdog(host: DoctorFacts, command: str) -> str:
 def check_initrd_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether a hang before systemd runs ends in a reset."""
     early = host.watchdogs.early
-    rebuild = initrd_rebuild_command(has_dracut=host.has_dracut)
-    remedy = (
-        rebuild if host.watchdogs.asked_early else _remedy_if_host_has_watchdog(host, _SET_EARLY)
+    against = initrd_watchdog_obstacles(early)
+    if host.watchdogs.asked_early:
+        rebuild = initrd_rebuild_command(has_dracut=host.has_dracut)
+        row = _row_from_problems(against, "armed there", rebuild, early)
+        return row._replace(brief="also in the initrd, once an update has rebuilt that")
+    remedy = command_that_sets(host, DoctorSetting.WATCHDOG_IN_INITRD)
+    return _row_from_problems(
+        against, "armed there", _remedy_if_host_has_watchdog(host, remedy), early
     )
-    return _row_from_problems(initrd_watchdog_obstacles(early), "armed there", remedy, early)
 
 
 def initrd_rebuild_command(*, has_dracut: bool) -> str:
@@ -127,7 +152,9 @@ def check_reboot_watchdog(host: DoctorFacts) -> DoctorRow:
     if seconds:
         return fine(_describe_timeout(seconds))
     text = "off: a roll-back whose shutdown hangs waits for somebody"
-    return note(text, _remedy_if_host_has_watchdog(host, _SET_WATCHDOG))
+    return note(
+        text, _remedy_if_host_has_watchdog(host, command_that_sets(host, DoctorSetting.WATCHDOG))
+    )
 
 
 def check_lockup_sysctls(host: DoctorFacts) -> DoctorRow | None:

@@ -29,6 +29,7 @@ from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
 from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
 from trialboot.core.packages.automatic_upgrades import AutomaticReboot
+from trialboot.core.protection.doctor_setting import DEFAULT_SETTINGS
 from trialboot.core.protection.protection_assessment import (
     ProtectionFacts,
     assess_protection,
@@ -97,6 +98,7 @@ def test_healthy_host_is_fine_in_every_row() -> None:
         "accepted losses",
         "room in /usr",
         "rpm host",
+        "TPM",
         "installed files",
         "fleet",
         "Longhorn",
@@ -121,7 +123,7 @@ def test_advice_on_trials_is_omitted_if_boot_loader_is_unsupported() -> None:
 
 def test_host_that_cannot_keep_a_known_good_recovers_from_nothing() -> None:
     rows = diagnose(replace(WELL, kept=None, unread_running="no entry has its command line")).rows
-    assert {one.recovers for one in assess_recovery_per_failure(rows)} == {"no"}
+    assert {one.recovers for one in assess_recovery_per_failure(rows, is_armed=False)} == {"no"}
 
 
 def test_unparsable_boot_menu_does_not_hide_other_rows() -> None:
@@ -240,34 +242,31 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
             "300 MiB free",
         ),
         (
-            {"boot": DiskSpace(free=0, needed=0), "rpm": True},
+            {"boot": DiskSpace(free=0, needed=0)},
             Severity.LOWERS,
-            "→ remove old kernels",
+            "→ remove kernels that nothing needs",
         ),
         ({"boot": DiskSpace(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
     ],
     "panic= of this boot": [
-        ({"running": WHY}, Severity.UNKNOWN, "cannot be read"),
-        ({"running": "ro"}, Severity.LOWERS, "panic= is not on the running"),
-        ({"running": "panic=0"}, Severity.LOWERS, "panic=0 on the running"),
-        ({"running": "ro"}, Severity.LOWERS, "→ set from the next boot on"),
+        ({"running": WHY}, Severity.NOTE, "cannot be read"),
+        ({"running": "ro"}, Severity.NOTE, "panic= is not on the running"),
     ],
     "panic= of the next boot": [
         ({"following": WHY}, Severity.UNKNOWN, "cannot be read"),
-        ({"following": "ro"}, Severity.LOWERS, "panic= is not on the next"),
-        ({"following": "ro", **menu(loader=SYSTEMD_BOOT)}, Severity.LOWERS, "/etc/kernel/cmdline"),
-        ({"following": "ro", **menu(loader=GRUB_BLS)}, Severity.LOWERS, "→ install grubby"),
-        (
-            {"following": "ro", "has_grubby": True, **menu(loader=GRUB_BLS)},
-            Severity.LOWERS,
-            "→ trialboot doctor --set panic",
-        ),
+        ({"following": "ro"}, Severity.LOWERS, "→ trialboot doctor --set panic"),
+        ({"following": "ro", "missing": DEFAULT_SETTINGS}, Severity.LOWERS, "→ trialboot arm"),
+        ({"following": "ro", "is_unified_image": True}, Severity.LOWERS, "/etc/kernel/cmdline"),
+        ({"panic_is_off_by": "/etc/sysctl.conf"}, Severity.LOWERS, "→ delete kernel.panic"),
     ],
+    "TPM": [({"sealed_key": "/etc/crypttab"}, Severity.NOTE, "recovery passphrase")],
     "hardware watchdog": [
+        (dogs(blacklisted="hpwdt"), Severity.LOWERS, "→ modprobe hpwdt && echo hpwdt >>"),
         (dogs(identities=WHY), Severity.UNKNOWN, "cannot be read"),
         (dogs(identities=("Software Watchdog",)), Severity.LOWERS, "no hardware watchdog"),
     ],
     "RuntimeWatchdogSec": [
+        (dogs(runtime=0.0, claim="sbd needs it"), Severity.LOWERS, "off, because sbd needs it"),
         (dogs(runtime=WHY), Severity.UNKNOWN, "cannot be read"),
         (dogs(runtime=math.inf), Severity.FINE, "after the device's own time"),
         (dogs(runtime=0.0, asked_early=False), Severity.LOWERS, "is off"),
@@ -487,7 +486,8 @@ def test_row_has_expected_severity_and_text(
         ({"early_watchdog": WHY}, ProtectionLevel.PANIC_ONLY),
         ({"watchdog_seconds": 0.0}, ProtectionLevel.PANIC_ONLY),
         ({"watchdogs": ()}, ProtectionLevel.PANIC_ONLY),
-        ({"running": "ro"}, ProtectionLevel.USERSPACE_ONLY),
+        ({"running": "ro"}, ProtectionLevel.FULL),
+        ({"following": "ro"}, ProtectionLevel.USERSPACE_ONLY),
         ({"following": WHY, "watchdogs": ()}, ProtectionLevel.USERSPACE_ONLY),
         ({"against_once": ("nothing",)}, ProtectionLevel.NONE),
         ({"against_once": ("nothing",), "running": "ro"}, ProtectionLevel.NONE),
@@ -528,10 +528,10 @@ def test_storage_unwritable_by_grub_is_reported_as_grubenv_obstacle(
         ({"daemon": "no bus"}, "lost network", "no", "systemctl enable --now trialbootd.service"),
         ({"rescue": ("emergency",)}, "emergency mode", "no", "systemctl enable trialboot-stand"),
         ({"running": "", "following": ""}, "kernel panic", "no", "trialboot doctor --set panic"),
-        ({"running": ""}, "kernel panic", "partly", "set from the next boot on"),
+        ({"following": "", "missing": DEFAULT_SETTINGS}, "kernel panic", "once armed", ""),
         (dogs(identities=(), runtime=0.0), "hang", "no", "no hardware watchdog found"),
         (dogs(runtime=0.0, early=False), "hang", "no", "trialboot doctor --set watchdog"),
-        (dogs(early=False), "hang", "partly", "update-initramfs"),
+        (dogs(early=False), "hang", "partly", "also in the initrd, once an update"),
         (dogs(runtime=WHY), "hang", "unknown", "RuntimeWatchdogSec of systemd is not known"),
     ],
 )
@@ -539,7 +539,11 @@ def test_missing_safeguard_is_reported_with_affected_failure_type_and_fix(
     other: dict[str, Any], failure: str, answer: str, next_step: str
 ) -> None:
     rows = diagnose(replace(WELL, **other)).rows
-    (found,) = (each for each in assess_recovery_per_failure(rows) if each.recovers != "yes")
+    (found,) = (
+        each
+        for each in assess_recovery_per_failure(rows, is_armed=False)
+        if each.recovers != "yes"
+    )
     assert (found.failure, found.recovers) == (failure, answer)
     assert found.next_step.startswith(next_step)
 
@@ -668,3 +672,22 @@ def test_obstacle_exists_exactly_if_protection_is_none_or_below_minimum(
 ) -> None:
     below = is_below_minimum_protection(found.level, least) or found.level is ProtectionLevel.NONE
     assert bool(minimum_protection_errors(found, least)) is below
+
+
+@pytest.mark.parametrize(
+    ("other", "is_risk"),
+    [
+        ({}, False),
+        ({"boot": DiskSpace(free=399 << 20, needed=100 << 20)}, True),
+        ({"boot": DiskSpace(free=50 << 20, needed=100 << 20)}, True),
+        ({"boot": DiskSpace(free=50 << 20, needed=1 << 20)}, False),
+        ({"sealed_key": "/dev/sda3"}, True),
+        ({"sealed_key": "/dev/sda3", "is_armed": True}, False),
+        ({"following": "panic=0"}, True),
+        ({"following": "panic=0", "accepts_panics": True}, False),
+        ({"following": "ro", "missing": DEFAULT_SETTINGS}, False),
+        ({"following": WHY}, False),
+    ],
+)
+def test_risk_is_what_arming_would_cause_or_not_cure(other, *, is_risk) -> None:
+    assert bool(diagnose(replace(WELL, **other)).risks) is is_risk
