@@ -116,6 +116,15 @@ FAULTS: Final = (
             ),
         ),
     ),
+    Row(
+        "plain-way",
+        ("bad firmware, a panic and a hang, each in the first update after `trialboot arm`",),
+        (
+            story("plain_host", "first_firmware_update_after_arming_is_rolled_back"),
+            story("plain_host", "panic_in_first_trial_after_arming_is_rolled_back"),
+            story("plain_host", "hang_in_first_trial_after_arming_is_rolled_back"),
+        ),
+    ),
     _on_base("watchdog", "a hang in the initrd, with a watchdog", "hang-with-watchdog"),
     _on_base("emergency", "emergency mode", "emergency-mode"),
     _power_cut("candidate-starts", "at the start of a candidate"),

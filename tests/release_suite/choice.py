@@ -28,7 +28,7 @@ ALWAYS: Final = (
     # Each of these has found a fault in the product.
     *("grubenv", "immutable-grubenv", "missing-firmware", "full-disk"),
     *("large-node", "cluster-soaks", "cluster-upgrades", "cluster-play", "released-states"),
-    "oldest-host",
+    *("oldest-host", "plain-way"),
 )
 _LAYOUTS: Final = " ".join(row.name for row in HOSTS)
 SUBJECTS: Final = (

@@ -19,6 +19,7 @@ from tests.system.packages import Installed, apt
 from tests.system.switch import Switch
 from tests.vm import command
 from tests.vm.errors import InfrastructureError
+from trialboot.core.formats.cpio_archive import build_archive
 
 _FILES: Final = Path(__file__).with_name("noderoot")
 _TESTCNI_FILES: Final = Path(__file__).with_name("testcniroot")
@@ -141,6 +142,11 @@ class Node:
         finally:
             (self.place / _HELD).unlink()
             (self.place / "etc/trialboot/checks.d/required.d/hold").unlink()
+
+    def rebuild_initrd(self) -> None:
+        """Do what a package has done on nearly every server since its last boot."""
+        rebuilt = build_archive({"rebuilt": (0o644, b"")})
+        (self.place / f"boot/initrd.img-{self.booted.release}").write_bytes(rebuilt)
 
     def install(self, *packages: str) -> None:
         self.machine.run(apt("install", *packages), timeout=120)

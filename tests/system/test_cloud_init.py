@@ -45,18 +45,17 @@ def test_cloud_init_installs_and_arms_node_on_first_boot(package: Path, tmp_path
         write(base, "etc/cloud/cloud.cfg.d/99-offline.cfg", OFFLINE)
         write(base, "etc/resolv.conf", "")
         write(base, "etc/trialboot/trialboot.d/90-test.toml", f"node.enabled = false\n{QUICK}")
-        with furnished(base, tmp_path / "n1") as place:
-            grub = place / "etc/default/grub"
-            grub.write_text(grub.read_text().replace("panic=10", ""))
-            roots.chroot_run(place, ("update-grub",))
-            with running(place, tmp_path / "n1", "n1", switch, 11) as node:
-                machine = node.machine
-                machine.run(("cloud-init", "schema", "--config-file", f"/{SEED}/user-data"))
-                code, said = machine.try_run(("cloud-init", "status", "--wait"), timeout=240)
-                log = (place / "var/log/cloud-init-output.log").read_text()
-                assert (code, said.split()[-1]) == (0, "done"), log
-                machine.wait_for(("trialboot", "status", "--json"), '"pinned": true', timeout=120)
-                state = node.state()
-                assert (state["mode"], state["known_good"]["release"]) == ("armed", OLD)
-                assert state["trouble"] == []
-                assert "panic=10" in (place / "boot/grub/grub.cfg").read_text()
+        with (
+            furnished(base, tmp_path / "n1") as place,
+            running(place, tmp_path / "n1", "n1", switch, 11) as node,
+        ):
+            machine = node.machine
+            machine.run(("cloud-init", "schema", "--config-file", f"/{SEED}/user-data"))
+            code, said = machine.try_run(("cloud-init", "status", "--wait"), timeout=240)
+            log = (place / "var/log/cloud-init-output.log").read_text()
+            assert (code, said.split()[-1]) == (0, "done"), log
+            machine.wait_for(("trialboot", "status", "--json"), '"pinned": true', timeout=120)
+            state = node.state()
+            assert (state["mode"], state["known_good"]["release"]) == ("armed", OLD)
+            assert state["trouble"] == []
+            assert "panic=10" in (place / "boot/grub/grub.cfg").read_text()

@@ -9,6 +9,7 @@ from tests.system.armed_grub import CFG, THEIRS, arm, boots_as_ever, environment
 from tests.system.conftest import OLDER, PACKAGE, on_each_suite
 from tests.system.packages import STARTED_BY_BOOT, STARTED_BY_OTHERS, Installed, apt, units
 from trialboot import __version__
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.writers import apt_protection, doctor_setting_files
 
 STALLED = "/var/lib/toy-stalled"
@@ -146,7 +147,7 @@ def test_removal_deletes_only_drop_ins_written_by_doctor(debian: Installed) -> N
     own = furnish(debian)
     for drop_in in doctor_setting_files.DROP_INS.values():
         debian.write(drop_in.path, f"{doctor_setting_files.MARK} (doctor)\n{drop_in.lines}")
-    theirs = doctor_setting_files.DROP_INS[doctor_setting_files.DoctorSetting.WATCHDOG].path
+    theirs = doctor_setting_files.DROP_INS[DoctorSetting.WATCHDOG].path
     debian.write(theirs, "[Manager]\nRuntimeWatchdogSec=60\n")
     debian.run("update-grub")
     assert debian.read(CFG).count("panic=10") > own.count("panic=10")

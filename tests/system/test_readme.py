@@ -10,7 +10,6 @@ from pathlib import Path
 from tests.fakes.folder import write
 from tests.system.cluster_node import CONFIGURATION, furnished, running
 from tests.system.conftest import PACKAGE, Lend
-from tests.system.packages import Installed
 from tests.system.switch import Switch
 from tests.system.toys import KERNELS
 from trialboot import __version__
@@ -19,21 +18,26 @@ README = Path(__file__).parents[2] / "README.md"
 SETTINGS = CONFIGURATION.removeprefix('mode = "armed"\n') + "[node]\nenabled = false\n"
 
 
-def test_readme_installs_in_observe_mode_and_then_arms(bare: Lend, tmp_path: Path) -> None:
-    _, install, arm = re.findall(r"(?s)```sh\n(.*?)```", README.read_text(encoding="utf-8"))
+def test_two_commands_of_the_readme_protect_a_host_that_was_updated_since_its_boot(
+    bare: Lend, tmp_path: Path
+) -> None:
+    _, commands = re.findall(r"(?s)```sh\n(.*?)```", README.read_text(encoding="utf-8"))
+    install, arm = commands.removeprefix("make deb && ").splitlines()
     with furnished(bare("bookworm"), tmp_path) as place, Switch() as switch:
         write(place, "etc/trialboot/trialboot.d/50-quick.toml", SETTINGS)
         built = write(place, f"srv/build/trialboot_{__version__}_all.deb", "")
         shutil.copy(place / PACKAGE[1:], built)
         with running(place, tmp_path, "n1", switch, 11) as node:
-            first, _, rest = install.removeprefix("make deb && ").partition("\n")
-            node.machine.run(("sh", "-ec", f"cd /srv\n{first}"), timeout=300)
-            node.shut_down()
-            Installed(place).hasten("baseline", 5.0)  # this node's CNI has only just started
-            node.boot()
-            node.machine.wait_for(("trialboot", "status"), "OBSERVING", timeout=120)
-            assert "READY TO ARM" in node.machine.run(("sh", "-ec", rest), timeout=300)
-            assert node.state()["mode"] == "observe"
-            node.machine.run(("sh", "-ec", arm), timeout=300)
+            node.rebuild_initrd()
+            node.machine.run(("sh", "-ec", f"cd /srv\n{install}"), timeout=300)
+            assert "ARMED: protection panic-only" in node.machine.run(
+                ("sh", "-ec", f"exec 2>&1\n{arm}"), timeout=300
+            )
             state = node.state()
-            assert (state["mode"], state["known_good"]["release"]) == ("armed", KERNELS[0])
+            assert (state["mode"], state["pinned"]) == ("armed", True)
+            assert (state["known_good"]["release"], state["next"]["changes"]) == (KERNELS[0], [])
+            assert "may-upgrade" in node.machine.run(("systemctl", "cat", "apt-daily-upgrade"))
+            node.shut_down()
+            node.boot()
+            assert node.booted.is_known_good
+            assert "panic=10" in node.booted.line.split()

@@ -48,7 +48,7 @@ def test_daemon_runs_after_install_and_reboot_and_is_removed_by_purge(machine: M
 def test_status_reflects_broken_package_and_mode_changes(
     machine: Machine,
 ) -> None:
-    observes = "trialboot only observes; next: trialboot doctor\n"
+    observes = "trialboot only observes; next: trialboot arm\n"
     assert observes in machine.run(apt("install", PACKAGE))
 
     # A package's script fails: no reboot before it is repaired.

@@ -1,7 +1,7 @@
 """`make demo`: the main job in a throw-away machine, told as it happens.
 
-Builds the package and the machine, and plays the incident: a kernel update that refuses the CNI's
-eBPF programs, and a node that goes back by itself. Ends with 0 only if every step was observed.
+Builds the package and an ordinary server, installs trialboot there and arms it. The first firmware
+update is bad, and the server goes back by itself. Ends with 0 only if every step was observed.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.vm import image as images
-from tests.vm import loaderfiles, stories
+from tests.vm import plain_host
 from tests.vm.errors import InfrastructureError
-from tests.vm.node import Node, build_package, steady_disk, timeline
+from tests.vm.node import Node, build_package, timeline
 
 _RERUNS = 2
 """How often it begins anew where the emulator breaks a kernel, as the stories do."""
@@ -26,9 +26,7 @@ def main() -> int:
     for left in range(_RERUNS, -1, -1):
         try:
             with prepared() as node:
-                stories.boot_known_good(node)
-                stories.incident(node)
-                loaderfiles.assert_default_is_whole(node, node.good)
+                plain_host.survive_bad_firmware(node)
         except InfrastructureError as error:  # noqa: PERF203  it seldom begins anew
             print(error, file=sys.stderr)
             if left:
@@ -45,18 +43,16 @@ def main() -> int:
 
 @contextmanager
 def prepared() -> Iterator[Node]:
-    """Make a throw-away node with this checkout's package, whose known-good is 6.12. Still off."""
+    """Make a throw-away server, on which this checkout's package is installed and armed."""
     say = timeline(sys.stdout)
     with tempfile.TemporaryDirectory(prefix="trialboot-demo-") as name:
         folder = Path(name)
-        say("the disk image: Debian 12 with kernel 6.12 and, in a repository, 7.x")
+        say("the disk image: Debian 12 with kernel 6.12 and, in a repository, newer firmware")
         image = images.build()
         say("the package: packaging/build-deb")
         package = build_package(folder / "deb")
-        say(f"{package.name} is built; a machine is prepared with it (kept for the next time)")
-        disk = steady_disk(image, package, say)
-        with Node(image, folder / "node", say, disk) as node:
-            say("the node is switched on")
+        say(f"{package.name} is built; the server is switched on")
+        with plain_host.plainly_armed(image, package, folder / "node", say) as node:
             yield node
 
 

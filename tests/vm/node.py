@@ -73,11 +73,11 @@ class Guest(Machine):
         return self.record("/var/lib/trialboot/decision.json")["trial"]
 
     def trialboot(self, words: str, *, check: bool = True) -> str:
-        return self.exec(f"trialboot {words}", check=check).stdout.strip()
+        return self.exec(f"trialboot {words}", check=check, timeout=900).stdout.strip()
 
     def show(self, words: str) -> str:
         """Repeat what trialboot answers to a person, and return it."""
-        told = self.trialboot(words)
+        told = self.trialboot(f"{words} 2>&1")
         for line in told.splitlines():
             self.say(f"  {words}: {line}")
         return told
@@ -215,6 +215,11 @@ class Guest(Machine):
     def install(self, packages: str) -> str:
         return self.apt(f"install {packages}")
 
+    def rebuild_initrd(self) -> None:
+        """Do what a package has done on nearly every server since its last boot."""
+        self.exec("update-initramfs -u -k $(uname -r)", timeout=900)
+        self.say("a package has rebuilt the initrd since the boot")
+
     def install_trialboot(self, package: Path, words: str = "") -> None:
         self.say("installing the .deb with apt")
         if not self.exists(bytecode.PACKAGE_FOLDER):
@@ -236,10 +241,19 @@ class Guest(Machine):
         self.install_trialboot(package)
         self.exec("systemctl start trialbootd.service")
 
+    def install_and_arm(self, package: Path) -> None:
+        """Type the README's commands on a host whose only settings are shorter times."""
+        self.exec(emulation.FAST_BOOTS)
+        self.write(CONFIGURATION, CONFIG.removeprefix('mode = "armed"\n'))
+        self.install_trialboot(package)
+        self.show("arm")
+
     def set_up(self, package: Path) -> None:
         """Install the package, arm it, and wait until the running kernel is known-good."""
         self.arm(package)
         self.say("armed; the running kernel has to prove itself first")
+        # The daemon writes the default settings only later. A host without a one-shot refuses.
+        self.trialboot("arm", check=False)
         state = self.wait_state(
             "the running boot set is the pinned known-good",
             lambda s: s["pinned"] and s["phase"] == "steady" and not s["cluster"]["waiting"],

@@ -1,18 +1,19 @@
-"""Doctor on a booted machine: what it finds, what it sets, and that a setting becomes a trial."""
+"""Doctor on a booted machine: what it finds, and the line that it prints for a watchdog."""
 
 from __future__ import annotations
 
 import json
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.vm import stories
-from tests.vm.node import Node
+from tests.vm.image import Image
+from tests.vm.machine import Hardware
+from tests.vm.node import Node, Say, steady_disk
 
 pytestmark = pytest.mark.vm
-
-FILE = "/etc/default/grub.d/trialboot-panic.cfg"
 
 
 def doctor(node: Node) -> dict[str, Any]:
@@ -23,7 +24,7 @@ def doctor(node: Node) -> dict[str, Any]:
     return {"level": found["level"], **{row["subject"]: row["state"] for row in found["rows"]}}
 
 
-def test_setting_panic_via_doctor_changes_cmdline_and_arms_trial(node: Node) -> None:
+def test_panic_is_unset_and_set_without_a_trial(node: Node) -> None:
     stories.boot_known_good(node)
     found = doctor(node)
     assert found["level"] == "panic-only"  # this machine has no watchdog
@@ -33,15 +34,27 @@ def test_setting_panic_via_doctor_changes_cmdline_and_arms_trial(node: Node) -> 
     )
     assert {name: found[name] for name in fine} == dict.fromkeys(fine, "fine")
     assert found["hardware watchdog"] == "lowers the protection"
-    node.say("arm --accept-protection is not needed; then panic= goes from the command line")
+    node.trialboot("doctor --unset panic")
     node.trialboot("arm")
-    node.exec("sed -i 's/ panic=5//' /etc/default/grub && update-grub", timeout=300)
     assert doctor(node)["panic= of the next boot"] == "lowers the protection"
-    node.exec("trialboot doctor --set panic", timeout=300)
-    assert "panic=10" in node.exec(f"cat {FILE}").stdout
+    node.trialboot("doctor --set panic")
     assert doctor(node)["panic= of the next boot"] == "fine"
-    node.wait_armed()
-    node.say("the changed command line is armed for a trial")
-    node.exec("trialboot doctor --unset panic", timeout=300)
-    assert doctor(node)["panic= of the next boot"] == "lowers the protection"
-    assert node.exec(f"ls {FILE}", check=False).stdout == ""
+    assert json.loads(node.trialboot("next --now --json"))["changes"] == []
+
+
+def test_line_for_a_blacklisted_driver_starts_the_watchdog_now_and_in_the_next_trial(
+    image: Image, package: Path, tmp_path: Path, say: Say
+) -> None:
+    hardware, state = Hardware(watchdog=True), "/sys/class/watchdog/watchdog0/state"
+    with Node(image, tmp_path / "node", say, steady_disk(image, package, say), hardware) as node:
+        node.boot()
+        node.exec("echo blacklist i6300esb >/etc/modprobe.d/ubuntu.conf && modprobe -r i6300esb")
+        node.wait_sound()
+        told = node.show("arm").splitlines()
+        assert not node.exists(state)
+        (line,) = (each.strip() for each in told if "modprobe" in each)
+        node.exec(line, timeout=900)
+        assert node.read(state).strip() == "active"
+        stories.upgrade(node, "firmware-toynic=1.1")
+        stories.reboot_into_trial(node, node.good)
+        assert node.read(state).strip() == "active"

@@ -26,10 +26,7 @@ def test_host_returns_to_known_good_after_drill(
     with Node(image, tmp_path / "node", say, steady_disk(image, package, say), hardware) as node:
         left = stories.boot_known_good(node)
         if failure == "hang":
-            assert "no drill was started: " in node.trialboot("drill hang --yes 2>&1", check=False)
-            stories.feed_watchdog(node)
-            node.exec("systemctl daemon-reexec")
-            node.say("without a watchdog that systemd feeds, no hang is made; now there is one")
+            node.trialboot("arm")  # the disk was armed on a machine without a watchdog
         # Before it reboots, the known-good is checked by hash.
         with suppress(AgentGone):  # the machine may go down before the command has ended
             prepared = node.exec(f"trialboot drill {failure} --yes 2>&1", timeout=900)

@@ -53,7 +53,8 @@ def test_good_upgrade_is_blessed(node: Node) -> None:
 def test_rollback_is_automatic_if_kernel_breaks_cni(fresh: Node, package: Path) -> None:
     """S2: 7.x refuses the CNI's programs; the node goes back, and does not try 7.x again."""
     node = fresh
-    node.set_up(package)
+    node.rebuild_initrd()
+    node.install_and_arm(package)
     stories.incident(node)
 
     cordons = [r for r in node.writes() if stories.is_cordon(r.body)]

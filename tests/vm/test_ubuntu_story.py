@@ -87,8 +87,10 @@ def test_zfs_style_grub_menu_supports_trials_and_is_restored_on_disarm(
     before = fresh.exec(BOOT_FILES).stdout
     fresh.set_up(package)
     stories.disarm(fresh)
+    fresh.trialboot("doctor --unset panic")
     assert fresh.exec(BOOT_FILES).stdout.splitlines() == before.splitlines()
     fresh.say("armed and disarmed: /boot is as it was")
+    fresh.trialboot("doctor --set panic")
     fresh.trialboot("arm")
     fresh.wait_state("armed again", lambda s: s["pinned"] and s["phase"] == "steady")
     panic_once(fresh)

@@ -33,8 +33,14 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 @pytest.fixture(scope="package")
-def started(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with running.cluster(package, tmp_path_factory.mktemp("cluster")) as made:
+def started(
+    package: Path, tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest
+) -> Iterator[Cluster]:
+    """The short tests begin with a trial. The long ones also ask for reboots without an update."""
+    has_long = any(item.get_closest_marker("long") for item in request.session.items)
+    with running.cluster(
+        package, tmp_path_factory.mktemp("cluster"), reboots_once=has_long
+    ) as made:
         made.wait_until_settled()
         yield made
 

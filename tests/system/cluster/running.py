@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -89,8 +90,10 @@ class Cluster:
         while time.monotonic() < end:
             self.pass_time()
 
-    def set_up(self) -> None:
-        """Type the commands of the manual."""
+    def set_up(self, *, reboots_once: bool) -> None:
+        """Type the commands of the manual, on nodes that were updated since their boot."""
+        for node in self.nodes.values():
+            node.rebuild_initrd()
         for line in commands_of_manual():
             print(self.type(line.replace("node-1", nodes.address_of(TRYING[0]))))
             if line.startswith("ansible-playbook"):
@@ -100,6 +103,10 @@ class Cluster:
         self.set_board(soak="0")
         for node in self.nodes.values():
             nodes.hasten(node)
+        for name in self.nodes if reboots_once else ():
+            self.reboot(name)
+            self.wait(f"{name} is sound", partial(lambda x: self.outcome(x) == "sound", name))
+            self.booted[name].clear()
 
     def wait_until_settled(self) -> None:
         """Wait until all pods are ready, and each node has learned its baseline with them."""
@@ -351,12 +358,15 @@ def cluster(
     names: Sequence[str] = (*TRYING, STEADY),
     servers: Sequence[str] = (),
     tunnel: bool = True,
+    reboots_once: bool = True,
     prepare: Callable[[Path], object] = lambda _: None,
 ) -> Iterator[Cluster]:
     """Start a cluster, and set trialboot up on it by the commands of the manual.
 
     ``servers`` are labelled as control plane nodes from the start.
     With ``tunnel`` the pods of different nodes talk through VXLAN, otherwise by plain routes.
+    With ``reboots_once`` each node then gets the reboot by hand without which `may-reboot`
+    allows only trials.
     ``prepare`` changes the root that all nodes are copies of.
     """
     with ExitStack() as stack:
@@ -390,5 +400,5 @@ def cluster(
         )
         made.set_servers(*servers)
         server.kubectl("apply", "--filename", WORKLOADS)
-        made.set_up()
+        made.set_up(reboots_once=reboots_once)
         yield made
