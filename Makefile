@@ -19,7 +19,7 @@ run:  ## inspect and judge this machine once; changes nothing
 	@packaging/libraries
 	@PYTHONPATH=agent /usr/bin/python3 -B -m trialboot run --once
 
-demo: set-up-machines  ## a bad upgrade is rolled back on a virtual machine
+demo: set-up-machines  ## bad firmware is rolled back on a virtual machine
 	@$(RUN) -m tests.vm.demo
 
 rehearse: set-up-machines  ## a bad kernel is refused in a small virtual machine
