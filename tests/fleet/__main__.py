@@ -20,7 +20,14 @@ from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.recording import list_differences
-from tests.fleet.runs import REBOOTERS, Variant, load_results, play_seeds, select_seeds
+from tests.fleet.runs import (
+    REBOOTERS,
+    Variant,
+    load_results,
+    parse_flaky_service,
+    play_seeds,
+    select_seeds,
+)
 from tests.fleet.summary import compare_results, summarize_results
 from tests.fleet.traffic import describe_traffic
 from tests.fleet.year import PERIOD, STRAY, Year, draw_plans
@@ -96,7 +103,11 @@ def _list_variants(asked: argparse.Namespace, *, is_year: bool) -> list[Variant]
     usual = ("kured", "fridays") if is_year else ("",)
     return [
         Variant(
-            is_year=is_year, rebooter=one, leaves_out=not asked.skip_whole, recordings=asked.record
+            is_year=is_year,
+            rebooter=one,
+            leaves_out=not asked.skip_whole,
+            flaky=tuple(asked.flaky),
+            recordings=asked.record,
         )
         for one in ([asked.rebooter] if asked.rebooter else usual)
     ]
@@ -168,6 +179,14 @@ def _parse_arguments() -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, help="processes; by default one for each processor")
     parser.add_argument("--years", type=int, default=30, help="ordinary years for each rebooter")
     parser.add_argument("--rebooter", choices=REBOOTERS, help="in place of the drawn one")
+    parser.add_argument(
+        "--flaky",
+        action="append",
+        default=[],
+        type=parse_flaky_service,
+        metavar="FAULT=PERCENT",
+        help="a service fails in so many boots: WAIT_ONLINE, DAEMON or SSH",
+    )
     parser.add_argument(
         "--only",
         action="append",

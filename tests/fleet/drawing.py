@@ -82,6 +82,8 @@ class MixedLayout(Layout):
     pods_start_every: float = inf
     has_broken_application: bool = False
     """At any time some application is broken that has worked before."""
+    flaky: tuple[tuple[Fault, float], ...] = ()
+    """Faults of services, each with the share of all boots that have it. No seed draws them."""
 
     @property
     def reboots_for_packages(self) -> bool:

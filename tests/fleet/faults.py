@@ -11,7 +11,7 @@ from tests.unit.core.checks.host_states import SERVER, card, gpu, kernel, mirror
 from tests.unit.core.checks.nodes import FLANNEL
 from trialboot.core.checks.network.pings import Ping, PingGroup
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
-from trialboot.core.sample.network_facts import NodeSample
+from trialboot.core.sample.network_facts import NodeSample, SystemdServices
 from trialboot.core.timestamp import Timestamp
 
 
@@ -29,6 +29,9 @@ class Fault(str, Enum):
     DNS_DRAINED = "the only DNS pod waits for the uncordon"
     LOCKUP = "a soft lockup"
     DEAD_DISK = "a RAID member is gone"
+    WAIT_ONLINE = "systemd-networkd-wait-online has timed out"
+    DAEMON = "a daemon has lost a race at its start"
+    SSH = "sshd has lost a race at its start"
     LOST_DRIVER = "a device has no driver"
     APPS_CRASH = "all applications crash"
     ONE_APP = "one application crashes"
@@ -62,6 +65,12 @@ OF_SOME_PODS: Final = OF_NEW_PODS | {
 OF_APPLICATIONS: Final = OF_SOME_PODS - {Fault.STORAGE_AGENT} | {Fault.APPS_CRASH}
 STARTS_NO_POD: Final = frozenset({Fault.RUNTIME, Fault.KUBELET, Fault.NO_UPLINK})
 _WITHOUT_NETWORK: Final = STARTS_NO_POD | {Fault.NO_POD_NETWORK}
+SERVICES: Final = {
+    Fault.DAEMON: "haproxy.service",
+    Fault.SSH: "ssh.service",
+    Fault.WAIT_ONLINE: "systemd-networkd-wait-online.service",
+}
+"""The service that each fault leaves failed, until the next boot."""
 LONG_AGO: Final = Timestamp("2025-12-01T00:00:00Z")
 _SOFT_LOCKUP: Final = 14
 """The bit of the kernel's taint."""
@@ -95,6 +104,16 @@ def observe(scene: Scene) -> NodeSample:
         node = replace(node.without_link("flannel.1"), tunnels=())
     cni = replace(node.cni, agents=()) if scene.faults & STARTS_NO_POD else node.cni
     return NodeSample(network=node.network, cni=cni, modules=node.modules, host=host)
+
+
+def show_services(scene: Scene) -> SystemdServices:
+    active = tuple(name for fault, name in SERVICES.items() if fault not in scene.faults)
+    return SystemdServices(
+        active=active,
+        failed=tuple(name for name in SERVICES.values() if name not in active),
+        exited=tuple(name for name in active if name == SERVICES[Fault.WAIT_ONLINE]),
+        stopped=(),
+    )
 
 
 def ping(scene: Scene) -> tuple[Ping, ...]:

@@ -65,6 +65,7 @@ class MixedWorld(BadPackageSite, World):
         self._upgrades: Counter[int] = Counter()
         """Those of each night."""
         self._troubled: set[str] = set()
+        self._boots: Counter[str] = Counter()
         self._broken_application: App | None = None
         sources = (*CULPRITS, *COMMON, *OPTIONAL)
         super().__init__(
@@ -197,7 +198,17 @@ class MixedWorld(BadPackageSite, World):
             self.setups[host] = setup
             self.tally.mishaps.add(causes.CHANGE)
         self._plan_end(host)
+        self._start_services(host)
         super()._begin_boot(host)
+
+    def _start_services(self, host: Host) -> None:
+        self._boots[host.name] += 1
+        for fault, share in self.layout.flaky:
+            host.faults.pop(fault, None)
+            dice = self._make_dice(f"{fault.name} {host.name} {self._boots[host.name]}")
+            if dice.random() < share:
+                self._note_accident(Cause(causes.ACCIDENT, fault.value), [host])
+                host.faults[fault] = inf
 
     def _judge(self, host: Host, found: verdicts.Verified, scene: Scene) -> None:
         was_broken = host.node.trial.broken

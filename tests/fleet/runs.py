@@ -3,7 +3,7 @@
 import json
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import partial
 from itertools import islice
 from operator import attrgetter
@@ -12,6 +12,7 @@ from typing import Final
 
 from tests.fleet.apt import DRAINING_PLAY
 from tests.fleet.drawing import MixedLayout, draw_mixed_layout
+from tests.fleet.faults import SERVICES, Fault
 from tests.fleet.figures import Result
 from tests.fleet.mixed_world import MixedWorld, play_mixed_layout
 from tests.fleet.ordinary_year import OrdinaryYear, draw_year
@@ -40,6 +41,7 @@ class Variant:
     rebooter: str = ""
     """A key of `REBOOTERS`, which replaces the drawn one."""
     leaves_out: bool = True
+    flaky: tuple[tuple[Fault, float], ...] = ()
     recordings: Path | None = None
     """The folder that gets a recording of each seed."""
 
@@ -47,10 +49,12 @@ class Variant:
     def name(self) -> str:
         skips = "" if self.leaves_out else "whole upgrades are skipped"
         kind = "ordinary years" if self.is_year else "worlds"
-        return ", ".join(filter(None, (kind, REBOOTERS.get(self.rebooter), skips)))
+        flaky = (f"{fault.name} in {share:.1%} of boots" for fault, share in self.flaky)
+        return ", ".join(filter(None, (kind, REBOOTERS.get(self.rebooter), skips, *flaky)))
 
     def draw(self, seed: int) -> MixedLayout:
         layout = draw_year(seed) if self.is_year else draw_mixed_layout(seed)
+        layout = replace(layout, flaky=self.flaky)
         return layout.with_rebooter(REBOOTERS[self.rebooter]) if self.rebooter else layout
 
     def play_with_trace(self, seed: int) -> tuple[Result, str]:
@@ -69,6 +73,13 @@ class Variant:
         except Exception as error:  # noqa: BLE001  it is printed, and fails the run
             traceback.print_exc()
             return Result(seed, [f"error: {error!r}"], [], {})
+
+
+def parse_flaky_service(text: str) -> tuple[Fault, float]:
+    """Parse `FAULT=PERCENT`. Raises `ValueError`."""
+    name, _, percent = text.partition("=")
+    (fault,) = (one for one in SERVICES if one.name == name)
+    return fault, float(percent) / 100
 
 
 def select_seeds(variant: Variant, first: int, count: int, conditions: Iterable[str]) -> list[int]:

@@ -259,6 +259,7 @@ def observe(scene: TrueScene) -> NodeSample:
         cni=nodes.cni("cilium-cni" if scene.setup.cni == "cilium" else "flannel", *agents),
         modules=node.modules,
         host=_show_host(scene),
+        services=faults.show_services(scene),
         enforcers=("kube-router",) if enforces and agents and not scene.awaits_server else (),
     )
 

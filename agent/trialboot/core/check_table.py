@@ -109,7 +109,7 @@ class CheckName(TextEnum):
         "Oopses and lockups", "kernel_health")
     UNITS = ("units",           CheckTraits(_SOME, _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Services")
-    SERVICES = ("services",     CheckTraits(_NO,   _NO,   _NO,   _NO,   _BESIDE, _Rank.ORDINARY),
+    SERVICES = ("services",     CheckTraits(_NO,   _SOME, _NO,   _YES,  _BESIDE, _Rank.ORDINARY),
         "Other services that ran before")
     PROCESSES = ("processes",   CheckTraits(_NO,   _NO,   _NO,   _NO,   _CNI,    _Rank.ORDINARY),
         "Processes")

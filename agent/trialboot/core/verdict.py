@@ -166,7 +166,7 @@ class Verdict:
     has_work_failed_later: bool = False
     """It is bearable only because the work that fails now had passed earlier in this boot."""
     is_mere_loss: bool = False
-    """It is worse only by routes, rules or virtual links, and all work goes on."""
+    """It is worse only by routes, rules, virtual links or services, and all work goes on."""
     in_doubt: bool = False
     """It is worse, but no failure is proof."""
     kernel_errors: tuple[str, ...] = ()
@@ -196,13 +196,13 @@ def list_known_losses(verdict: Verdict | None) -> tuple[str, ...]:
 
 
 def list_harmless_losses(verdict: Verdict | None) -> tuple[str, ...]:
-    """Return the routes, rules and virtual links that a node lacks while all its work goes on."""
+    """Return the routes, rules, virtual links and services that a working node lacks."""
     mere = names_of_broken_items(verdict.checks) if verdict and verdict.is_mere_loss else set()
     return tuple(sorted(mere.union(list_known_losses(verdict))))
 
 
 def is_sound_but_for_mere_loss(verdict: Verdict | None) -> bool:
-    """Return whether a verdict is sound, or misses only routes, rules or virtual links."""
+    """Return whether a verdict is sound, or misses only routes, rules, links or services."""
     return verdict is not None and (verdict.outcome is Outcome.SOUND or verdict.is_mere_loss)
 
 

@@ -3,8 +3,8 @@
 systemd does not know agents that a container runtime started.
 """
 
-from collections import Counter
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
@@ -30,6 +30,7 @@ from trialboot.host.processes import find_live_processes_by_name, truncate_proce
 from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_property
 
 _LOG_BYTES: Final = 64 << 10
+_STATES: Final = ["active", "reloading", "refreshing", "activating", "inactive", "failed"]
 
 
 def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
@@ -41,17 +42,38 @@ def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unk
 
 
 def read_services(host: Host) -> SystemdServices | Unknown:
-    """Read which services are active, and which have failed."""
+    """Read the state of each service."""
     if not is_booted_with_systemd(host):
         return Unknown("systemd does not run")
-    states = ["active", "failed", "auto-restart"]
     try:
-        rows = host.call(*MANAGER, "ListUnitsByPatterns", states, ["*.service"])
+        rows = host.call(*MANAGER, "ListUnitsByPatterns", _STATES, ["*.service", "*.socket"])
     except HostError as error:
         return Unknown(str(error))
+    links = host.path("/etc/systemd/system").glob("*.target.wants/*.service")
+    return parse_services(rows, {link.name for link in links})
+
+
+def parse_services(rows: Iterable[Sequence[Any]], enabled: Collection[str]) -> SystemdServices:
+    """Sort the services of systemd's list of units by their state. The list has sockets too."""
+    found: dict[str, list[str]] = defaultdict(list)
+    for name, _, load, state, detail, _, _, job, *_ in rows:
+        if not name.endswith(".service"):
+            found["listening"] += [f"{name.rpartition('.')[0]}.service"] * (state == "active")
+        elif state == "failed" or "auto-restart" in detail:
+            found["failed"].append(str(name))
+        elif state in {"active", "reloading", "refreshing"}:
+            found["active"].append(str(name))
+            found["exited"] += [str(name)] * (detail == "exited")
+        elif state == "activating":
+            found["starting"].append(str(name))
+        elif load == "loaded" and name in enabled and not job:
+            found["stopped"].append(str(name))
     return SystemdServices(
-        active=tuple(sorted(str(row[0]) for row in rows if row[3] == "active")),
-        failed=tuple(sorted(str(row[0]) for row in rows if row[3] != "active")),
+        active=tuple(sorted(found["active"])),
+        failed=tuple(sorted(found["failed"])),
+        exited=tuple(sorted(found["exited"])),
+        starting=tuple(sorted(found["starting"])),
+        stopped=tuple(sorted({*found["stopped"]}.difference(found["listening"]))),
     )
 
 

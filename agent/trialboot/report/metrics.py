@@ -257,7 +257,7 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_known_losses",
-        "Lost routes, rules and virtual links that the known-good lacks too, until accepted",
+        "Lost routes, rules, links and services that the known-good lacks too, until accepted",
         lambda state: len(verdict["known_losses"]) if (verdict := state["verdict"]) else None,
     ),
     Metric(

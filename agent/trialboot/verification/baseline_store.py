@@ -220,7 +220,8 @@ def _store_old_faults(
     OLD_FAULTS.save(host, PreexistingFaults(boot=judgement.boot, subjects=tuple(sorted(faults))))
     fresh = with_non_network_items(newest, seen, newest)
     fresh = replace(fresh, kernel_health=newest.kernel_health)
-    BASELINES.save(host, (renew_baseline(newest, fresh, amendments.pin), *older))
+    kept_lines = (*amendments.pin, *map(escape, newest.known_losses))
+    BASELINES.save(host, (renew_baseline(newest, fresh, kept_lines), *older))
 
 
 def load_preexisting_faults(host: Host) -> tuple[str, ...]:

@@ -48,7 +48,7 @@ from trialboot.core.baseline.network_items import (
 )
 from trialboot.core.baseline.network_summary import NetworkSummary, summarize_network
 from trialboot.core.baseline.static_routes import find_static_destinations, with_static_protocol
-from trialboot.core.baseline.systemd_services import learn_services
+from trialboot.core.baseline.systemd_services import SERVICE, learn_services, select_services
 from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.sample.devices_and_mounts import HostState
@@ -105,9 +105,10 @@ class Baseline:
 
     STORED_AS: ClassVar[str] = "Contract"
     SKIPS_UNKNOWN: ClassVar[bool] = True
+    STORED_KEYS: ClassVar[dict[str, str]] = {"services": "daemons", "named_services": "services"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"policies", "static_routes", "virtual_functions", "services", "cards", "known_losses"}
-    )
+    ) | {"daemons"}
 
     format: int
     learned_at: Timestamp
@@ -149,7 +150,10 @@ class Baseline:
     virtual_functions: tuple[str, ...] = ()
     """The bus addresses of the links that are SR-IOV functions."""
     services: tuple[str, ...] = ()
-    """The services that ran. One that fails is named, but never judged."""
+    """The services that ran, and whose failure counts."""
+    named_services: tuple[str, ...] = ()
+    """Those whose failure is only named. Releases up to 0.11.0 have all services here, because
+    they did not keep the failed ones apart."""
     cards: tuple[NodeLink, ...] = ()
     """All network cards, also unused ones. Not an item: it shows which card is new."""
     known_losses: tuple[str, ...] = ()
@@ -220,7 +224,7 @@ def with_non_network_items(fresh: Baseline, seen: NodeSample, old: Baseline | No
     parts: dict[str, Any] = {
         "cards": tuple(sorted({*fresh.cards, *_list_cards_without_driver(seen.host)})),
         "virtual_functions": tuple(link.bus for link in fresh.links if link.bus in virtual),
-        "services": learn_services(seen.services, old.services if old else ()),
+        **learn_services(seen.services, (*old.services, *old.named_services) if old else ()),
         **learn_cluster_baseline(seen.cluster),
         "devices": learn_baseline_devices(seen.host),
         "mounts": learn_baseline_mounts(seen.host),
@@ -287,6 +291,7 @@ def renew_baseline(old: Baseline, fresh: Baseline, pin: tuple[str, ...] = ()) ->
             or item_matches_any_pattern(item, pin)
         ]
         parts[part] = _merge_items(getattr(fresh, part), kept)
+    parts["services"] = tuple(sorted({*fresh.services, *select_services(old.services, pin)}))
     absent = (pods for pods in old.pods if pods[0] not in present)
     return replace(fresh, pods=tuple(sorted((*fresh.pods, *absent))), **parts)
 
@@ -307,8 +312,12 @@ def iter_baseline_items(baseline: Baseline | NetworkSummary) -> Iterator[Baselin
 
 def baseline_lines_with_subjects(baseline: Baseline) -> tuple[tuple[str, str], ...]:
     """Return the subject and the line of each baseline item. Amendments refer to the subject."""
-    agents = ((f"agent: {name}", f"agent: {name}") for name in baseline.cni.agents)
-    return (*((one.subject, one.line) for one in iter_baseline_items(baseline)), *agents)
+    names = (
+        *(f"agent: {name}" for name in baseline.cni.agents),
+        *(f"{SERVICE}{name}" for name in baseline.services),
+    )
+    items = ((one.subject, one.line) for one in iter_baseline_items(baseline))
+    return (*items, *((line, line) for line in names))
 
 
 def item_matches_any_pattern(item: BaselineItem, patterns: tuple[str, ...]) -> bool:
@@ -332,11 +341,13 @@ def find_unmatched_patterns(
     """
     whole = apply_amendments(baseline, BaselineAmendments(add=amendments.add))
     subjects = [*(subject for subject, _ in baseline_lines_with_subjects(whole)), *others]
+    named = baseline.named_services
     return [
         (key, pattern)
         for key, patterns in (("ignore", amendments.ignore), ("pin", amendments.pin))
         for pattern in patterns
         if not (key == "ignore" and pattern.startswith("application: "))
+        if not (key == "ignore" and select_services(named, (pattern,)))
         if not any(line_matches_any_pattern(subject, (pattern,)) for subject in subjects)
         if not any(item_matches_any_pattern(one, (pattern,)) for one in iter_baseline_items(whole))
     ]
@@ -363,6 +374,9 @@ def apply_amendments(baseline: Baseline, amendments: BaselineAmendments) -> Base
             parts[part] = _merge_items((item,), learned)
         else:
             parts[part] = _merge_items(learned, (item,))
+    for part in ("services", "named_services"):
+        names = getattr(baseline, part)
+        parts[part] = tuple(sorted({*names} - select_services(names, amendments.ignore)))
     agents = tuple(
         name
         for name in baseline.cni.agents

@@ -27,7 +27,6 @@ from trialboot.core.baseline.network_items import (
     PodMacAssignment,
 )
 from trialboot.core.baseline.network_summary import PAIR_KINDS, summarize_network
-from trialboot.core.baseline.systemd_services import check_services
 from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName, list_baseline_fields_of_check
 from trialboot.core.checks.cluster_checks import (
@@ -61,6 +60,7 @@ from trialboot.core.checks.network.ebpf_programs import (
 from trialboot.core.checks.network.network_policy import check_network_policy
 from trialboot.core.checks.network.running_agents import check_cni_agents
 from trialboot.core.checks.new_pods import add_failure_of_new_pods
+from trialboot.core.checks.service_checks import check_services
 from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.network_facts import INET, INET6, Network, NodeSample
 from trialboot.core.verdict import NOT_IN_BASELINE, NOT_TRIED, BrokenItemFinding, Check, make_check
@@ -112,7 +112,13 @@ def compare_with_baseline(
     for_policy = replace(case, on_trial=CheckName.POLICY in strict)
     policy = [check_network_policy(for_policy, seen.enforcers)] if case.baseline.policies else []
     checks = (*build_network_checks(case), agents, *policy)
-    failures = update_failures_of_this_boot(failures, checks, case, seen.cni)
+    services = check_services(
+        case,
+        seen.services,
+        is_strict=CheckName.SERVICES in strict,
+        broken_before={each.subject for each in failures},
+    )
+    failures = update_failures_of_this_boot(failures, (*checks, services), case, seen.cni)
     node, pods, resources = build_cluster_checks(
         case.baseline, seen.cluster, strict=strict, pinned=case.pinned
     )
@@ -120,8 +126,8 @@ def compare_with_baseline(
         pods = add_failure_of_new_pods(pods, baseline, seen.cluster, package_runs)
     work = node, pods, resources
     host = build_host_checks(case.baseline, seen.host, strict=strict, pinned=case.pinned)
-    if baseline.services:
-        host += (check_services(baseline.services, seen.services),)
+    if baseline.services or baseline.named_services:
+        host += (services,)
     return (*mark_undecided_if_failed_earlier(checks, failures), *work, *host), failures
 
 

@@ -1,8 +1,9 @@
-"""Decides which losses stop no update: routes, rules and virtual links, while all work goes on.
+"""Decides which lost routes, rules, virtual links and services stop no update.
 
-Such a loss is *mere*. It becomes *known* if a boot of the known-good has it from its start: each
-boot builds these things anew, so the kernel before it cannot have destroyed them. A known loss
-fails no check. It stays in the baseline and keeps its alert, until it is back or accepted.
+Such a loss is *mere* while all work goes on. It becomes *known* if a boot of the known-good has it
+from its start: each boot builds these things anew, so the kernel before it cannot have destroyed
+them. A known loss fails no check. It stays in the baseline and keeps its alert, until it is back
+or accepted.
 """
 
 from collections.abc import Iterable
@@ -10,6 +11,7 @@ from dataclasses import replace
 from glob import escape
 
 from trialboot.core.baseline.baseline import Baseline, item_matches_any_pattern, renew_baseline
+from trialboot.core.baseline.systemd_services import SERVICE, select_services
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.baseline_comparison import (
@@ -32,7 +34,7 @@ from trialboot.core.verdict import (
 
 
 def is_mere_loss(verdict: Verdict, case: ComparisonContext) -> bool:
-    """Return whether only routes, rules or virtual links are missing, and all work goes on."""
+    """Return whether only routes, rules, virtual links or services are lost, and work goes on."""
     broken = names_of_broken_items(verdict.checks)
     if verdict.outcome is not Outcome.WORSE or verdict.kernel_errors or not broken:
         return False
@@ -54,6 +56,8 @@ def _list_items_that_may_go(verdict: Verdict, case: ComparisonContext) -> set[st
         *(role for role in baseline.roles if role.subject in programs),
     )
     subjects = {x.subject for x in items if not item_matches_any_pattern(x, case.pinned)}
+    services = {*baseline.services} - select_services(baseline.services, case.pinned)
+    subjects.update(f"{SERVICE}{name}" for name in services)
     do_pings_pass = any(
         check.name == CheckName.PROOF and check.answer is CheckAnswer.PASS
         for check in verdict.checks

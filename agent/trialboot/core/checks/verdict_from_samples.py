@@ -246,6 +246,8 @@ def _judge_at_deadline(samples: Sequence[SampledChecks], patience: VerdictTimeLi
     window = [sample for sample in samples if sample.at >= since]
     if set.intersection(*(names_of_broken_items(sample.checks) for sample in window)):
         return _make_worse_verdict(samples, patience)
+    if crashing := _cut_at_crash_of_service(samples, since, patience):
+        return _make_worse_verdict(crashing, patience)
     undecided = [c for c in latest.checks if c.answer is CheckAnswer.NO_VERDICT]
     failing = [c for c in latest.checks if c.answer is CheckAnswer.FAIL]
     reasons = (
@@ -257,6 +259,24 @@ def _judge_at_deadline(samples: Sequence[SampledChecks], patience: VerdictTimeLi
         reasons=reasons or ("the checks pass but did not stay the same long enough",),
         checks=latest.checks,
     )
+
+
+def _cut_at_crash_of_service(
+    samples: Sequence[SampledChecks], since: float, patience: VerdictTimeLimits
+) -> Sequence[SampledChecks]:
+    """Return the samples up to a service's last crash; none unless all else is sound.
+
+    A service that systemd keeps restarting runs in some samples. An unsure verdict would name no
+    loss, so it could not be accepted, and would count against each package of a run.
+    """
+    others = [
+        replace(x, checks=tuple(c for c in x.checks if c.name != CheckName.SERVICES))
+        for x in map(_mark_waiting_checks_passed, samples)
+    ]
+    if not _are_samples_passing_and_stable(others, patience):
+        return ()
+    last = max(x.at for x in samples if x.at >= since and names_of_broken_items(x.checks))
+    return [x for x in samples if x.at <= last]
 
 
 def _mark_waiting_checks_passed(sample: SampledChecks) -> SampledChecks:

@@ -16,6 +16,7 @@ MAIN: Final = 254
 _NO_NEIGHBOURS: Final = Unknown("neighbours were not read")
 _NO_SYSCTLS: Final = Unknown("sysctls were not read")
 _NO_SERVICES: Final = Unknown("services were not read")
+_NO_STOPPED: Final = Unknown("stopped services were not read")
 _NO_HOST: Final = HostState()
 _NO_PODS: Final = Unknown("pods were not counted")
 
@@ -270,6 +271,11 @@ class SystemdServices:
     active: tuple[str, ...] = ()
     failed: tuple[str, ...] = ()
     """With those that wait to be restarted."""
+    exited: tuple[str, ...] = ()
+    """The active ones that have done their job, and left no process."""
+    starting: tuple[str, ...] = ()
+    stopped: tuple[str, ...] | Unknown = _NO_STOPPED
+    """Those that are enabled, although neither a job nor a socket is there to start them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

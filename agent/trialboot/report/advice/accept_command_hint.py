@@ -31,6 +31,6 @@ def build_accept_command(state: StateJson) -> SuggestedCommand | None:
 
 
 def _are_losses_harmless(state: StateJson, offered: list[str]) -> bool:
-    """Return whether these are routes, rules or virtual links that this boot does without."""
+    """Return whether these are routes, rules, links or services that this boot does without."""
     verdict = state["verdict"]
     return bool(verdict and (verdict["mere_loss"] or {*offered} <= {*verdict["known_losses"]}))

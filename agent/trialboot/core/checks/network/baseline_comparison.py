@@ -38,6 +38,7 @@ from trialboot.core.baseline.sysctls import (
     links_with_newly_strict_rp_filter,
     rename_sysctl_interface,
 )
+from trialboot.core.baseline.systemd_services import SERVICE
 from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.checks.network.replaced_cards import find_replaced_cards
 from trialboot.core.sample.cni_profiles import (
@@ -261,7 +262,8 @@ def rename_links_in_baseline(baseline: Baseline, names: Mapping[str, str]) -> Ba
         ),
     )
     pairs = zip(iter_baseline_items(baseline), iter_baseline_items(renamed), strict=True)
-    known = (new.subject for old, new in pairs if old.subject in baseline.known_losses)
+    known = [new.subject for old, new in pairs if old.subject in baseline.known_losses]
+    known += (subject for subject in baseline.known_losses if subject.startswith(SERVICE))
     return replace(renamed, known_losses=tuple(sorted(known)))
 
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline
+from trialboot.core.baseline.systemd_services import SERVICE
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName, ForWhichFailures, traits_of
 from trialboot.core.checks.failed_work import list_failed_work
@@ -102,7 +103,8 @@ def excuse_control_plane_outage(
         return verdict
     if server.answered or server.is_own:
         return verdict
-    if not names_of_broken_items(verdict.checks) <= _subjects_needing_api_server(baseline, seen):
+    broken = names_of_broken_items(x for x in verdict.checks if x.name != CheckName.SERVICES)
+    if not broken <= _subjects_needing_api_server(baseline, seen):
         return verdict
     why = f"{_describe_silent_api_server(server)}; what is missing may wait for it"
     return replace(
@@ -146,6 +148,10 @@ def list_faults_local_to_node(
         for when in (ForWhichFailures.NEVER, ForWhichFailures.SOMETIMES)
     )
     external = set(filter(is_ping_failure_possibly_external, sometimes)) - work
+    # Beside an outage, a service may only lack its server. It counts once the outage is over.
+    services = {subject for subject in sometimes if subject.startswith(SERVICE)}
+    if names_of_broken_items(checks) - services:
+        outside |= services
     return never | (sometimes - outside - external)
 
 

@@ -1,4 +1,4 @@
-"""Lays out the routes, rules and virtual links that nodes lack, and how to accept their loss."""
+"""Lays out the routes, rules, links and services that nodes lack, and how to accept their loss."""
 
 import re
 import shlex
@@ -12,7 +12,7 @@ from trialboot.report.layout.screen_layout import Block, SuggestedCommand, Table
 
 _MAX_GROUPS: Final = 3
 _PLAIN_LINE: Final = re.compile(
-    r"(link|route|rule|remote routes|neighbours|tunnels): [\w .:/@=,+-]{1,200}", re.ASCII
+    r"(link|route|rule|remote routes|neighbours|tunnels|service): [\w .:/@=,+-]{1,200}", re.ASCII
 )
 """A node writes its own summary. A pattern in it could make other nodes accept any loss."""
 _ON_ALL_NODES: Final = (

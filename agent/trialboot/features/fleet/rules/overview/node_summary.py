@@ -110,7 +110,7 @@ class NodeSummary:
     blockers: tuple[DrainBlocker, ...] = ()
     """The pods that block this node's drain."""
     losses: tuple[str, ...] = ()
-    """The first routes, rules and virtual links that it lacks at rest, while its work goes on."""
+    """The first routes, rules, links and services that it lacks at rest, while it works."""
 
     @property
     def update(self) -> BoardUpdate:
