@@ -8,7 +8,7 @@ same input is read again; core/packages/package_run_journal.py counts it only on
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.basic_host_facts import BootId, Unknown, empty_if_unknown
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.node_upgrades import (
@@ -19,13 +19,13 @@ from trialboot.core.packages.node_upgrades import (
 )
 from trialboot.core.packages.node_versions import VersionSighting
 from trialboot.core.packages.package_changes import PackageChange, has_boot_package
+from trialboot.core.packages.package_contents import PackageContents
 from trialboot.core.packages.package_run_journal import (
     add_missing_sources,
     apply_notes_to_package_journal,
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,
 )
-from trialboot.core.packages.packages_with_settings import list_sources_with_settings
 from trialboot.core.packages.transaction import (
     ClockReading,
     Journal,
@@ -120,7 +120,7 @@ class PackageRuns:
                 self._host, list_pids_to_check_for_exit(self.journal)
             ),
             locked=package_hook_notes.is_package_database_locked(self._host),
-            with_settings=self._read_sources_with_settings(next_boot),
+            contents=self._load_contents_if_changed(next_boot),
         )
         self._save_package_journal(journal)
         # A list replaces the older one only once the journal has their difference. Without an
@@ -161,12 +161,10 @@ class PackageRuns:
                 package_records.NODE_VERSIONS.save(host, merged)
         return None if self.journal is before else self.journal[-1]
 
-    def _read_sources_with_settings(self, next_boot: NextBoot) -> tuple[str, ...]:
+    def _load_contents_if_changed(self, next_boot: NextBoot) -> tuple[PackageContents, ...]:
         if isinstance(next_boot.packages, Unknown) or not next_boot.packages:
             return ()
-        found = package_records.WITH_SETTINGS.load(self._host)
-        known = found if isinstance(found, tuple) else ()
-        return list_sources_with_settings(next_boot.packages, known)
+        return empty_if_unknown(package_records.load_package_contents(self._host))
 
     def _add_sources_once(self) -> None:
         installed = package_records.PACKAGES.load(self._host) if self.journal else ()

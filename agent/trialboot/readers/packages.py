@@ -12,7 +12,7 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.basic_host_facts import Package, Unknown
-from trialboot.core.packages.packages_with_settings import has_setting_file
+from trialboot.core.packages.package_contents import PackageContents, parse_package_contents
 from trialboot.core.packages.transaction import (
     AptHistoryRecord,
     HalfInstalledPackage,
@@ -114,25 +114,25 @@ def _dpkg_status_field_value(lines: bytes, key: bytes) -> str:
     return lines.partition(key)[2].partition(b"\n")[0].decode(errors="replace")
 
 
-def select_packages_with_settings(
+def read_contents(
     host: Host, packages: Iterable[Package]
-) -> tuple[Package, ...] | Unknown:
-    """Return those of the installed packages that have a setting for sysctl, udev or modprobe."""
+) -> tuple[PackageContents, ...] | Unknown:
+    """Return what some installed packages ship."""
     try:
-        return tuple(each for each in packages if _has_settings(host, each))
+        return tuple(filter(None, (_read_contents_of(host, each) for each in packages)))
     except OSError as error:
         return Unknown(f"{FOLDER}/info: {error.strerror}")
 
 
-def _has_settings(host: Host, package: Package) -> bool:
+def _read_contents_of(host: Host, package: Package) -> PackageContents | None:
     """Search a package's list of files. Its name has the architecture if several can coexist."""
     for name in (f"{package.name}:{package.architecture}", package.name):
         path = host.path(f"{FOLDER}/info/{name}.list")
         if path.is_file():
             with path.open("rb") as file:
                 chunks = iter(partial(file.readlines, _CHUNK), [])
-                return any(has_setting_file(b"".join(lines)) for lines in chunks)
-    return False
+                return parse_package_contents(package, map(b"".join, chunks))
+    return None
 
 
 def _list_dpkg_update_files(host: Host) -> tuple[str, ...] | Unknown:

@@ -5,15 +5,15 @@ rpm's database is SQLite, its default since 4.16; the table is defined in its li
 
 from collections.abc import Callable, Collection, Iterable
 from datetime import datetime, timezone
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeVar
 
 from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.formats.rpm_header import parse_file_paths, parse_header
-from trialboot.core.packages.packages_with_settings import has_setting_file
+from trialboot.core.packages.package_contents import PackageContents, parse_package_contents
 from trialboot.host.host import Host
 from trialboot.host.packages.sqlite import read_rows
 
-_Packages: TypeAlias = tuple[Package, ...] | Unknown
+_T = TypeVar("_T")
 
 PLACES: Final = ("/usr/lib/sysimage/rpm", "/var/lib/rpm")
 _DATABASE: Final = "rpmdb.sqlite"
@@ -59,17 +59,21 @@ def read_rpm_packages(host: Host) -> tuple[Package, ...] | Unknown:
     return _read_headers(host, parse_package_rows)
 
 
-def select_rpm_packages_with_settings(host: Host, packages: Collection[Package]) -> _Packages:
-    """Return those of the installed packages that have a setting for sysctl, udev or modprobe."""
+def read_rpm_contents(
+    host: Host, packages: Collection[Package]
+) -> tuple[PackageContents, ...] | Unknown:
+    """Return what some installed packages ship."""
 
-    def has_settings(row: tuple[Any, ...]) -> bool:
-        is_wanted = isinstance(row[0], bytes) and parse_header(row[0]) in packages
-        return is_wanted and has_setting_file(b"\n".join(parse_file_paths(row[0])))
+    def search(row: tuple[Any, ...]) -> PackageContents | None:
+        package = parse_header(row[0]) if isinstance(row[0], bytes) else None
+        if not isinstance(package, Package) or package not in packages:
+            return None
+        return parse_package_contents(package, [b"\n".join(parse_file_paths(row[0]))])
 
-    return _read_headers(host, lambda rows: parse_package_rows(filter(has_settings, rows)))
+    return _read_headers(host, lambda rows: tuple(filter(None, map(search, rows))))
 
 
-def _read_headers(host: Host, parse: Callable[[Iterable[Any]], _Packages]) -> _Packages:
+def _read_headers(host: Host, parse: Callable[[Iterable[Any]], _T | Unknown]) -> _T | Unknown:
     for place in PLACES:
         if host.exists(f"{place}/{_DATABASE}"):
             database = host.path(f"{place}/{_DATABASE}")

@@ -3,10 +3,11 @@
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core.basic_host_facts import Package
+from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.node_versions import VersionSighting
+from trialboot.core.packages.package_contents import PackageContents
 from trialboot.core.packages.transaction import Transaction
 from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.host import Host
@@ -17,8 +18,10 @@ PACKAGES: Final = Record(f"{STATE}/packages.json", tuple[Package, ...])
 """The package list whose changes are all in the journal of transactions."""
 PACKAGES_SEEN: Final = Record(f"{STATE}/packages-seen.json", tuple[Package, ...], is_large=True)
 """The package list of the last snapshot."""
-WITH_SETTINGS: Final = Record(f"{STATE}/packages-with-settings.json", tuple[Package, ...])
-"""Those of both lists that have a setting for sysctl, udev or modprobe."""
+CONTENTS: Final = Record(
+    f"{STATE}/packages-with-settings.json", tuple[PackageContents | Package, ...]
+)
+"""What the packages of both lists ship. 0.11.0 has bare packages here: those with settings."""
 NODE_VERSIONS: Final = Record(f"{STATE}/node-versions.json", tuple[Package, ...])
 """The versions of the kubelet and the runtime whose changes are all in the journal."""
 SIGHTING: Final = Record(f"{RUN}/node-versions-seen.json", VersionSighting)
@@ -31,6 +34,14 @@ def load_node_versions(host: Host) -> tuple[Package, ...]:
     """Return the remembered versions. If they are lost, the next ones are the first."""
     found = NODE_VERSIONS.load(host)
     return found if isinstance(found, tuple) else ()
+
+
+def load_package_contents(host: Host) -> tuple[PackageContents, ...] | Unknown:
+    """Return what the packages ship, as the last snapshot has found it."""
+    found = CONTENTS.load(host)
+    if isinstance(found, tuple):
+        return tuple(each for each in found if isinstance(each, PackageContents))
+    return found or Unknown("the packages' files were not searched")
 
 
 def promote_package_list_to_baseline(host: Host) -> None:

@@ -26,9 +26,11 @@ from trialboot.core.checks.wait_for_baseline import (
     is_cni_replaced,
 )
 from trialboot.core.errors import StoreError
+from trialboot.core.packages.service_shippers import select_shippers_of_services
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import Cni, NodeSample
 from trialboot.core.status_enums import Outcome
+from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK, list_passed_checks
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Trial
@@ -176,7 +178,10 @@ def _may_packages_be_to_blame(
     from trialboot.records.package_result_records import load_package_facts  # noqa: PLC0415
 
     results = load_package_facts(host, trial).results
-    if does_baseline_precede_package_run(host, baseline):
+    journal = empty_if_unknown(JOURNAL.load(host) or ())
+    unbooted = (run for run in journal if run.time > (results.booted_run or NEVER))
+    is_open = select_shippers_of_services(unbooted, lost)
+    if is_open or does_baseline_precede_package_run(host, baseline):
         return not lost.issubset(results.old_losses)
     return any(lost.intersection(failure.losses) for failure in results.failures)
 

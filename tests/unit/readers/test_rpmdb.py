@@ -8,14 +8,15 @@ import pytest
 
 from tests.unit.core.formats import rpm_headers
 from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.packages.package_contents import PackageContents
 from trialboot.host.host import Host
 from trialboot.readers.rpmdb import (
     PLACES,
     describe_unfinished_transaction,
     parse_package_rows,
+    read_rpm_contents,
     read_rpm_packages,
     read_unfinished_transactions,
-    select_rpm_packages_with_settings,
 )
 
 SCHEMA = "CREATE TABLE Packages (hnum INTEGER PRIMARY KEY AUTOINCREMENT, blob BLOB NOT NULL)"
@@ -190,5 +191,15 @@ def test_only_the_asked_packages_are_searched_for_settings(tmp_path: Path) -> No
     files = rpm_headers.list_files([b"/usr/lib/sysctl.d/"], {b"50-a.conf": 0})
     database(tmp_path, APP, rpm_headers.header(*rpm_headers.KERNEL, *files), 7)
     host = Host(root=tmp_path)
-    assert select_rpm_packages_with_settings(host, FOUND) == FOUND[1:]
-    assert select_rpm_packages_with_settings(host, FOUND[:1]) == ()
+    assert read_rpm_contents(host, FOUND) == (
+        PackageContents(package=FOUND[1], has_settings=True),
+    )
+    assert read_rpm_contents(host, FOUND[:1]) == ()
+
+
+def test_module_of_dracut_is_a_hook_and_a_unit_file_is_a_service(tmp_path: Path) -> None:
+    folders = [b"/usr/lib/dracut/modules.d/90a/", b"/usr/lib/systemd/system/"]
+    files = rpm_headers.list_files(folders, {b"module-setup.sh": 0, b"a.service": 1})
+    database(tmp_path, APP, rpm_headers.header(*rpm_headers.KERNEL, *files))
+    (found,) = read_rpm_contents(Host(root=tmp_path), FOUND)
+    assert (found.has_initrd_hook, found.services) == (True, ("a.service",))

@@ -5,12 +5,12 @@ changed. `apply_notes_to_package_journal` adds the notes, `merge_database_diff_i
 difference. Both may be repeated with the same input. At most one transaction is open at any time.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from itertools import count, takewhile
 from typing import Final
 
-from trialboot.core.basic_host_facts import BootId, Package, Unknown
+from trialboot.core.basic_host_facts import BootId, Package, Unknown, empty_if_unknown
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.hook_note import (
     NOBODY,
@@ -18,11 +18,17 @@ from trialboot.core.packages.hook_note import (
     find_package_manager_process,
     package_manager_name,
 )
+from trialboot.core.packages.initrd_packages import list_changes_by_hooks
 from trialboot.core.packages.package_changes import (
     PackageChange,
     merge_package_changes,
     removed_and_added_versions,
     select_most_relevant_changes,
+)
+from trialboot.core.packages.package_contents import (
+    PackageContents,
+    list_shipped_services,
+    list_sources_with_settings,
 )
 from trialboot.core.packages.transaction import (
     NO_REPORT,
@@ -292,7 +298,7 @@ def merge_database_diff_into_journal(
     now: ClockReading,
     alive: frozenset[int],
     locked: bool,
-    with_settings: tuple[str, ...] = (),
+    contents: Collection[PackageContents] = (),
 ) -> Journal:
     """Add the changes of the package database since it was read last, and its condition.
 
@@ -310,7 +316,7 @@ def merge_database_diff_into_journal(
             return journal
         journal = (*journal, _make_transaction_without_notes(journal, now))
     last = _with_merged_package_changes(journal[-1], changes)
-    last = replace(last, with_settings=tuple(sorted({*last.with_settings, *with_settings})))
+    last = _with_contents(last, empty_if_unknown(changes), contents)
     if last.state is not PackageRunState.OPEN:
         last = _finalize_transaction(last, condition)
     return _trim_package_journal((*journal[:-1], last))
@@ -371,6 +377,19 @@ def _with_merged_package_changes(
     whole = merge_package_changes(last.changes, changes)
     changed = None if last.changed is None else last.changed + len(whole) - len(last.changes)
     return replace(last, changes=whole, changed=changed)
+
+
+def _with_contents(
+    run: Transaction, changes: tuple[PackageChange, ...], contents: Collection[PackageContents]
+) -> Transaction:
+    """Add what the changed packages ship, while their old versions are still remembered."""
+    with_settings = {*run.with_settings, *list_sources_with_settings(changes, contents)}
+    return replace(
+        run,
+        with_settings=tuple(sorted(with_settings)),
+        services=tuple(sorted({*run.services, *list_shipped_services(changes, contents)})),
+        in_initrd=tuple(sorted({*run.in_initrd, *list_changes_by_hooks(changes, contents)})),
+    )
 
 
 def _are_changes_already_recorded(journal: Journal, changes: tuple[PackageChange, ...]) -> bool:

@@ -84,7 +84,7 @@ class ClockReading:
 class Transaction:
     """One run of a package manager with all its cycles, or a change without notes."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"with_settings"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"with_settings", "services", "in_initrd"})
 
     key: str
     """Unique in the journal, and never used again."""
@@ -110,6 +110,10 @@ class Transaction:
     """How many changes there were, if some of them were dropped; see `count_changed_packages`."""
     with_settings: tuple[str, ...] = ()
     """The changed source packages that have a setting for sysctl, udev or modprobe."""
+    services: tuple[tuple[str, str], ...] = ()
+    """Each unit file that a changed source package ships, with that source."""
+    in_initrd: tuple[str, ...] = ()
+    """The changed packages that a hook puts into the initrd."""
     frontend: bool = False
     """A frontend reported the beginning, so notes of its dpkg runs belong to this transaction."""
     settled: bool = False

@@ -9,6 +9,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from trialboot.core.packages.initrd_packages import (
+    FIRMWARE_PACKAGES,
+    MICROCODE_PACKAGES,
+    MODULE_PACKAGES,
+    goes_into_initrd,
+)
 from trialboot.core.packages.package_changes import (
     RPM_ARCHITECTURES,
     PackageChange,
@@ -27,17 +33,13 @@ _METAPACKAGE: Final = re.compile(
     r"linux-image-(?!unsigned-\d|uc-\d|.*-(dbg|dbgsym|template)$)[a-z].*"
     r"|linux-image-\d+\.\d+-[a-z][a-z0-9-]*(?<!-dbg)|(proxmox|pve)-kernel-\d+\.\d+"
 )
-_FIRMWARE: Final = "firmware-.*|.*-firmware(-.*)?|wireless-regdb"
-_MICROCODE: Final = ".*-microcode|microcode_ctl|.*ucode-.*"
-_MODULES: Final = ".*-dkms(-.*)?|a?kmod-.*"
 _SOURCES: Final = {
-    ChangeArea.FIRMWARE: f"{_FIRMWARE}|{_MICROCODE}",
-    ChangeArea.MICROCODE: f"{_MICROCODE}|linux-firmware",
-    ChangeArea.MODULES: _MODULES,
-    ChangeArea.DKMS: _MODULES,
-    ChangeArea.INITRD: f"{_FIRMWARE}|{_MICROCODE}|{_MODULES}|.*initramfs.*|dracut.*|mkinitcpio.*",
+    ChangeArea.FIRMWARE: f"{FIRMWARE_PACKAGES}|{MICROCODE_PACKAGES}",
+    ChangeArea.MICROCODE: f"{MICROCODE_PACKAGES}|linux-firmware",
+    ChangeArea.MODULES: MODULE_PACKAGES,
+    ChangeArea.DKMS: MODULE_PACKAGES,
 }
-"""The packages, besides the kernel's own, that can change each part of a boot set."""
+"""The packages, besides the kernel's own, that can change each part outside the initrd."""
 _WAIT: Final = "nothing: the next kernel is tried when it is installed"
 
 
@@ -108,9 +110,10 @@ def _select_sources(
     )
     return tuple(
         row
-        for row in rows
-        if re.fullmatch(names, row.name)
-        or (is_of_kernel and _belongs_to_kernel_release(row, release))
+        for row in _package_changes_or_empty(run)
+        if (row in rows and re.fullmatch(names, row.name))
+        or (ChangeArea.INITRD in areas and goes_into_initrd(row.name, run.in_initrd))
+        or (is_of_kernel and row in rows and _belongs_to_kernel_release(row, release))
         or (is_in_place and row.name.startswith("linux-image-"))
     )
 

@@ -16,6 +16,7 @@ from trialboot.host.host import Host
 from trialboot.readers.cni.configuration import read_cni_configuration
 from trialboot.readers.cpu_disk_and_cgroups import read_processor_model
 from trialboot.records.baseline_records import BASELINES
+from trialboot.records.package_records import load_package_contents
 
 
 def read_update_parts_and_node_group(
@@ -32,7 +33,9 @@ def read_update_parts_and_node_group(
     """
     if isinstance(before, Unknown) or isinstance(after, Unknown) or isinstance(rows, Unknown):
         return None
-    parts = identify_changed_parts(before, after, rows, taken.packages)
+    is_changed = before.boot_set.fingerprint != after.boot_set.fingerprint
+    contents = load_package_contents(host) if is_changed else ()
+    parts = identify_changed_parts(before, after, rows, taken.packages, contents)
     if not parts:
         return None
     baselines = BASELINES.load(host)

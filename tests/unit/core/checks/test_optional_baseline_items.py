@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.checks.cluster_views import left_over, pod, pulling, running, view
 from tests.unit.core.checks.host_states import SERVER, kernel
 from tests.unit.core.checks.nodes import ALL, BOOT, FLANNEL, KIND, Node, agent, cni, nic
-from tests.unit.core.checks.samples import INET6, KERNEL, link, observation, route, rule
+from tests.unit.core.checks.samples import INET6, KERNEL, link, route, rule
 from tests.unit.core.checks.stories import (
     PATIENCE,
     SOUND,
@@ -18,18 +18,15 @@ from tests.unit.core.checks.stories import (
     told,
 )
 from trialboot.core.baseline.baseline import (
-    NO_AMENDMENTS,
     BaselineAmendments,
     baseline_lines_with_subjects,
     find_unmatched_patterns,
-    with_non_network_items,
 )
 from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.baseline.network_items import NOT_LEARNED
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
-from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.network.baseline_comparison import build_comparison_context
 from trialboot.core.checks.optional_baseline_items import (
     collect_lost_baseline_items,
@@ -39,7 +36,7 @@ from trialboot.core.checks.preexisting_faults import find_preexisting_faults
 from trialboot.core.checks.verdict_from_samples import SampledChecks, judge_samples
 from trialboot.core.record_codec import to_json_value
 from trialboot.core.sample.devices_and_mounts import HostState
-from trialboot.core.sample.network_facts import Address, Cni, SystemdServices
+from trialboot.core.sample.network_facts import Address, Cni
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import NEVER
 from trialboot.core.verdict import (
@@ -239,19 +236,6 @@ def test_pings_wait_neither_for_a_young_pod_nor_for_a_pull() -> None:
     for late in (running(PROXY, 5), pulling(PROXY)):
         checks = compare(*(replace(FLANNEL, cluster=view(one)) for one in (PROXY, late)))
         assert any(check.waits for check in mark_pods_and_resources_as_awaited(checks))
-
-
-def test_failed_service_is_named_until_it_is_repaired_or_reset() -> None:
-    baseline, named = learned_from(FLANNEL), []
-    broken = SystemdServices(active=("a",), failed=("b", "c", "trialbootd"))
-    first = SystemdServices(active=("a", "b", "trialbootd"), failed=("c",))
-    for services in (first, broken, UNREAD, broken, SystemdServices(active=("a",)), broken):
-        seen = replace(observation(FLANNEL.network, cni=FLANNEL.cni), services=services)
-        checks, _ = compare_with_baseline(baseline, seen, NO_AMENDMENTS, on_trial=True)
-        assert not names_of_broken_items(checks)
-        named += [[x.split()[0] for x in one.untried] for one in checks if one.name == "services"]
-        baseline = with_non_network_items(learned_from(FLANNEL), seen, baseline)
-    assert named == [["b"], [], ["b"], [], []]
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ from typing import Final
 from trialboot.core.check_table import CheckName
 from trialboot.core.kubernetes.remembered_pods import CONTAINERS_START
 from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
+from trialboot.core.packages.service_shippers import select_shippers_of_services
 from trialboot.core.packages.suspect_packages import keep_vital_changes
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
 from trialboot.core.rollout.packages.package_results import RUN_STAYS_SUSPECT, PackageResults
@@ -34,6 +35,9 @@ def select_suspect_runs(
 
     A mere difference must follow at once. Pods that get stuck later count against the vital
     packages of each run since a container has last started, at `last_start`.
+
+    Services count against the packages that ship them, also at their first boot. If one of them
+    has died with a run that lacks its package, any library of that run may be the cause.
     """
     first, since = results.first_verdict, find_start_of_last_runs(journal)
     matters = is_more_than_difference(event.verdict, new)
@@ -42,15 +46,22 @@ def select_suspect_runs(
     )
     is_right_after = first == NEVER or (matters and is_fresh)
     are_pods_stuck = CONTAINERS_START in new and last_start < results.last_run
-    suspects = []
+    suspects, recent = [], []
     for run in journal:
         if event.boot != (journal[-1].boot if was_cut_short(run) else run.boot):
-            suspects += [run] if matters and run.time > (results.booted_run or NEVER) else []
-        elif is_right_after and run.time >= since:
-            suspects.append(run)
-        elif are_pods_stuck and run.time >= min(since, last_start):
-            suspects.append(keep_vital_changes(run))
-    return tuple(suspects)
+            is_recent = run.time > (results.booted_run or NEVER)
+            suspects += [run] if matters and is_recent else []
+        else:
+            is_recent = run.time >= since and (is_right_after or is_fresh)
+            if is_right_after and run.time >= since:
+                suspects.append(run)
+            elif are_pods_stuck and run.time >= min(since, last_start):
+                suspects.append(keep_vital_changes(run))
+        recent += [run] if is_recent else []
+    shippers = select_shippers_of_services(recent, new)
+    if all(select_shippers_of_services(shippers, (loss,)) for loss in new):
+        return shippers
+    return (*(x for x in shippers if all(x.key != run.key for run in suspects)), *suspects)
 
 
 def is_more_than_difference(verdict: Verdict, losses: Collection[str]) -> bool:

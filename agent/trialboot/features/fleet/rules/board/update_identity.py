@@ -5,11 +5,13 @@ itself, and the UUID of its root file system.
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline, BaselineCni
-from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.basic_host_facts import Package, Unknown, empty_if_unknown
+from trialboot.core.packages.initrd_packages import list_initrd_versions
+from trialboot.core.packages.package_contents import PackageContents
 from trialboot.core.update.changed_parts import list_changed_parts_outside_initrd, short_digest
 from trialboot.core.update.host_snapshot import BootSetDetails
 from trialboot.core.update.modules_and_devices import Interface, ModulesForDevice
@@ -26,23 +28,20 @@ from trialboot.features.fleet.rules.board.board_format import (
 _DISK_OR_GPU: Final = re.compile(r"pci:(v\w{8}d\w{8})sv\w{8}sd\w{8}bc(01|03|12)sc(\w\w)", re.ASCII)
 """The modalias of a storage controller, a display controller or an accelerator."""
 _NVME: Final = ("01", "08")
-_MAKES_INITRDS: Final = re.compile(
-    r"firmware-.*|linux-firmware.*|.*-microcode|microcode_ctl|initramfs-tools.*|dracut.*"
-    r"|udev|systemd(-udev)?|kmod|mdadm|lvm2|cryptsetup(-.*)?|busybox(-.*)?|klibc-utils|libklibc"
-)
 
 
 def identify_changed_parts(
     before: BootSetDetails,
     after: BootSetDetails,
     rows: Iterable[Change],
-    packages: Iterable[Package] | Unknown = (),
+    packages: Collection[Package] | Unknown = (),
+    contents: Iterable[PackageContents] | Unknown = (),
 ) -> tuple[str, ...]:
     """Return what a boot set changes, sorted; empty only if it is the same as `before`.
 
     `before` and `after` must have their `build` set, and `rows` are the changes between them.
-    `packages` are all installed packages. They identify the update if the only files that differ
-    are built on each host.
+    `packages` are all installed packages, and `contents` what they ship. They identify the update
+    if the only files that differ are built on each host.
     """
     if before.boot_set.fingerprint == after.boot_set.fingerprint:
         return ()
@@ -53,7 +52,7 @@ def identify_changed_parts(
         for part in _collapse_to_digest_if_oversized(kind, found)
     )
     # New microcode alone also has the initrd's part: see `BoardUpdate`.
-    parts = parts or [_identify_initrd_change(after, packages)]
+    parts = parts or [_identify_initrd_change(after, empty_if_unknown(packages), contents)]
     microcode = identify_changed_microcode(before, after)
     parts += _collapse_to_digest_if_oversized(PartKind.MICROCODE, microcode)
     return tuple(sorted(parts))
@@ -114,9 +113,17 @@ def _collapse_to_digest_if_oversized(kind: PartKind, found: Iterable[str]) -> li
     return [str(Part(kind, version=short_digest(parts), merged=len(parts)))]
 
 
-def _identify_initrd_change(after: BootSetDetails, packages: Iterable[Package] | Unknown) -> str:
-    """Name the locally built initrd by the packages from which it is built."""
-    known = () if isinstance(packages, Unknown) else packages
-    makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})
+def _identify_initrd_change(
+    after: BootSetDetails,
+    packages: Collection[Package],
+    contents: Iterable[PackageContents] | Unknown,
+) -> str:
+    """Name the locally built initrd by the packages from which it is built.
+
+    If their hooks are not known, any may have one: no initrd inherits another's successes.
+    """
+    if isinstance(contents, Unknown):
+        contents = (PackageContents(package=each, has_initrd_hook=True) for each in packages)
+    makers = list_initrd_versions(packages, contents)
     release = replace_unprintable(after.boot_set.release)
     return str(Part(PartKind.INITRD, release, short_digest(makers)))

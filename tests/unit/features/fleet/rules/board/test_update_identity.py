@@ -10,6 +10,7 @@ from tests.unit.core.update.snapshots import BEFORE, NEXT, TREE, USE
 from tests.unit.features.fleet.rules.samples import make_entry
 from trialboot.core.baseline.baseline import Baseline, BaselineCni
 from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.packages.package_contents import PackageContents
 from trialboot.core.rollout.board import BoardUpdate
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.update.compare_boots import list_boot_changes
@@ -36,7 +37,10 @@ INITRD = replace(BEFORE, boot_set=replace(BEFORE.boot_set, initrd="rebuilt"))
 def parts(
     after: BootSetDetails, before: BootSetDetails = BEFORE, *packages: Package
 ) -> tuple[str, ...]:
-    return identify_changed_parts(before, after, list_boot_changes(before, after, USE), packages)
+    hooks = [PackageContents(package=x, has_initrd_hook=x.name == "kmod") for x in packages]
+    return identify_changed_parts(
+        before, after, list_boot_changes(before, after, USE), packages, hooks
+    )
 
 
 def with_words(words: str, detail: BootSetDetails = INITRD) -> BootSetDetails:
@@ -159,6 +163,11 @@ def test_initrd_is_identified_by_the_packages_it_is_built_from() -> None:
     assert part.startswith("initrd 6.1-old ")
     assert parts(INITRD, BEFORE, kmod) == (part,)
     assert parts(INITRD, BEFORE, newer, editor) != (part,)
+    blind = [
+        identify_changed_parts(BEFORE, INITRD, (), [x], Unknown("lost"))
+        for x in (editor, replace(editor, version="2"))
+    ]
+    assert blind[0] != blind[1], "without the hooks, any package may be in it"
     unread = identify_changed_parts(BEFORE, INITRD, (), Unknown("no dpkg"))
     assert unread == parts(INITRD)
 
