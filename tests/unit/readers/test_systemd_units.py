@@ -11,10 +11,11 @@ from tests.unit.readers.cni.nodes import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.sample.cni_profiles import REFUSAL
-from trialboot.core.sample.network_facts import Unit, UnitState
+from trialboot.core.sample.network_facts import SystemdServices, Unit, UnitState
 from trialboot.host.host import Host
 from trialboot.readers.systemd_units import (
     count_processes_by_name,
+    parse_services,
     read_kernel_refusals_from_journal,
     read_unit_states,
 )
@@ -140,3 +141,31 @@ def test_processes_are_counted_by_truncated_comm_name(tmp_path: Path) -> None:
     assert [process.name for process in found] == list(names)
     assert [process.count for process in found] == [0, 2, 1, 1]
     assert count_processes_by_name(Host(root=tmp_path / "gone"), ("a",)).why.startswith("/proc: ")
+
+
+def test_services_are_sorted_by_their_state() -> None:
+    units = (
+        ("runs.service", "loaded", "active", "running", 0),
+        ("reloads.service", "loaded", "reloading", "reload", 7),
+        ("job.service", "loaded", "active", "exited", 0),
+        ("failed.service", "loaded", "failed", "failed", 0),
+        ("loops.service", "loaded", "activating", "auto-restart-queued", 8),
+        ("hangs.service", "loaded", "activating", "start", 9),
+        ("stopped.service", "loaded", "inactive", "dead", 0),
+        ("stopped.socket", "loaded", "inactive", "dead", 0),
+        ("queued.service", "loaded", "inactive", "dead", 10),
+        ("masked.service", "masked", "inactive", "dead", 0),
+        ("disabled.service", "loaded", "inactive", "dead", 0),
+        ("idle.service", "loaded", "inactive", "dead", 0),
+        ("idle.socket", "loaded", "active", "listening", 0),
+    )
+    rows = [(name, "", *states, "", "/", job, "", "/") for name, *states, job in units]
+    assert parse_services(
+        rows, {row[0] for row in rows} - {"disabled.service"}
+    ) == SystemdServices(
+        active=("job.service", "reloads.service", "runs.service"),
+        failed=("failed.service", "loops.service"),
+        exited=("job.service",),
+        starting=("hangs.service",),
+        stopped=("stopped.service",),
+    )

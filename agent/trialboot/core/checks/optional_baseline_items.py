@@ -4,6 +4,7 @@ from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
 from trialboot.core.baseline.line_patterns import line_matches_any_pattern
+from trialboot.core.baseline.systemd_services import SERVICE, is_vital_service
 from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.check_table import ForWhichFailures, traits_of
 from trialboot.core.checks.accepted_losses import (
@@ -39,7 +40,7 @@ def list_optional_network_items(case: ComparisonContext) -> set[str]:
 
 
 def list_essential_baseline_items(baseline: Baseline) -> set[str]:
-    """Return the lines of the uplink, of the root file system and of the kernel's health."""
+    """Return the lines of the uplink, the root file system, vital services and kernel faults."""
     defaults = [
         one for one in baseline.routes if (one.destination, one.table) == ("default", MAIN)
     ]
@@ -51,7 +52,8 @@ def list_essential_baseline_items(baseline: Baseline) -> set[str]:
         *(one for one in baseline.mounts if one.place == "/"),
         *baseline.kernel_health,
     )
-    return {one.subject for one in vital}
+    services = (f"{SERVICE}{name}" for name in baseline.services if is_vital_service(name))
+    return {*(one.subject for one in vital), *services}
 
 
 def collect_lost_baseline_items(

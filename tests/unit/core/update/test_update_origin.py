@@ -198,3 +198,11 @@ def test_undo_goes_back_to_the_version_of_the_known_good() -> None:
     assert (found.undo.split()[-1], found.earlier_runs) == ("firmware-a=1", 1)
     undone = (*runs, run("4", row("firmware-a", "3", "1")))
     assert not find_boot_set_origin(undone, differing(FIRMWARE, since="1"))
+
+
+def test_initrd_is_traced_to_a_package_with_a_hook_but_firmware_is_not() -> None:
+    upgrade = replace(run("2", row("mdadm", "1", "2"), row("vim", "1", "2")), in_initrd=("mdadm",))
+    found = find_boot_set_origin((upgrade, EDITOR), differing(INITRD))
+    assert found
+    assert (found.run, found.undo.split()[-2:]) == (upgrade, ["--no-remove", "mdadm=1"])
+    assert not find_boot_set_origin((upgrade,), differing(FIRMWARE))

@@ -942,3 +942,51 @@ def test_reboot_tries_nothing_new_of_a_k3s_that_already_runs():
     node = Node()
     node.install(k3s=("v1.35.4+k3s1", "v1.36.3+k3s1"), runc=(1, 2))
     assert node.results.unbooted == ("runc@2",)
+
+
+def lost_services(*names):
+    broken = tuple(f"service: {name}.service" for name in names)
+    check = Check(name="services", answer=CheckAnswer.FAIL, broken=broken)
+    return replace(WORSE, checks=(check,), is_bearable=True)
+
+
+def upgraded_with_services():
+    node = Node()
+    node.install(haproxy=(1, 2), openssl=(1, 2), postfix=(1, 2))
+    services = (("haproxy.service", "haproxy"), ("postfix@.service", "postfix"))
+    node.journal = (replace(node.journal[0], services=services),)
+    return node
+
+
+@pytest.mark.parametrize(
+    ("services", "sources"),
+    [
+        (["haproxy"], {"haproxy"}),
+        (["haproxy", "postfix@-"], {"haproxy", "postfix"}),
+        (["ssh"], {"haproxy", "openssl", "postfix"}),
+        (["haproxy", "ssh"], {"haproxy", "openssl", "postfix"}),
+    ],
+)
+def test_dead_service_stops_its_own_package_or_else_the_whole_run(services, sources):
+    node = upgraded_with_services()
+    node.judge(lost_services(*services))
+    ((suspects, state),) = node.failures
+    assert ({*suspects}, state) == ({f"{source}@2" for source in sources}, "open")
+
+
+@pytest.mark.parametrize("later", [Node.wait, Node.reboot])
+@pytest.mark.parametrize("services", [["haproxy"], ["haproxy", "ssh"], ["ssh"]])
+def test_service_that_dies_soon_after_or_at_the_first_boot_stops_only_its_own(later, services):
+    node = upgraded_with_services()
+    node.judge(SOUND)
+    later(node)
+    node.judge(lost_services(*services))
+    assert node.failures == [(("haproxy@2",), "open")] * ("haproxy" in services)
+
+
+def test_service_that_dies_at_a_later_boot_stops_no_package():
+    node = upgraded_with_services()
+    for verdict in (SOUND, lost_services("haproxy")):
+        node.reboot()
+        node.judge(verdict)
+    assert node.failures == []
