@@ -31,6 +31,11 @@ from trialboot.host.systemd import MANAGER, is_booted_with_systemd, read_unit_pr
 
 _LOG_BYTES: Final = 64 << 10
 _STATES: Final = ["active", "reloading", "refreshing", "activating", "inactive", "failed"]
+_ENABLED: Final = "/etc/systemd/system"
+_WANTED_BY_OTHERS: Final = (
+    *("/run/systemd/system", "/run/systemd/generator", "/run/systemd/generator.late"),
+    *("/usr/lib/systemd/system", "/lib/systemd/system"),
+)
 
 
 def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
@@ -49,8 +54,17 @@ def read_services(host: Host) -> SystemdServices | Unknown:
         rows = host.call(*MANAGER, "ListUnitsByPatterns", _STATES, ["*.service", "*.socket"])
     except HostError as error:
         return Unknown(str(error))
-    links = host.path("/etc/systemd/system").glob("*.target.wants/*.service")
-    return parse_services(rows, {link.name for link in links})
+    services = parse_services(rows, _list_wanted_services(host, _ENABLED))
+    if not (down := {*services.failed, *services.starting}):
+        return services
+    wanted = (_list_wanted_services(host, folder) for folder in (_ENABLED, *_WANTED_BY_OTHERS))
+    return replace(services, unwanted=tuple(sorted(down.difference(*wanted))))
+
+
+def _list_wanted_services(host: Host, folder: str) -> set[str]:
+    """Return the services for which a folder has the links that `systemctl enable` makes."""
+    patterns = ("*.wants/*.service", "*.requires/*.service")
+    return {link.name for each in patterns for link in host.path(folder).glob(each)}
 
 
 def parse_services(rows: Iterable[Sequence[Any]], enabled: Collection[str]) -> SystemdServices:

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.fakes.folder import folder_host, write
 from tests.unit.readers.cni.nodes import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
@@ -17,6 +18,7 @@ from trialboot.readers.systemd_units import (
     count_processes_by_name,
     parse_services,
     read_kernel_refusals_from_journal,
+    read_services,
     read_unit_states,
 )
 
@@ -141,6 +143,16 @@ def test_processes_are_counted_by_truncated_comm_name(tmp_path: Path) -> None:
     assert [process.name for process in found] == list(names)
     assert [process.count for process in found] == [0, 2, 1, 1]
     assert count_processes_by_name(Host(root=tmp_path / "gone"), ("a",)).why.startswith("/proc: ")
+
+
+def test_failed_service_is_unwanted_unless_some_link_wants_it(tmp_path) -> None:
+    write(tmp_path, "/run/systemd/system/any")
+    write(tmp_path, "/etc/systemd/system/multi-user.target.wants/a.service")
+    write(tmp_path, "/run/systemd/generator/postgresql.service.wants/b@1.service")
+    names = ("a.service", "b@1.service", "c.service")
+    rows = [(name, "", "loaded", "failed", "failed", "", "/", 0, "", "/") for name in names]
+    found = read_services(folder_host(tmp_path, call=lambda *_: rows))
+    assert (found.failed, found.unwanted) == (names, ("c.service",))
 
 
 def test_services_are_sorted_by_their_state() -> None:

@@ -1,11 +1,14 @@
 """A package's hook rebuilds the initrd: the board has a new update, and `why` names it."""
 
+import io
 from pathlib import Path
 
+from tests.unit.core.trial.faults import worse_by
 from tests.unit.scenarios.node import OLD
 from tests.unit.screens.life import Life
 from tests.unit.screens.steady_nodes import steady_after_the_readme
-from tests.unit.screens.verdicts import SOUND, worse
+from tests.unit.screens.transcripts import run
+from tests.unit.screens.verdicts import SOUND
 from trialboot.core.status_enums import BoardReportKind
 
 
@@ -44,9 +47,9 @@ def test_failed_initrd_names_its_package_its_run_and_the_command_to_undo_it(
     pass_trial(node)
     install(node, "mdadm", "2")
     node.restart()
-    node.judge(worse())
+    node.judge(worse_by("the RAID does not run"))
     node.restart()
     node.judge(SOUND)
-    screen = " ".join(piped(node, "why").split())
-    assert "came with" in screen
-    assert "apt-get install --allow-downgrades --no-remove mdadm=1" in screen
+    screen = " ".join(run(node, "why", io.StringIO()).split())
+    assert "came with" in screen, screen
+    assert "apt-get install --allow-downgrades --no-remove mdadm=1" in screen, screen

@@ -5,6 +5,9 @@ until the deadline, because a restart may still heal it. One that fails at rest 
 
 A stopped service may have ended its work, so it is only named too. It counts if it is still
 enabled, and is vital or has just failed: `systemctl reset-failed` repairs nothing.
+
+A failed service that no boot would start counts only if it is vital. A timer may have run it, or
+an upgrade may have replaced it, as Debian 13 replaces postfix@-.service with postfix.service.
 """
 
 from collections.abc import Collection
@@ -37,7 +40,10 @@ def check_services(
         is_missed = name in empty_if_unknown(now.stopped) and (
             is_vital_service(name) or subject in broken_before or subject in case.known_losses
         )
-        may_count = name in baseline.services and (is_strict or subject in case.known_losses)
+        is_needed = name in baseline.services and (
+            name not in now.unwanted or is_vital_service(name)
+        )
+        may_count = is_needed and (is_strict or subject in case.known_losses)
         if name in pinned or (may_count and (is_down or is_missed)):
             failed.append(BrokenItemFinding(subject, words))
         elif name in now.failed:

@@ -274,6 +274,8 @@ class SystemdServices:
     exited: tuple[str, ...] = ()
     """The active ones that have done their job, and left no process."""
     starting: tuple[str, ...] = ()
+    unwanted: tuple[str, ...] = ()
+    """Those of `failed` and `starting` that no boot would start."""
     stopped: tuple[str, ...] | Unknown = _NO_STOPPED
     """Those that are enabled, although neither a job nor a socket is there to start them."""
 

@@ -111,6 +111,11 @@ def test_job_that_exits_and_the_kubelet_are_only_named() -> None:
     assert (found.broken, named(found.untried)) == ((), [K3S, WAIT])
 
 
+def test_service_that_no_boot_would_start_counts_only_if_it_is_vital() -> None:
+    found = check(sample(failed=(PROXY, SSH), unwanted=(PROXY, SSH)))
+    assert (found.broken, named(found.untried)) == ((f"service: {SSH}",), [PROXY])
+
+
 def test_package_run_is_as_strict_as_a_boot() -> None:
     assert check(sample(failed=(PROXY,)), on_trial=False, follows_package_run=True).broken
 
