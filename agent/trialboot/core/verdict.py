@@ -16,6 +16,8 @@ NOT_TRIED: Final = "not tried: "
 """The prefix of a reason that does not count against the boot."""
 NOT_IN_BASELINE: Final = "the baseline has nothing of the kind"
 """Why a check of the baseline is idle."""
+SERVICE: Final = "service: "
+"""The beginning of a service's subject."""
 _KNOWN: Final = "the known-good lacks it too"
 
 

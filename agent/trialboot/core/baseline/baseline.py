@@ -48,7 +48,7 @@ from trialboot.core.baseline.network_items import (
 )
 from trialboot.core.baseline.network_summary import NetworkSummary, summarize_network
 from trialboot.core.baseline.static_routes import find_static_destinations, with_static_protocol
-from trialboot.core.baseline.systemd_services import SERVICE, learn_services, select_services
+from trialboot.core.baseline.systemd_services import learn_services, select_services
 from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.sample.devices_and_mounts import HostState
@@ -61,6 +61,7 @@ from trialboot.core.sample.network_facts import (
     NodeSample,
 )
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.verdict import SERVICE
 
 FORMAT: Final = 2
 """Format 1 had no CNI, neighbours, sysctls, pod routes or MACs; its files can still be read."""

@@ -13,9 +13,8 @@ from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.sample.cni_profiles import KUBELET_UNITS
 from trialboot.core.sample.network_facts import SystemdServices
+from trialboot.core.verdict import SERVICE
 
-SERVICE: Final = "service: "
-"""The beginning of a service's line in the baseline."""
 _PASSING: Final = ("trialboot", "run-", "user@", "user-runtime-dir@", "sshd@", "ssh@")
 """The prefixes of our own units, and of those that come and go with commands and logins."""
 _KUBELETS: Final = frozenset(f"{x}.service" for units in KUBELET_UNITS.values() for x in units)

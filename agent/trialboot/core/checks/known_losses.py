@@ -11,7 +11,7 @@ from dataclasses import replace
 from glob import escape
 
 from trialboot.core.baseline.baseline import Baseline, item_matches_any_pattern, renew_baseline
-from trialboot.core.baseline.systemd_services import SERVICE, select_services
+from trialboot.core.baseline.systemd_services import select_services
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.baseline_comparison import (
@@ -24,6 +24,7 @@ from trialboot.core.checks.network.gateway_and_api_server import items_created_b
 from trialboot.core.sample.network_facts import Network
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import (
+    SERVICE,
     CheckAnswer,
     Verdict,
     does_work_fail,

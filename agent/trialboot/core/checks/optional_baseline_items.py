@@ -4,7 +4,7 @@ from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline, baseline_lines_with_subjects
 from trialboot.core.baseline.line_patterns import line_matches_any_pattern
-from trialboot.core.baseline.systemd_services import SERVICE, is_vital_service
+from trialboot.core.baseline.systemd_services import is_vital_service
 from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.check_table import ForWhichFailures, traits_of
 from trialboot.core.checks.accepted_losses import (
@@ -17,7 +17,7 @@ from trialboot.core.checks.network.gateway_and_api_server import items_created_b
 from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
 from trialboot.core.sample.network_facts import MAIN
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verdict import Verdict, does_work_fail, names_of_broken_items
+from trialboot.core.verdict import SERVICE, Verdict, does_work_fail, names_of_broken_items
 
 _NEVER_INTENDED: Final = ("containers: ", "kernel: ", "node: ")
 _FILTERED: Final = baseline_names_of_ping_groups(

@@ -13,12 +13,12 @@ an upgrade may have replaced it, as Debian 13 replaces postfix@-.service with po
 from collections.abc import Collection
 from dataclasses import replace
 
-from trialboot.core.baseline.systemd_services import SERVICE, is_vital_service, select_services
+from trialboot.core.baseline.systemd_services import is_vital_service, select_services
 from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.network.baseline_comparison import ComparisonContext
 from trialboot.core.sample.network_facts import SystemdServices
-from trialboot.core.verdict import BrokenItemFinding, Check, make_check, truncate_reasons
+from trialboot.core.verdict import SERVICE, BrokenItemFinding, Check, make_check, truncate_reasons
 
 
 def check_services(
@@ -33,7 +33,9 @@ def check_services(
         return make_check(CheckName.SERVICES, idle=now.why)
     baseline = case.baseline
     pinned = select_services(baseline.services, case.pinned)
-    failed, named, notes = [], [], []
+    failed: list[BrokenItemFinding] = []
+    named: list[str] = []
+    notes: list[str] = []
     for name in sorted({*baseline.services, *baseline.named_services}.difference(now.active)):
         subject, is_down = f"{SERVICE}{name}", name in now.failed or name in now.starting
         words = f"{name} {_describe_state(name, now)}, it ran before"

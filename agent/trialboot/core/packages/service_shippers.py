@@ -4,9 +4,9 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from trialboot.core.baseline.systemd_services import SERVICE
 from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.packages.transaction import Journal, Transaction
+from trialboot.core.verdict import SERVICE
 
 
 def select_shippers_of_services(runs: Iterable[Transaction], losses: Iterable[str]) -> Journal:

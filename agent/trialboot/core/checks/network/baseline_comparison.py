@@ -38,7 +38,6 @@ from trialboot.core.baseline.sysctls import (
     links_with_newly_strict_rp_filter,
     rename_sysctl_interface,
 )
-from trialboot.core.baseline.systemd_services import SERVICE
 from trialboot.core.basic_host_facts import empty_if_unknown
 from trialboot.core.checks.network.replaced_cards import find_replaced_cards
 from trialboot.core.sample.cni_profiles import (
@@ -54,7 +53,7 @@ from trialboot.core.sample.cni_profiles import (
     owners_of_pod_network_programs,
 )
 from trialboot.core.sample.network_facts import MAIN, Network
-from trialboot.core.verdict import BrokenItemFinding
+from trialboot.core.verdict import SERVICE, BrokenItemFinding
 
 CHANGED: Final = "the CNI itself was changed"
 ITS_LINK: Final = "its link comes with pods, programs or other nodes"

@@ -11,7 +11,6 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.baseline.baseline import Baseline
-from trialboot.core.baseline.systemd_services import SERVICE
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_unknown
 from trialboot.core.check_table import CheckName, ForWhichFailures, traits_of
 from trialboot.core.checks.failed_work import list_failed_work
@@ -30,6 +29,7 @@ from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import (
+    SERVICE,
     BrokenItemFinding,
     Check,
     CheckAnswer,

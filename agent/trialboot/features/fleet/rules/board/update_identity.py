@@ -34,7 +34,7 @@ def identify_changed_parts(
     before: BootSetDetails,
     after: BootSetDetails,
     rows: Iterable[Change],
-    packages: Collection[Package] | Unknown = (),
+    packages: tuple[Package, ...] | Unknown = (),
     contents: Iterable[PackageContents] | Unknown = (),
 ) -> tuple[str, ...]:
     """Return what a boot set changes, sorted; empty only if it is the same as `before`.
