@@ -31,7 +31,7 @@ class NodeState:
     failed_checks: frozenset[str] = frozenset()
     work_fails: bool = False
     has_mere_loss: bool = False
-    """Only routes, rules or virtual links make its verdict worse, and all its work goes on."""
+    """Only routes, rules, virtual links or services make it worse, and all its work goes on."""
     known_losses: tuple[str, ...] = ()
     """What it lacks without being worse for it, because its known-good lacks that too."""
     is_damaged: bool = False

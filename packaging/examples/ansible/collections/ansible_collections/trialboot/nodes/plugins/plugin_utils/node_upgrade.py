@@ -18,7 +18,7 @@ from .url_check import does_url_answer
 
 _NAMED_PACKAGES: Final = 20
 _HOW_TO_GO_ON: Final = (
-    ". The node works, but lacks a route, rule or virtual link on its known-good too. If that is "
+    ". The node works, but lacks a route, rule, link or service on its known-good too. If that is "
     "intended, run the 'trialboot accept' that 'trialboot status' prints there on all nodes, so "
     "that no other one rolls back for it. Then run the play again."
 )
