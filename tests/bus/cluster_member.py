@@ -141,8 +141,8 @@ class Member(SimulatedNode):
 
     def go_down(self) -> None:
         if self.boots_so_far:
-            self.power.close()
             self.going_down = True
+            self.power.close()
             with redirect_stdout(io.StringIO()):
                 ask_fleet.work(self.host)
         super().go_down()

@@ -100,7 +100,7 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
         self._jobs: list[tuple[float, int, str, dict[str, Any]]] = []
         self._number = 0
         self._subscribed = False
-        self._starting = False
+        self._starting = self._has_queued_shutdown = False
         self._units = Units(connection)
 
     @dbus.service.method(f"{SYSTEMD}.Manager", "s", "o")  # type: ignore[untyped-decorator]
@@ -113,7 +113,10 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
 
     @dbus.service.method(f"{SYSTEMD}.Manager", "ss", "o")  # type: ignore[untyped-decorator]
     def StartUnit(self, unit: str, mode: str) -> str:
-        assert mode == "replace"
+        assert mode in {"replace", "ignore-dependencies"}
+        if mode == "replace" and self._has_queued_shutdown:
+            why = f"Transaction for {unit}/start is destructive"
+            raise dbus.exceptions.DBusException(why, name=f"{SYSTEMD}.TransactionIsDestructive")
         # A start of what is starting is that same job (`job_install`, systemd's src/core/job.c).
         if merged := self._job_of(str(unit)):
             self._script.log("Merged", started=str(unit))
@@ -131,11 +134,19 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
     def ListUnitsByNames(self, names: list[str]) -> list[tuple[Any, ...]]:
         states = json.loads((self._script.root / "units.json").read_text())
         jobs = dict.fromkeys(states.get("starting", ()), "/1")
+        jobs |= {"shutdown.target": "/1"} if self._has_queued_shutdown else {}
         found = {name: jobs.get(name) or self._job_of(str(name)) for name in names}
         return [
             (name, "", "loaded", *states.get(name, ["inactive", "dead"]), "", "/", *_job(job))
             for name, job in found.items()
         ]
+
+    def queue_shutdown(self) -> None:
+        """Cancel all jobs, and refuse those that would cancel the shutdown."""
+        self._has_queued_shutdown = True
+        canceled, self._jobs = self._jobs, []
+        for _, number, unit, _ in canceled:
+            self._remove(number, unit, "canceled")
 
     def _job_of(self, unit: str) -> str:
         return next((_path(number) for _, number, known, _ in self._jobs if known == unit), "")

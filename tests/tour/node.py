@@ -138,6 +138,7 @@ class SimulatedNode(Life):
     # --- the two ends of `restart`
 
     def go_down(self) -> None:
+        self.going_down = True
         self.power.close()
         if self.boots_so_far:
             with redirect_stdout(io.StringIO()):
@@ -169,6 +170,18 @@ class SimulatedNode(Life):
             )
         self.power.enter_context(daemon)
         self.power.callback(daemon.kill)
+        self.power.callback(self._stop_daemon_if_going_down, daemon)
+
+    def _stop_daemon_if_going_down(self, daemon: "subprocess.Popen[bytes]") -> None:
+        """Do as systemd does at a shutdown: cancel the workers, send SIGTERM, and wait."""
+        if not self.going_down:
+            return
+        self._supervisor.systemd.queue_shutdown()
+        daemon.terminate()
+        end = time.monotonic() + _PATIENCE
+        while daemon.poll() is None:
+            assert time.monotonic() < end, f"the daemon stays\n{self._journal.read_text()}"
+            self._supervisor.serve()
 
     def _load_firmware(self) -> str:
         """Read the card's firmware: from the kept tree, if the command line names one."""

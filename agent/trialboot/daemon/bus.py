@@ -258,6 +258,14 @@ class Bus:
         """Queue the start of a unit; return the path of the job. `watch_jobs` reports its end."""
         return str(call_dbus_method(*MANAGER, "StartUnit", unit, "replace"))
 
+    def start_unit_during_shutdown(self, unit: str) -> str:
+        """Do as `start_unit`, which systemd refuses now because it would cancel the shutdown.
+
+        The unit's dependencies are still up, because they stop after the daemon. The shutdown does
+        not stop such a unit.
+        """
+        return str(call_dbus_method(*MANAGER, "StartUnit", unit, "ignore-dependencies"))
+
     def unit_job_path(self, unit: str) -> str:
         """Return the path of a unit's job, or an empty string. Raises `HostError`.
 

@@ -29,6 +29,7 @@ from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.daemon.pending_update import PendingUpdateTracker
 from trialboot.daemon.rehearsals import RehearsalScheduler
 from trialboot.daemon.scheduler import DaemonContext, Scheduler, Worker
+from trialboot.daemon.shutdown_catch_up import ShutdownCatchUp
 from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
 from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.daemon.trial_runner import TrialRunner
@@ -104,6 +105,7 @@ class Daemon:
             tools, snapshots, settings, observer=observer, decision=decision, reload=self._reload
         )
         self._requests = RequestHandler(tools, runner, snapshots)
+        self._catch_up = ShutdownCatchUp(tools, snapshots, runner)
         self._fleet = FleetPollScheduler(
             tools,
             runner.boot,
@@ -138,7 +140,7 @@ class Daemon:
         journal_logging.notify_systemd("READY=1")
         self._snapshots.due.mark()
         scheduler.run_due_work()
-        while not scheduler.is_stopping or self._runner.pin.is_active:
+        while not scheduler.is_stopping or self._catch_up.continue_work():
             # This precedes the sleep, because a message that arrives during a blocking call is
             # queued in libdbus, and does not end the sleep.
             self._bus.dispatch_messages()
@@ -286,7 +288,8 @@ class Daemon:
                 self._verifications.request()
             else:  # somebody may have held a package
                 self._news.compare_with_own_packages()
-        self._runner.handle_snapshot(next_boot, is_settled=not snapshots.disturbed)
+        is_settled = not snapshots.disturbed and self._catch_up.accept_snapshot(next_boot)
+        self._runner.handle_snapshot(next_boot, is_settled=is_settled)
 
     # --- the configuration and the state
 

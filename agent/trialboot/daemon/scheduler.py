@@ -79,6 +79,8 @@ class Scheduler:
         """Called in each turn, to derive from the present state what is due."""
         self.is_stopping = False
         """The daemon is about to exit, so only an exclusive worker is still started."""
+        self.needed_at_shutdown: tuple[Worker, ...] = ()
+        """The workers that are started even then, while the system goes down."""
 
     def add_worker(self, worker: Worker) -> Worker:
         """Add a worker. An exclusive one may still be running for an earlier daemon."""
@@ -127,7 +129,8 @@ class Scheduler:
             return inf
         if worker.run:
             return 0.0 if worker.run.result else worker.run.checked + AGAIN
-        is_held = worker.must_wait() or (self.is_stopping and not worker.is_exclusive)
+        outlasts_stop = worker.is_exclusive or worker in self.needed_at_shutdown
+        is_held = worker.must_wait() or (self.is_stopping and not outlasts_stop)
         return inf if is_held else worker.due.at
 
     def _try(self, call: Callable[[], object], name: str, due: DueTime | None = None) -> None:
@@ -153,7 +156,7 @@ class Scheduler:
         now = self._host.monotonic()
         try:
             if not self._adopt_foreign_job(worker):
-                worker.run = _Run(self._bus.start_unit(worker.unit), now, now, is_outdated=False)
+                worker.run = _Run(self._start_unit(worker), now, now, is_outdated=False)
         except HostError as error:
             if worker.is_exclusive:  # the others must not wait for the next attempt
                 worker.run = _Run("", now, now, is_outdated=False, result=str(error))
@@ -163,6 +166,11 @@ class Scheduler:
             return
         self._publisher.clear_trouble(worker.unit)
         worker.on_start()
+
+    def _start_unit(self, worker: Worker) -> str:
+        if worker in self.needed_at_shutdown:
+            return self._bus.start_unit_during_shutdown(worker.unit)
+        return self._bus.start_unit(worker.unit)
 
     def _adopt_foreign_job(self, worker: Worker) -> bool:
         """Follow a job that the unit already has, as outdated; return whether there is one.

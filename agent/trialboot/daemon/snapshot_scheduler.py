@@ -110,6 +110,10 @@ class SnapshotScheduler:
         for watch in self._watches:
             watch.renew()
 
+    def drop_notice(self) -> None:
+        """Let the next snapshot count for decisions: nobody reads a notice during a shutdown."""
+        self._wants_notice = self.is_for_notice = False
+
     def mark_fresh_unless_changed(self) -> None:
         """Accept the last snapshot as the basis of decisions."""
         self._changes_decided = self._changes_at_start

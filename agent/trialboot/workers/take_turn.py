@@ -2,8 +2,9 @@
 
 It runs after trialboot-ask.service, whose answer it reads, and before trialboot-kexec.service.
 Without permission it withdraws a one-shot that was set before this node had a fleet. It also
-withdraws ours if other work needs the next boot. A foreign one-shot is never touched. Finally it
-stores which entry should boot, for the next boot to compare. Its rules are in
+withdraws ours if other work needs the next boot. A foreign one-shot is never touched. If the
+one-shot of a probation cannot stay, the present known-good becomes the default. Finally it stores
+which entry should boot, for the next boot to compare. Its rules are in
 `core/rollout/turn_at_shutdown.py` and `core/rollout/boot_loader_at_shutdown.py`.
 """
 
@@ -25,6 +26,7 @@ from trialboot.core.rollout.turn_at_shutdown import (
     ShutdownFacts,
     decide_trial_at_shutdown,
 )
+from trialboot.core.trial.actions import PinKnownGood
 from trialboot.core.trial.execution.known_good_pinning import (
     decision_if_known_good_is_default,
     has_unpin_action,
@@ -46,7 +48,7 @@ from trialboot.snapshot.boot_marker_files import (
 )
 from trialboot.snapshot.boot_set_details import HashingContext, read_boot_set
 from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting, needs_fleet_permission
-from trialboot.workers import service
+from trialboot.workers import pin, service
 from trialboot.writers import hash_cache
 
 
@@ -68,7 +70,8 @@ def work(host: Host) -> None:
     loader, menu = found
     if not has_unpin_action(decision.todo):
         menu = ensure_known_good_is_default(host, loader, menu, decision.trial)
-    menu = _clear_guard_if_entry_changed(host, loader, menu, decision.trial)
+    menu = _clear_guard_if_entry_changed(host, loader, menu, decision)
+    menu = _pin_present_known_good(host, loader, menu, decision)
     menu = _update_candidate_one_shot(
         host, loader, menu, decision, answer if isinstance(answer, LastBoardAnswer) else None
     )
@@ -95,8 +98,14 @@ def ensure_known_good_is_default(host: Host, loader: Loader, menu: Menu, trial: 
     return menu
 
 
-def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
+def _clear_guard_if_entry_changed(
+    host: Host, loader: Loader, menu: Menu, decision: Decision
+) -> Menu:
     """Delete the one-shot of a probation if packages have changed what its entry boots."""
+    if boot_loader_at_shutdown.is_ended_guard_still_set(decision, menu):
+        loader.clear_one_shot()
+        return loader.state()
+    trial = decision.trial
     entry = boot_loader_at_shutdown.find_probation_one_shot_entry(trial, menu)
     if entry is None or boot_loader_at_shutdown.does_probation_one_shot_load_known_good(
         trial, _read_boot_set(host, entry)
@@ -106,6 +115,27 @@ def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial:
     service.print_to_journal_and_console(
         f"«{entry.id}» has changed and is not armed yet: the default boots"
     )
+    return loader.state()
+
+
+def _pin_present_known_good(host: Host, loader: Loader, menu: Menu, decision: Decision) -> Menu:
+    """Make the known-good the default if the one before it would boot; return the resulting menu.
+
+    The action stays in the record, and the daemon repeats it. A full disk does not stop it: the
+    next boot then finds another boot set in our entry than the record names, and repairs that.
+    """
+    pinning = boot_loader_at_shutdown.decision_for_present_known_good(
+        decision, menu, host.boot_id(), armed=is_armed(host)
+    )
+    if pinning is None or (good := pinning.trial.known_good) is None:
+        return menu
+    service.save_if_possible(lambda: trial_records.save_decision(host, pinning))
+    try:
+        pin.perform_action(host, loader, PinKnownGood(good), {})
+    except (TrialbootError, OSError) as error:
+        service.print_to_journal_and_console(f"the previous known-good may boot: {error}")
+    else:
+        service.print_to_journal_and_console(f"the known-good {good.release} is the default now")
     return loader.state()
 
 

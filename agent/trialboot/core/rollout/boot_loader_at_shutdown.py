@@ -3,6 +3,8 @@
 Whether the reboot tries the update is decided in `turn_at_shutdown.py`.
 """
 
+from dataclasses import replace
+
 from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.menus.menu import (
@@ -15,6 +17,8 @@ from trialboot.core.menus.menu import (
 from trialboot.core.rollout.armed_update import find_armed_update_if_pinned
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.status_enums import Phase
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood
+from trialboot.core.trial.execution.known_good_pinning import has_unpin_action
 from trialboot.core.trial.execution.stuck_trial import why_reset_may_not_boot_known_good
 from trialboot.core.trial.queries.boot_marker_evidence import (
     PredictedBoot,
@@ -24,7 +28,9 @@ from trialboot.core.trial.state import (
     Decision,
     Trial,
     desired_loader_state,
+    is_previous_known_good_running,
     one_shot_for_probation,
+    with_probation,
 )
 from trialboot.core.trial.state_types import BootSetWithEntry
 
@@ -66,6 +72,40 @@ def does_probation_one_shot_load_known_good(trial: Trial, loads: BootSet | Unkno
     """
     guard = one_shot_for_probation(trial)
     return guard is not None and loads == guard.boot_set
+
+
+def decision_for_present_known_good(
+    decision: Decision, menu: Menu, boot: BootId, *, armed: bool | Unknown
+) -> Decision | None:
+    """Return the decision by which the known-good replaces the previous one as default; or None.
+
+    Our entry still names the previous one if a guard has lost its one-shot, or if the daemon was
+    stopped before it could move the default. That stays so if the previous one runs, or may run,
+    because then the present one may no longer come up.
+    """
+    trial, good, previous = decision.trial, decision.trial.known_good, decision.trial.previous
+    if armed is not True or has_unpin_action(decision.todo) or not (good and previous):
+        return None
+    if menu.known_good != previous.fingerprint or find_probation_one_shot_entry(trial, menu):
+        return None
+    if _running_entry_id(trial, boot) is None or is_previous_known_good_running(trial):
+        return None
+    if not one_shot_for_probation(trial):
+        return decision
+    # What is left of setting the guard would set it again in the next boot.
+    rest = (x for x in decision.todo if not isinstance(x, BootOnce | PinKnownGood))
+    unguarded = with_probation(trial, trial.probation and replace(trial.probation, guard=None))
+    return Decision(trial=unguarded, todo=(PinKnownGood(good), *rest))
+
+
+def is_ended_guard_still_set(decision: Decision, menu: Menu) -> bool:
+    """Return whether the daemon has ended a guard, but was stopped before its one-shot was gone.
+
+    Such a one-shot may boot an update without a trial.
+    """
+    trial = decision.trial
+    is_behind = trial.previous is not None and menu.known_good == trial.previous.fingerprint
+    return is_behind and decision.todo[:1] == (ForgetOnce(),) and not one_shot_for_probation(trial)
 
 
 def find_boot_entry_if_permitted(

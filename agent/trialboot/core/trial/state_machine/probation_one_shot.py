@@ -6,8 +6,9 @@ boot set, and a crash before any of our programs starts leads to the previous on
 
 There is only one one-shot. If the next update, a drill or somebody else needs it, the boot set
 that runs becomes the default. If that is the previous known-good, the update needs a new trial. A
-reboot in the moments before the next update is armed starts the previous known-good. A person who
-picks that entry in the menu causes no count with GRUB, and counts as a reset with systemd-boot.
+shutdown that comes before the snapshot ends the guard by itself (`boot_loader_at_shutdown`). A
+person who picks the default in the menu causes no count with GRUB, and counts as a reset with
+systemd-boot.
 """
 
 from dataclasses import replace
