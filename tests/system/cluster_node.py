@@ -113,6 +113,10 @@ class Node:
     def shut_down(self, timeout: float = 60) -> None:
         """Have it go down in order, and leave it off."""
         self.order_reboot()
+        self.wait_until_down(timeout)
+
+    def wait_until_down(self, timeout: float) -> None:
+        """Wait until it has gone down for a reboot, and leave it off."""
         end = time.monotonic() + timeout
         while not self.machine.asks_for_reboot():
             assert time.monotonic() < end, f"{self.name} does not go down"

@@ -19,12 +19,14 @@ from trialboot.core.trial.queries.boot_marker_evidence import (
     parse_boot_marker,
 )
 from trialboot.host import records
-from trialboot.host.files import reraise_oserror_as
+from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.host import Host
 from trialboot.records.expected_boot_records import FORETOLD
 
 MARKS: Final = f"{daemon_paths.STATE}/boots"
 _ENDING: Final = ".mark"
+_ABANDONED: Final = f"{MARKS}/abandoned"
+"""An empty file, which fits on a full disk."""
 
 
 def read_boot_markers(host: Host, running: BootId) -> tuple[BootMarker, ...]:
@@ -57,6 +59,17 @@ def _read_mark(path: Path) -> BootMarker | Unknown:
         return Unknown(f"{path.name}: {error.strerror}")
     boot = BootId(path.stem)
     return parse_boot_marker(text, boot, Timestamp(changed.isoformat()))
+
+
+def mark_trial_abandoned(host: Host) -> None:
+    """Store that this trial is left because the daemon keeps failing. Raises `StoreError`."""
+    with reraise_oserror_as(StoreError, _ABANDONED):
+        write_durably(host.path(_ABANDONED), b"")
+
+
+def was_trial_abandoned(host: Host) -> bool:
+    """Return whether the trial of the last one-shot was left because the daemon kept failing."""
+    return host.exists(_ABANDONED)
 
 
 def read_predicted_boot_entry(host: Host, running: BootId) -> PredictedBoot | None:

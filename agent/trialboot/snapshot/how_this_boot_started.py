@@ -21,6 +21,7 @@ from trialboot.snapshot.boot_marker_files import (
     read_boot_markers,
     read_predicted_boot_entry,
     read_seconds_down_before_this_boot,
+    was_trial_abandoned,
 )
 
 
@@ -33,6 +34,7 @@ class BootStartFacts:
     needed_by: str = ""
     misled: str = ""
     silent_seconds: float = 0.0
+    abandoned: bool = False
 
 
 def read_how_this_boot_started(
@@ -67,6 +69,7 @@ def read_how_this_boot_started(
         unproven=unproven,
         needed_by=find_maintenance_that_used_a_boot(marks),
         misled=misled,
+        abandoned=was_trial_abandoned(host),
         silent_seconds=read_seconds_down_before_this_boot(host, kernel.boot, kernel.boot_time)
         if trial.candidate
         else 0.0,

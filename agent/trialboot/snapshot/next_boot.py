@@ -206,6 +206,7 @@ def read_next_boot(
         unproven=start.unproven,
         needed_by=start.needed_by,
         misled=start.misled,
+        abandoned=start.abandoned,
         silent_seconds=start.silent_seconds,
         good_entry=find_entry_of_last_good_kernel(context, trial),
         damage=find_known_good_damage(context, trial, kept),

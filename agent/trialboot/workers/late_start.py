@@ -1,8 +1,9 @@
-"""trialboot-late-start.service: starts the daemon if the boot of a trial takes too long.
+"""trialboot-late-start.service: sees to it that a trial ends, even without the daemon.
 
 trialbootd is ordered after the network and the kubelet, so that it is stopped before them. If one
 of their jobs never ends (wait-online or k3s, without a time limit), the daemon would never start,
-and the candidate would never be judged. The timer starts this worker until the daemon runs.
+and the candidate would never be judged. A daemon that keeps failing judges nothing either. So the
+timer starts this worker until the daemon runs, and no trial is left to it.
 """
 
 import sys
@@ -11,6 +12,7 @@ from typing import Final
 from trialboot.host.host import Host
 from trialboot.host.output import print_line
 from trialboot.readers import systemd_startup_state
+from trialboot.snapshot.abandoned_trial import may_trial_need_daemon, why_trial_is_abandoned
 from trialboot.workers import service
 
 LONGEST_START: Final = 1800.0
@@ -32,10 +34,13 @@ _TIMER: Final = "trialboot-late-start.timer"
 
 def work(host: Host) -> None:
     """Start the daemon without its dependencies; if that is impossible, leave the trial."""
+    if why_trial_is_abandoned(host):
+        host.run(["systemctl", "start", "--no-block", _STANDSTILL])
     if systemd_startup_state.is_unit_active(host, _DAEMON) is True:
-        host.run(["systemctl", "stop", "--no-block", _TIMER])
+        if not may_trial_need_daemon(host):
+            host.run(["systemctl", "stop", "--no-block", _TIMER])
         return
-    # A daemon that the operator has stopped, or that has died, has no job and is left alone. The
+    # A daemon that the operator has stopped, or that has died, has no job and is not started. The
     # daemon's record is on one of the file systems that sysinit.target waits for.
     is_mounted = systemd_startup_state.is_unit_active(host, "sysinit.target") is True
     if is_mounted and systemd_startup_state.has_pending_job(host, _DAEMON) is True:

@@ -52,6 +52,8 @@ class Booted:
     """How the last boots ended, the oldest first."""
     silent_seconds: float = 0.0
     """From the last sign of life before this boot to its start, if that may have been a hang."""
+    abandoned: bool = False
+    """The candidate's boot was ended because the daemon kept failing in it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -28,6 +28,7 @@ class NextBoot:
     STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {
+            "abandoned",
             "boot_shortfall",
             "baseline_wait",
             "provisional",
@@ -67,9 +68,10 @@ class NextBoot:
     instead: str = ""
     """Why the boot loader did not boot a one-shot: see `events.Booted.instead`."""
     unproven: str = ""
-    """As in `events.Booted`, like the next two."""
+    """As in `events.Booted`, like the next three."""
     needed_by: str = ""
     misled: str = ""
+    abandoned: bool = False
     damage: tuple[str, ...] = ()
     """How the pinned known-good is damaged; empty if it is intact, or none is pinned."""
     crowded: BootPartitionFull | None = None
@@ -132,4 +134,5 @@ def make_booted_event(next_boot: NextBoot) -> Booted:
         unproven=next_boot.unproven,
         needed_by=next_boot.needed_by,
         misled=next_boot.misled,
+        abandoned=next_boot.abandoned,
     )

@@ -1,9 +1,9 @@
 """Decides whether to reboot out of a trial that gets no verdict, because the boot is stuck.
 
-trialbootd does not run in emergency or rescue mode, or if the system never finishes starting.
-Without a verdict the host would wait for a person forever. A plain reboot is enough, and nothing
-has to be written, because the boot loader's default is the known-good. There, `after_boot` counts
-the candidate as failed, because the record still shows a trial under way.
+trialbootd does not run in emergency or rescue mode, or if the system never finishes starting. Or
+it keeps failing (`failing_daemon.py`). Without a verdict the host would wait for a person forever.
+A plain reboot is enough, because the boot loader's default is the known-good. There, `after_boot`
+counts the candidate as failed, because the record still shows a trial under way.
 
 If unsure, the host is not rebooted. Each trial causes at most one such reboot, because it
 leads to the known-good. The host is never rebooted out of the known-good, nor out of another
@@ -69,6 +69,12 @@ class StuckBootFacts:
 
     Empty if it boots the known-good anyway; None if the files are mounted.
     """
+    is_abandoned: bool = False
+    """The daemon keeps failing. Then it does not matter that it runs, or that the boot came up."""
+    is_rollback_due: bool = False
+    """The daemon has decided to reboot out of this boot."""
+    is_held: bool = False
+    """The operator's hold has not expired."""
 
 
 def why_no_reboot_after_stall(now: StuckBootFacts) -> str:
@@ -83,11 +89,14 @@ def why_no_reboot_after_stall(now: StuckBootFacts) -> str:
         return "there is no record: is /var a file system that is not mounted?"
     trial = now.trial
     is_on = trial.phase in {Phase.ARMED, Phase.TRIAL} and trial.candidate and trial.pinned
-    why = (
-        trial.report_only
-        or ("" if is_on else "no trial is on")
-        or _why_stall_is_not_trial_failure(now, trial)
-    )
+    if now.is_abandoned and now.is_rollback_due:  # the daemon has found out what runs
+        why = trial.report_only or _why_boot_is_not_stalled(now)
+    else:
+        why = (
+            trial.report_only
+            or ("" if is_on else "no trial is on")
+            or _why_stall_is_not_trial_failure(now, trial)
+        )
     if why or now.out_of_reach is not None:
         return why or now.out_of_reach or ""
     return why_reset_may_not_boot_known_good(now.menu, now.boot_next, trial.known_good)
@@ -137,12 +146,18 @@ def _why_not_candidate_entry(menu: Menu | Unknown, kernel: Kernel, trial: Trial)
 
 
 def _why_boot_is_not_stalled(now: StuckBootFacts) -> str:
+    if now.is_abandoned:
+        return "the operator holds this node" if now.is_held else _why_reset_interrupts(now)
     if now.judged_here:
         return "trialbootd runs: it judges this boot"
     if isinstance(now.came_up, Unknown):
         return now.came_up.why
     if now.came_up:
         return "this boot had come up: somebody asked for this mode"
+    return _why_reset_interrupts(now)
+
+
+def _why_reset_interrupts(now: StuckBootFacts) -> str:
     if now.password_asked:
         return "a password is asked for: the boot waits for a human"
     if isinstance(now.at_work, Unknown):

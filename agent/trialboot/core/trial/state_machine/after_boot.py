@@ -135,6 +135,12 @@ def _on_candidate_one_shot_gone(trial: Trial, event: Booted) -> Decision:
 def _fail_candidate(trial: Trial, event: Booted, how: str, guess: str = "") -> Decision:
     """Fail a candidate that ended without a verdict. `guess` stands in for an unknown cause."""
     release = _candidate_release(trial)
+    if event.abandoned and not second_trial.find_crash(event, release):
+        # The silence was no hang, and the fault may be trialboot's own.
+        why = f"{release} got no verdict, because trialbootd kept failing in that boot"
+        return end_trial_as_failed(
+            replace(trial, lost=None), event.at, why, in_doubt=True, may_split=True
+        )
     cause = second_trial.why_no_second_trial(trial, event, release)
     why = ": ".join(filter(None, (f"{release} {how}", cause or guess)))
     has_hung = bool(cause) and not second_trial.find_crash(event, release)
