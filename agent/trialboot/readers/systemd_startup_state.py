@@ -8,12 +8,9 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.trial.execution.failing_daemon import DaemonUnit
 from trialboot.host.host import Host
 
 _SHOW: Final = ("systemctl", "show", "--value")
-_DAEMON: Final = "trialbootd.service"
-_DAEMON_PROPERTIES: Final = "ActiveState,Result,NRestarts,Job,ActiveEnterTimestampMonotonic"
 _UPDATE: Final = "system-update.target"
 _UPDATE_LINKS: Final = ("/system-update", "/etc/system-update")
 """Links that make a boot an offline update (systemd.offline-updates(7))."""
@@ -38,22 +35,6 @@ def has_pending_job(host: Host, unit: str) -> bool | Unknown:
     """Return whether systemd has a job for a unit, running or waiting for other jobs."""
     job = _systemctl_show(host, "Job", unit)
     return job if isinstance(job, Unknown) else job not in {"", "0"}
-
-
-def read_daemon_unit(host: Host) -> DaemonUnit | Unknown:
-    """Return the state of trialbootd.service, in one question because it may change quickly."""
-    try:
-        shown = host.run(["systemctl", "show", f"--property={_DAEMON_PROPERTIES}", _DAEMON])
-        values = dict(line.split("=", 1) for line in shown.splitlines())
-        return DaemonUnit(
-            state=values["ActiveState"],
-            result=values["Result"],
-            restarts=int(values["NRestarts"]),
-            has_job=values["Job"] not in {"", "0"},
-            started_at=int(values["ActiveEnterTimestampMonotonic"]) / 1e6,
-        )
-    except (HostError, KeyError, ValueError) as error:
-        return Unknown(f"the state of {_DAEMON} is not known: {error}")
 
 
 def is_in_maintenance_mode(host: Host) -> bool:

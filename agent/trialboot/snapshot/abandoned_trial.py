@@ -1,11 +1,13 @@
 """Reads whether the daemon has abandoned the running trial, by failing again and again."""
 
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.trial.execution.failing_daemon import (
     describe_lasting_failure,
     is_trial_left_to_daemon,
 )
 from trialboot.host.host import Host
 from trialboot.readers import systemd_startup_state
+from trialboot.readers.daemon_unit import read_daemon_unit
 from trialboot.records import trial_records
 
 
@@ -21,4 +23,5 @@ def why_trial_is_abandoned(host: Host) -> str:
     """
     if not may_trial_need_daemon(host) or systemd_startup_state.is_in_maintenance_mode(host):
         return ""
-    return describe_lasting_failure(systemd_startup_state.read_daemon_unit(host), host.uptime())
+    daemon = read_daemon_unit(host)
+    return "" if isinstance(daemon, Unknown) else describe_lasting_failure(daemon, host.uptime())

@@ -9,9 +9,11 @@ MODULES = (
             "rollback_reboot",
             "current_config",
             "trial_runner",
+            "shutdown_catch_up",
         )
     ),
     *(f"core.trial.execution.{name}" for name in ("action_order", "verdict_timing", "armed_mode")),
+    "core.trial.execution.shutdown_catch_up",
 )
 TESTS = (
     *(
@@ -26,6 +28,7 @@ TESTS = (
             "current_config",
             "due_verdict",
             "node_upgrades",
+            "shutdown_catch_up",
         )
     ),
     *(

@@ -47,7 +47,7 @@ class FakeBus:
         self.running: set[str] = set()
         """The units that have a job."""
         self.masked: set[str] = set()
-        self.leaving = self.starting = False
+        self.leaving = self.starting = self.has_queued_shutdown = False
         self.is_synchronised = True
         self.before_kernel: float | None = 5.0
         self.locks: list[tuple[object, ...]] = []
@@ -58,6 +58,11 @@ class FakeBus:
         self._done = done
 
     def start_unit(self, unit: str) -> str:
+        if self.has_queued_shutdown:
+            raise HostError(f"Transaction for {unit}/start is destructive.")
+        return self.start_unit_during_shutdown(unit)
+
+    def start_unit_during_shutdown(self, unit: str) -> str:
         if _short(unit) in self.masked:
             raise HostError(f"Unit {unit} is masked.")
         self.started.append(_short(unit))

@@ -16,12 +16,14 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.report.states import AT, next_boot
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import BoardMembership
+from trialboot.core.trial.execution.failing_daemon import DOWN_AFTER, RESTARTING_AFTER
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
 from trialboot.records.fleet_records import MEMBERSHIP
 from trialboot.report.state_file import write_state_and_login_message
 from trialboot.report.to_json import state_json as report
 from trialboot.workers.late_start import LONGEST_START
+from trialboot.workers.standstill import GRACE
 
 SYSTEMD = Path(__file__).parents[3] / "systemd"
 SERVICES = sorted(path.name for path in SYSTEMD.glob("*.service"))
@@ -316,10 +318,12 @@ def test_snapshot_and_pin_units_are_ordered_after_boot_mount_without_requiring_i
     assert not {"Requires", "RequiresMountsFor"} & set(unit["Unit"])
 
 
-def test_timer_for_slow_boot_fires_once_before_and_once_after_startup_limit() -> None:
+def test_timer_for_slow_boot_fires_before_and_after_each_limit() -> None:
     timer = (SYSTEMD / "trialboot-late-start.timer").read_text()
     minutes = re.findall(r"^OnBootSec=(\d+)min$", timer, re.MULTILINE)
-    assert [int(minute) * 60 > LONGEST_START for minute in minutes] == [False, True]
+    assert [int(minute) * 60 > LONGEST_START for minute in minutes] == [False, True, True, True]
+    assert DOWN_AFTER < int(minutes[1]) * 60 < RESTARTING_AFTER < int(minutes[2]) * 60
+    assert int(minutes[-1]) * 60 + GRACE < 3600
     assert re.findall(r"^(?:OnBoot|Accuracy)Sec=(\d+)s$", timer, re.MULTILINE) == [
         "40",
         "80",

@@ -27,6 +27,9 @@ class Systemd:
         if argv[1] != "show":
             self.done.append(" ".join(argv))
             return ""
+        if "--value" not in argv:
+            names, unit_name = argv[2].partition("=")[2].split(","), argv[3]
+            return "".join(f"{x}={self.properties.get(f'{x} {unit_name}', '')}\n" for x in names)
         name, *unit = [word for word in argv[2:] if word != "--value"]
         return self.properties.get(" ".join([name.partition("=")[2], *unit]), "") + "\n"
 

@@ -1,5 +1,6 @@
 """What a shutdown and a removal do to a boot loader that guards a probation."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +11,8 @@ from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.workers.fleet_host import armed_node
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.state import Decision
+from trialboot.core.trial.actions import ForgetOnce, PinKnownGood
+from trialboot.core.trial.state import Decision, LoaderState, desired_loader_state, with_probation
 from trialboot.core.trial.state_types import Probation
 from trialboot.loaders.menu_files import read_menu
 from trialboot.records import trial_records
@@ -27,6 +29,8 @@ def node(tmp_path: Path) -> Any:
         known_good=new.boot_set,
         previous=armed.known_good,
         pinned=True,
+        boot=made.host.boot_id(),
+        running=new,
         probation=Probation(blessed=new, since=NEVER, guard=new.entry),
     )
     trial_records.save_decision(made.host, Decision(trial=trial))
@@ -40,10 +44,43 @@ def test_shutdown_preserves_one_shot_of_probation_guard(
     assert (node.boots(), capsys.readouterr().out) == (SIMPLE, "")
 
 
-def test_shutdown_clears_probation_one_shot_if_its_boot_files_changed(node: Any) -> None:
+def shut_down_with_new_initrd(node: Any) -> Any:
+    """Return the kept boot set that boots next."""
+    node.node.host.path("/boot/initrd.img-6.12.117-amd64").unlink()
     node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
+    return read_menu(node.host).known_good
+
+
+def test_present_known_good_boots_if_the_files_of_its_one_shot_have_changed(node: Any) -> None:
+    good = trial_records.read_trial(node.host).known_good
+    assert shut_down_with_new_initrd(node) == good.fingerprint
+    assert desired_loader_state(trial_records.read_trial(node.host)) == LoaderState(good)
+
+
+def test_previous_known_good_stays_the_default_if_it_runs(node: Any) -> None:
+    trial = trial_records.read_trial(node.host)
+    back = replace(trial, running=replace(trial.running, boot_set=trial.previous))
+    trial_records.save_decision(node.host, Decision(trial=back))
+    assert shut_down_with_new_initrd(node) == trial.previous.fingerprint
+
+
+def test_damaged_known_good_does_not_become_the_default(
+    node: Any, capsys: pytest.CaptureFixture[str]
+) -> None:
+    trial = trial_records.read_trial(node.host)
+    node.node.host.path(f"/boot/trialboot/{trial.known_good.fingerprint}/vmlinuz").unlink()
+    assert shut_down_with_new_initrd(node) == trial.previous.fingerprint
+    assert "the previous known-good may boot" in capsys.readouterr().out
+
+
+def test_shutdown_finishes_the_end_of_a_guard_that_the_daemon_has_decided(node: Any) -> None:
+    trial = trial_records.read_trial(node.host)
+    ended = with_probation(trial, replace(trial.probation, guard=None))
+    todo = (ForgetOnce(), PinKnownGood(trial.known_good))
+    trial_records.save_decision(node.host, Decision(trial=ended, todo=todo))
+    assert shut_down_with_new_initrd(node) == trial.known_good.fingerprint
 
 
 def test_uninstall_deletes_one_shot_of_probation_guard(node: Any) -> None:

@@ -220,7 +220,8 @@ def test_local_unit_is_waited_for_five_minutes(standing, unit, uptime, done):
     assert late(standing, daemon="inactive", job="12", base="active", **{unit: "7"}) == done
 
 
-def test_late_start_timer_is_stopped_once_daemon_runs(standing: Standing) -> None:
+def test_late_start_timer_is_stopped_once_daemon_runs_without_a_trial(standing: Standing) -> None:
+    standing.node.host.path(RECORD).unlink()
     asked = late(standing, daemon="active", job="", base="active")
     assert asked == ["systemctl stop --no-block trialboot-late-start.timer"]
 

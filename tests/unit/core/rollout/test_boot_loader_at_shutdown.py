@@ -20,8 +20,10 @@ from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.rollout import boot_loader_at_shutdown
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Unpin
 from trialboot.core.trial.queries.boot_marker_evidence import PredictedBoot
-from trialboot.core.trial.state import Decision
+from trialboot.core.trial.state import Decision, one_shot_for_probation, with_probation
+from trialboot.core.trial.state_types import BootSetWithEntry
 
 NOW = BootId("now")
 BEFORE = PredictedBoot(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
@@ -144,3 +146,63 @@ def test_next_boot_prediction_is_kept_until_running_boot_set_is_known(trial, bef
 )
 def test_boot_prediction_has_next_entry_and_count_of_unexpected_boots(menu, trial, predicted):
     assert boot_loader_at_shutdown.predict_next_entry(menu, trial, NOW, BEFORE) == predicted
+
+
+# --- never the previous known-good ---------------------------------------------------------------
+
+PROBATION = replace(GUARDED, boot=NOW, running=one_shot_for_probation(GUARDED))
+UNGUARDED = with_probation(PROBATION, replace(GUARDED.probation, guard=None))
+BEHIND = replace(MENU, known_good=GUARDED.previous.fingerprint)
+BEHIND_GUARD = replace(ONCE_NEW, known_good=GUARDED.previous.fingerprint)
+PRESENT = PinKnownGood(GUARDED.known_good)
+PREVIOUS = BootSetWithEntry(entry=KNOWN_GOOD, boot_set=GUARDED.previous)
+
+
+def pinning(trial=PROBATION, todo=(), menu=BEHIND, *, armed=True):
+    return boot_loader_at_shutdown.decision_for_present_known_good(
+        Decision(trial=trial, todo=todo), menu, NOW, armed=armed
+    )
+
+
+def test_guard_without_its_one_shot_ends_and_is_not_set_again():
+    todo = (BootOnce(OTHER.id), PinKnownGood(GUARDED.previous), ForgetOnce(spent=True))
+    assert pinning(todo=todo) == Decision(trial=UNGUARDED, todo=(PRESENT, todo[2]))
+
+
+def test_default_that_the_daemon_has_not_moved_yet_needs_no_new_decision():
+    assert pinning(UNGUARDED, (PRESENT,)) == Decision(trial=UNGUARDED, todo=(PRESENT,))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"armed": False},
+        {"armed": Unknown("unreadable")},
+        {"todo": (Unpin(),)},
+        {"trial": STEADY},
+        {"menu": BEHIND_GUARD},
+        {"menu": replace(MENU, known_good=GUARDED.known_good.fingerprint)},
+        {"trial": replace(PROBATION, running=PREVIOUS)},
+        {"trial": replace(PROBATION, running=None)},
+        {"trial": replace(PROBATION, boot=BootId("before"))},
+    ],
+)
+def test_default_stays_unless_the_previous_known_good_would_replace_what_runs(change):
+    assert pinning(**change) is None
+
+
+@pytest.mark.parametrize(
+    ("trial", "todo", "menu", "is_set"),
+    [
+        (UNGUARDED, (ForgetOnce(), PRESENT), BEHIND_GUARD, True),
+        (UNGUARDED, (PRESENT,), BEHIND_GUARD, False),
+        (UNGUARDED, (ForgetOnce(),), replace(ONCE_NEW, known_good=None), False),
+        (PROBATION, (ForgetOnce(), Unpin()), BEHIND_GUARD, False),
+        (STEADY, (ForgetOnce(),), BEHIND_GUARD, False),
+    ],
+)
+def test_one_shot_of_an_ended_guard_is_recognised_by_its_pending_deletion(
+    trial, todo, menu, is_set
+):
+    decision = Decision(trial=trial, todo=todo)
+    assert boot_loader_at_shutdown.is_ended_guard_still_set(decision, menu) is is_set

@@ -210,3 +210,26 @@ def test_entry_reported_by_systemd_boot_identifies_boot_if_cmdlines_are_equal() 
     assert why_no_reboot_after_stall(untold) == ""
     old = replace(kernel, release="6.1-old")
     assert "more than one entry" in why_no_reboot_after_stall(replace(untold, kernel=old))
+
+
+ABANDONED = replace(NOW, is_abandoned=True, judged_here=True, came_up=True)
+FAILED = flat_replace(TRIAL, phase=Phase.CONDEMNED)
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        ({}, ""),
+        ({"trial": FAILED, "is_rollback_due": True}, ""),
+        ({"trial": FAILED}, "no trial is on"),
+        ({"trial": FAILED, "is_rollback_due": True, "is_abandoned": False}, "no trial is on"),
+        ({"is_held": True}, "the operator holds this node"),
+        ({"at_work": "dpkg"}, "dpkg is at work, and must not be cut off"),
+        ({"by_kexec": True}, "this boot was started by kexec: it is no trial"),
+        ({"is_rollback_due": True, "is_held": True}, "the operator holds this node"),
+        ({"is_rollback_due": True, "trial": replace(FAILED, report_only="lost")}, "lost"),
+        ({"is_rollback_due": True, "boot_next": "PXE"}, "«PXE» is to be booted once more"),
+    ],
+)
+def test_abandoned_trial_is_left_although_it_has_come_up(change: dict[str, Any], why: str) -> None:
+    assert why_no_reboot_after_stall(replace(ABANDONED, **change)) == why

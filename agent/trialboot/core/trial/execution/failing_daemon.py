@@ -60,10 +60,8 @@ def is_rollback_due(decision: Decision, boot: BootId) -> bool:
     return decision.trial.phase is Phase.CONDEMNED and any(reboots)
 
 
-def describe_lasting_failure(daemon: DaemonUnit | Unknown, uptime: float) -> str:
+def describe_lasting_failure(daemon: DaemonUnit, uptime: float) -> str:
     """Return how the daemon keeps failing; empty if it works, or somebody has stopped it."""
-    if isinstance(daemon, Unknown):
-        return ""
     if daemon.state == "failed":
         # A start that times out is repeated. So without a restart it was a stop that timed out.
         was_stopped = daemon.result == "timeout" and not daemon.restarts
