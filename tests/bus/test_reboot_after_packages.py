@@ -35,7 +35,8 @@ def test_kernel_is_tried_with_a_cordon_and_its_package_run_is_in_the_journal(nod
     assert node.running_release() == NEW
     assert node.server.cluster.nodes[node.name]["spec"]["unschedulable"]
     node.wait_until("the trial", lambda state: state["phase"] == "trial")
-    assert f"linux-image-{NEW}" in str(node.state()["transactions"][-1]["changes"])
+    (run,) = node.state()["transactions"]
+    assert (run["state"], run["changed"], run["command"]) == ("closed", 1, "apt-get dist-upgrade")
 
 
 def test_firmware_on_probation_is_tried(node: Member) -> None:

@@ -84,7 +84,8 @@ def decision_for_present_known_good(
     because then the present one may no longer come up.
     """
     trial, good, previous = decision.trial, decision.trial.known_good, decision.trial.previous
-    if armed is not True or has_unpin_action(decision.todo) or not (good and previous):
+    is_ours = armed is True and not has_unpin_action(decision.todo)
+    if not (is_ours and good and previous):
         return None
     if menu.known_good != previous.fingerprint or find_probation_one_shot_entry(trial, menu):
         return None
