@@ -45,7 +45,9 @@ STATE = ("trialboot", "status", "--json")
 ABANDONED = f"{NEW} got no verdict, because trialbootd kept failing in that boot"
 
 
-@pytest.fixture(scope="module", params=["bookworm", "trixie"])
+@pytest.fixture(
+    scope="module", params=["bookworm", pytest.param("trixie", marks=pytest.mark.long)]
+)
 def armed(
     request: pytest.FixtureRequest, installed: Lend, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Path]:

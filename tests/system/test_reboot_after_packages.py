@@ -6,7 +6,15 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import write
-from tests.system.cluster_node import CONFIGURATION, Node, copied, furnished, proven, running
+from tests.system.cluster_node import (
+    CONFIGURATION,
+    MAY_REBOOT,
+    Node,
+    copied,
+    furnished,
+    proven,
+    running,
+)
 from tests.system.conftest import Lend
 from tests.system.switch import Switch
 from tests.system.toys import FAIL, KERNELS
@@ -22,7 +30,9 @@ ExecStopPost=+/bin/sh -c 'echo %N >>/srv/order'
 """
 
 
-@pytest.fixture(scope="module", params=["bookworm", "trixie"])
+@pytest.fixture(
+    scope="module", params=["bookworm", pytest.param("trixie", marks=pytest.mark.long)]
+)
 def original(
     request: pytest.FixtureRequest, installed: Lend, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Path]:
@@ -107,5 +117,5 @@ def test_pin_worker_is_stopped_before_take_if_the_time_runs_out(node: Node) -> N
     assert "the next boot is not prepared after 20 s" in logged
     assert (node.place / "srv/order").read_text().split()[:2] == ["trialboot-pin", "take"]
     assert (node.booted.release, node.booted.is_known_good) == (OLD, True)
-    node.machine.wait_for(("trialboot", "may-reboot"), "tries", timeout=120)
-    assert node.state()["condemned"] == []
+    node.machine.wait_for(MAY_REBOOT, "code=0", timeout=120)
+    assert (node.state()["phase"], node.state()["condemned"]) == ("armed", [])
