@@ -124,6 +124,8 @@ def test_daemon_that_dies_before_its_rollback_is_rebooted_with_its_verdict(node:
     node.boot()
     node.machine.run(("systemd-run", "systemd-inhibit", "--who=backup", "sleep", "1000"))
     node.machine.wait_for(STATE, '"phase": "condemned"', timeout=120)
+    (judged,) = node.state()["condemned"]
+    assert judged["why"].startswith("verdict ")
     write(node.place, EXITS, "1")
     node.machine.run(KILL)
-    assert str(failure_after_rollback(node)["why"]).startswith("verdict worse")
+    assert failure_after_rollback(node)["why"] == judged["why"]
