@@ -41,6 +41,7 @@ KINDS: Final = {
     "0.8.0": {"kured", "gate", "one-liner", "wait", "unit"},
     "0.9.0": {"kured", "gate", "one-liner", "wait", "unit"},
     "0.10.0": {"kured", "gate", "one-liner", "wait", "unit"},
+    "0.11.0": {"kured", "gate", "one-liner", "wait", "unit"},
 }
 # The command's clock runs ahead instead of sleeping.
 TRIALBOOT: Final = """\

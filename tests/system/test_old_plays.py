@@ -88,7 +88,7 @@ def test_playbooks_of_older_releases_work_after_upgrade(node: Node, tmp_path: Pa
     machine.run(("sh", "-ec", f"mv {SETTING} /srv/; systemctl reload trialbootd"))
     machine.wait_for(MAY_REBOOT, "code=3", timeout=60)
     package = str(node.place / PACKAGE[1:])
-    for version in ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"):
+    for version in [*RELEASES][[*RELEASES].index("0.3.0") :]:
         code, said = play(node, tmp_path, version, "upgrade.yml")
         assert (code, node.boots) == (0, 1), said
         code, said = play(node, tmp_path, version, "install.yml", package=package)

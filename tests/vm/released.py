@@ -270,6 +270,11 @@ _RELEASES: Final = (
         commit="87c180a8929251ec232775f208294cf2c4a6a2c7",
         life=(_use_more, _bless, _hear, _condemn),
     ),
+    Release(
+        version="0.11.0",
+        commit="b1c99ec30662ff557665ee7ff7456c95bda3c133",
+        life=(_use_more, _bless, _hear, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

@@ -27,9 +27,10 @@ Of 0.8.0, `rolled-back`, `armed` and `probation` are from the same stories, and 
 later boot without the network card. `board`, `broken-member` (without a mount) and `drain` are
 from its workers, with the fake API server. `applications` is from its soak, with given pods.
 
-The parts of 0.9.0 and 0.10.0 are from their daemons, workers and commands on the node of
+The parts of 0.9.0 to 0.11.0 are from their daemons, workers and commands on the node of
 `tests/bus/cluster_member.py`, without the folder's own path. Most follow a story of
-`tests/bus/states_before_upgrade.py`. In `0.10.0/reserved` the node has a replica of Longhorn.
+`tests/bus/states_before_upgrade.py`. In `0.10.0/reserved` the node has a replica of Longhorn. In
+`0.11.0/upgraded-k3s` its Node has reported a new version of the kubelet.
 """
 
 from pathlib import Path

@@ -62,6 +62,17 @@ _ASK_SINCE_0_8: Final = (
     .replace("rules.messages", "rules.board_format")
     .replace("from trialboot.core.words import Said", "")
 )
+_MOVED_IN_0_11: Final = {
+    "core.update_on_board": "core.update.update_on_board",
+    "rollout.package_results": "rollout.packages.package_results",
+    "rules.board_entry": "rules.own_node_facts",
+    "rules.board_format": "rules.board.board_format",
+    "rules.poll_and": "rules.polls.poll_and",
+    "rules.turn_decision": "rules.trials.turn_decision",
+    "claim=": "last_turn=",
+    "like=": "node_group=",
+    "candidate=": "update=",
+}
 
 
 @pytest.fixture(scope="module", params=[version for version in RELEASES if version != "0.1.0"])
@@ -86,6 +97,14 @@ def is_0_8_or_newer(older: Path) -> bool:
     return (older / "trialboot/core/rollout").exists()
 
 
+def follow_moves(script: str, older: Path) -> str:
+    """Give a script for 0.8.0 the names that this release has."""
+    if (older / "trialboot/core/rollout/packages").exists():
+        for before, after in _MOVED_IN_0_11.items():
+            script = script.replace(before, after)
+    return script
+
+
 def asks(older: Path, *entries: Entry | None) -> Any:
     """Let a node of the release read these entries, ask, and write that it has failed."""
     data = {f"node.{entry.node}": entry_text(entry) for entry in entries if entry}
@@ -93,7 +112,7 @@ def asks(older: Path, *entries: Entry | None) -> Any:
     if is_0_6_or_newer(older):
         script = _ASK_SINCE_0_8 if is_0_8_or_newer(older) else _ASK_SINCE_0_6
     done = subprocess.run(
-        [sys.executable, "-c", script, json.dumps(data)],
+        [sys.executable, "-c", follow_moves(script, older), json.dumps(data)],
         env={**os.environ, "PYTHONPATH": str(older)},
         check=True,
         capture_output=True,
@@ -246,7 +265,7 @@ print(json.dumps({name: [*list_waits(parse_board(data, "1"))] for name, data in 
 """
 
 
-@pytest.mark.parametrize("version", ["0.8.0", "0.9.0", "0.10.0"])
+@pytest.mark.parametrize("version", ["0.8.0", "0.9.0", "0.10.0", "0.11.0"])
 def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, version: str) -> None:
     """0.8.0 takes no turns for packages. Later releases heed a soak and a failing application."""
     if why := RELEASES[version].why_missing():
@@ -265,7 +284,7 @@ def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, ver
     }
     boards = {name: {"budget": "1", "node.new": entry_text(x)} for name, x in entries.items() if x}
     waits = subprocess.check_output(
-        [sys.executable, "-c", _POLL],
+        [sys.executable, "-c", follow_moves(_POLL, tmp_path / "agent")],
         env={**os.environ, "PYTHONPATH": f"{tmp_path}/agent:{tmp_path}"},
         cwd=tmp_path,
         input=json.dumps([NOW, boards]).encode(),
@@ -274,6 +293,8 @@ def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, ver
     if version != "0.8.0":
         expected["soak"] = ["trial", "systemd@2", "curl@2"]
         expected["crash"] = expected["blamed crash"] = ["systemd@2 stopped"]
-    if version == "0.10.0":  # the node whose crash is blamed also fills the budget
+    if version in {"0.10.0", "0.11.0"}:  # the node whose crash is blamed also fills the budget
         expected["blamed crash"] = ["trial", "systemd@2 stopped", "curl@2"]
+    if version == "0.11.0":  # a crash that no version is blamed for only makes it wait
+        expected["crash"] = ["systemd@2"]
     assert json.loads(waits) == expected

@@ -19,6 +19,7 @@ from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems
 from trialboot.core.checks.network.active_proof import ProofResult
 from trialboot.core.checks.no_baseline_reason import NoBaselineReason
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
+from trialboot.core.packages.node_versions import VersionSighting
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
@@ -89,6 +90,9 @@ KINDS: Final[dict[str, Any]] = {
     "looked": PollState,
     "losses": LastLostItems,
     "next-unknown": str,
+    "node-at-rest": str,
+    "node-versions": tuple[Package, ...],
+    "node-versions-seen": VersionSighting,
     "notified": StateBehindNotifications,
     "objects": KeptObjectsManifest,
     "observed": ObservedBoots,
@@ -96,6 +100,8 @@ KINDS: Final[dict[str, Any]] = {
     "package-results": PackageResults,
     "package-waits": WaitingPackages,
     "packages": tuple[Package, ...],
+    "packages-with-settings": tuple[Package, ...],
+    "polled-node": str,
     "proof": ProofResult,
     "questions": MayRebootPolls,
     "ran": BootedSet,
