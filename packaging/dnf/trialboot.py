@@ -1,7 +1,8 @@
 # noqa: INP001  dnf loads it by its path
 """dnf4 plugin: notifies trialboot when a transaction begins, with its plan, and when it ends.
 
-It calls apt's hook to write the notes. No error in this plugin reaches dnf.
+It calls apt's hook to write the notes. No error in this plugin reaches dnf. It only stops a
+removal of trialboot after which the host would boot what has failed.
 It runs on the distribution's Python (3.6 and later), and uses only dnf and the standard library.
 """
 
@@ -17,6 +18,9 @@ import dnf
 HOOK = "/usr/lib/trialboot/package-hook"
 NOTICE = "/usr/lib/trialboot/package-notice"
 SPOOL = Path("/var/lib/trialboot/spool")
+PYTHON = "/usr/lib/trialboot/python/bin/python3"
+REFUSED = 3
+"""The exit code with which trialboot refuses its removal."""
 PATIENCE = 10
 """The timeout for each of our programs, in seconds; the hook takes milliseconds."""
 
@@ -37,6 +41,24 @@ class Trialboot(dnf.Plugin):
     def __init__(self, base, cli):
         super().__init__(base, cli)
         self._running = False
+
+    def resolved(self):
+        """Refuse a removal now: after a refusal by %preun, rpm still removes our dependencies."""
+        refusal = ""
+        with suppress(Exception):
+            refusal = self._why_removal_is_refused()
+        if refusal:
+            raise dnf.exceptions.Error(refusal)
+
+    def _why_removal_is_refused(self):
+        removed = (item.name for item in self.base.transaction if item.action_name == "Removed")
+        if self.base.conf.installroot != "/" or self.name not in removed:
+            return ""
+        check = [PYTHON, "-I", "-B", "-m", "trialboot.workers.check_removal"]
+        with tempfile.TemporaryFile() as said:
+            code = subprocess.call(check, stderr=said, timeout=6 * PATIENCE)
+            said.seek(0)
+            return said.read().decode("utf-8", "replace").strip() if code == REFUSED else ""
 
     def pre_transaction(self):
         """Leave a note with the plan before the first package is touched."""

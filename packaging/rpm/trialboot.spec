@@ -255,27 +255,41 @@ exit 0
 exit 0
 
 # Stop the daemon first, so that nothing arms the boot loader again, then give the boot loader back
-# to the host. This is idempotent. A failure is reported and never blocks the removal.
+# to the host. This is idempotent. A failure is only reported, unless a worker refuses the removal
+# because the host would boot what has failed. Our hooks for dnf have asked already, since rpm would
+# go on to remove the packages that only trialboot needs.
 %preun
-# Releases before 0.4.0 refuse this file's key. At a downgrade the command is the older one already.
-if [ -e %{old_answer} ] && { [ "$1" -eq 0 ] || trialboot --version 2>/dev/null | grep -q ' 0\.[123]\.'; }; then
-    install -d -m 700 /var/lib/trialboot && mv %{old_answer} /var/lib/trialboot/
+refused=3
+if [ "$1" -eq 0 ] && [ -e /var/lib/trialboot/decision.json ]; then
+    timeout 60 %{interpreter} -I -B -m trialboot.workers.check_removal || [ $? -ne $refused ] || exit 1
 fi
-[ "$1" -eq 0 ] || exit 0
+set_old_answer_aside() {
+    [ ! -e %{old_answer} ] || { install -d -m 700 /var/lib/trialboot && mv %{old_answer} /var/lib/trialboot/; }
+}
+# Releases before 0.4.0 refuse this file's key. At a downgrade the command is the older one already.
+if [ "$1" -ne 0 ]; then
+    [ ! -e %{old_answer} ] || ! trialboot --version 2>/dev/null | grep -q ' 0\.[123]\.' || set_old_answer_aside
+    exit 0
+fi
 if [ -d /run/systemd/system ]; then
-    systemctl --no-reload disable --now %{services} >/dev/null 2>&1 || :
+    systemctl stop %{services} >/dev/null 2>&1 || :
     systemctl stop 'trialboot-*' >/dev/null 2>&1 || :
     # An interrupted worker counts as failed: clear our units from the list of failed units.
     systemctl reset-failed 'trialboot*' >/dev/null 2>&1 || :
-else
-    systemctl --no-reload disable %{services} >/dev/null 2>&1 || :
 fi
+code=0
 # Without GRUB, a boot store or a record there is nothing to give back. If there is a record,
 # systemd-boot's partition may just be unmounted, while the default in its variables is still ours.
 if [ ! -e /boot/grub/grub.cfg ] && [ ! -e /boot/trialboot ] && [ ! -e /efi/trialboot ] &&
     [ ! -e /boot/efi/trialboot ] && [ ! -e /var/lib/trialboot/decision.json ]; then
     :
-elif ! timeout 600 %{interpreter} -I -B -m trialboot.workers.uninstall; then
+else
+    timeout 600 %{interpreter} -I -B -m trialboot.workers.uninstall || code=$?
+fi
+if [ $code -eq $refused ]; then
+    [ ! -d /run/systemd/system ] || systemctl start --no-block %{started} || :
+    exit 1
+elif [ $code -ne 0 ]; then
     echo "trialboot: the boot loader could not be given back to the host." >&2
     echo "trialboot: GRUB: 'grub2-editenv - list' tells, as trialboot_admin_saved, what was saved before." >&2
     echo "trialboot: 'grub2-editenv - unset saved_entry', 'grub2-editenv - unset next_entry', remove" >&2
@@ -287,6 +301,8 @@ elif ! timeout 600 %{interpreter} -I -B -m trialboot.workers.uninstall; then
     echo "trialboot: GRUB with boot entries, and systemd-boot: remove the file" >&2
     echo "trialboot: trialboot-known-good.conf from loader/entries." >&2
 fi
+systemctl --no-reload disable %{services} >/dev/null 2>&1 || :
+set_old_answer_aside
 rm -f /run/motd.d/trialboot || :
 %{ours}/selinux-labels remove || :
 %{ours}/set-up-python --remove || :

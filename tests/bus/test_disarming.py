@@ -44,7 +44,7 @@ def test_disarming_during_pre_reboot_notifications_cancels_reboot(machine: Machi
         notify=[{"files": {PATH: OBSERVE}}],
     )
     daemon = machine.start()
-    wait_for("the end of the rollback", lambda: machine.reboots() or not machine.state()["pinned"])
+    wait_for("its end", lambda: machine.reboots() or machine.state()["delayed_handback"])
     machine.rests()
     assert "rebooting into the known-good" in machine.said[daemon.pid].read_text(), "too early"
     assert machine.reboots() == []

@@ -114,7 +114,8 @@ def _disarm(node: ExploredNode, then: Disturbance) -> Story:
     assert node.ask("Reload")
     yield from then(node)
     yield from node.wait(90)
-    assert was_going_down or not (node.going_down or node.trial.pinned), "it is still armed"
+    is_armed = node.going_down or node.trial.is_of_armed_host
+    assert was_going_down or not is_armed, "it is still armed"
 
 
 def _trigger(method: str, worker: str, node: ExploredNode) -> Story:

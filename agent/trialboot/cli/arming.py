@@ -51,8 +51,13 @@ from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.host import Host
 from trialboot.host.output import write_and_flush
 from trialboot.host.systemd import start_or_restart_trialboot_units
+from trialboot.records.handback_records import save_whether_forced
 from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
-from trialboot.report.disarm_warning import read_warning_before_disarm
+from trialboot.report.disarm_warning import (
+    describe_delayed_handback,
+    describe_forced_handback,
+    read_why_own_default_is_bad,
+)
 from trialboot.report.layout.screen_layout import (
     Block,
     Headline,
@@ -131,13 +136,15 @@ def _print_screen_to_stderr(blocks: Sequence[Block]) -> None:
     )
 
 
-def disarm_command(host: Host, *, yes: bool = False) -> int:
+def disarm_command(host: Host, *, yes: bool = False, force: bool = False) -> int:
     """Set the mode to observe, even if the configuration or the daemon is broken.
 
-    The settings of `doctor --set` stay.
+    The settings of `doctor --set` stay. Only with `force` may the host boot what has failed.
     """
     require_root()
-    warn_and_confirm(read_warning_before_disarm(host), yes=yes)
+    failure = read_why_own_default_is_bad(host)
+    warn_and_confirm(describe_forced_handback(failure) if force else [], yes=yes)
+    save_whether_forced(host, is_forced=force)
     _write_observe_mode(host)
     try:
         _reload_or_start_daemon(host)
@@ -146,9 +153,9 @@ def disarm_command(host: Host, *, yes: bool = False) -> int:
         raise HostError(
             f"the mode is observe, but the loader is not given back yet: {why}"
         ) from error
-    print_message_to_stderr(
-        "disarmed: boot loader and cordon are being given back; «trialboot status» shows when"
-    )
+    done = "disarmed: boot loader and cordon are being given back; «trialboot status» shows when"
+    for line in describe_delayed_handback(failure) if failure and not force else [done]:
+        print_message_to_stderr(line)
     try:
         read_config(host)
     except ConfigError as error:

@@ -166,6 +166,7 @@ GROUPS: Final = {
             "cli.arming.disarm_command",
             "give the boot loader back to the host; only check and report from then on",
             "trialboot disarm",
+            make_flag("--force", "even if the next boot then loads what has failed"),
             YES,
             names="disarm observe",
         ),

@@ -20,7 +20,7 @@ from trialboot.host import systemd
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
-from trialboot.report.disarm_warning import read_warning_before_disarm
+from trialboot.report.disarm_warning import require_safe_removal
 from trialboot.writers import doctor_setting_files
 
 _INIT: Final = ("/usr/lib/systemd/systemd", "/lib/systemd/systemd")
@@ -131,13 +131,16 @@ def _reload_systemd_and_start_units(host: Host, *, is_first: bool) -> None:
 def uninstall_command(
     host: Host, environment: PythonEnvironment | None = None, *, yes: bool = False
 ) -> int:
-    """Give the boot loader back, and delete what `install` wrote. Raises `HostError`."""
+    """Give the boot loader back, and delete what `install` wrote.
+
+    Raises `HostError` and `RemovalRefusedError`.
+    """
     if not os.access(host.path("/etc"), os.W_OK):
         raise HostError("/etc cannot be written: are you root?")
     if not host.exists(install_system_files.LIST):
         print_message_to_stderr("nothing on this host was written by «trialboot install»")
         return 0
-    warn_and_confirm(read_warning_before_disarm(host), yes=yes)
+    warn_and_confirm(require_safe_removal(host), yes=yes)
     _stop_daemon_and_restore_loader(host, environment or current_python_environment())
     for setting in DoctorSetting:
         if doctor_setting_files.drop_in_exists(host, setting):

@@ -76,7 +76,7 @@ def _wants_cordon(state: StateJson) -> bool:
 
 
 def _is_armed(state: StateJson) -> bool:
-    return state["mode"] == "armed" or state["pinned"]
+    return state["mode"] == "armed" or (state["pinned"] and not state["delayed_handback"])
 
 
 def _try_remove_kured_cordon(host: Host) -> None:

@@ -47,6 +47,12 @@ class NotGivenBackError(LoaderError):
     """The boot loader could not be given back to the host: the known-good is still its default."""
 
 
+class RemovalRefusedError(TrialbootError):
+    """Without trialboot the host would boot what has failed. Package scripts know the code."""
+
+    exit_code = 3
+
+
 class BootStoreError(TrialbootError):
     """A boot set could not be kept intact, or has changed since."""
 

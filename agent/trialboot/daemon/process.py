@@ -333,6 +333,7 @@ class Daemon:
             trouble=self._publisher.trouble_lines,
             counters=self._publisher.counters,
             transactions=snapshots.runs.journal,
+            uptime=self._host.uptime(),
             package_failures=load_package_failures(self._host),
             ends=next_and_past_boot_records.load_boot_ends(self._host),
             probation_seconds=runner.policy.probation_seconds,
@@ -357,7 +358,8 @@ class Daemon:
             is_member=self._fleet.is_member,
             needs_slot=self._fleet.needs_fleetlock_slot,
             # After «disarm» the loader is still ours, until the next snapshot.
-            unfinished=bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned),
+            unfinished=bool(decision.todo)
+            or (runner.mode is Mode.OBSERVE and trial.is_of_armed_host),
             being_kept=any(
                 isinstance(action, Keep | Repair) and action.boot_set == trial.known_good
                 for action in decision.todo

@@ -11,6 +11,7 @@ from typing import Final
 from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.hook_note import HookNote
+from trialboot.core.packages.hung_package_run import find_hung_package_run
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -182,6 +183,8 @@ class SnapshotScheduler:
         self._publisher.increment_counter("transactions", ends)
         if self.runs.active_package_manager:
             self._notes.mark(CHECK_OPEN_RUN)
+        if find_hung_package_run(self.runs.journal, self._host.uptime()):
+            self._publisher.write_state_file()  # it has the run's age
         if not notes and was_running == bool(self.runs.active_package_manager):
             return
         self.disturbed = True

@@ -73,6 +73,7 @@ from trialboot.records import (
     pending_drill,
     trial_records,
 )
+from trialboot.records.handback_records import read_handback_facts
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
 from trialboot.writers import reboot
 
@@ -235,6 +236,7 @@ class TrialRunner:
             once=next_boot.once,
             clock_is_right=self._clock.is_trustworthy(),
             crowded=bool(next_boot.crowded),
+            handback=read_handback_facts(self._host, next_boot),
         )
         if self._is_unknown_for_long(next_boot):
             yield events.NextBootUnknownForLong(at=next_boot.taken_at, once=next_boot.once)
@@ -462,9 +464,10 @@ class TrialRunner:
 
     def perform_pin_actions(self, actions: Sequence[Action]) -> None:
         """Request the pin worker, which reads the stored decision; or use its result."""
+        stays_pinned = self.decision.trial.delayed_handback is not None
         if self._pin_result:
             self._use_pin_result(actions)
-        elif may_run_pin_worker(actions, armed=self.policy.armed):
+        elif may_run_pin_worker(actions, armed=self.policy.armed, stays_pinned=stays_pinned):
             # If the worker cannot even start, an old reason must not be mistaken for the new one.
             clear_worker_trouble(self._host, "pin")
             self.pin.due.mark()

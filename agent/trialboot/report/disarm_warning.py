@@ -1,62 +1,62 @@
-"""Warns before the boot loader is given back to a host whose own default is known to be bad."""
+"""Tells whoever leaves trialboot that the host's own default has failed, and what to do."""
 
-from trialboot.core.errors import HostError
-from trialboot.core.status_enums import BoardAnswer
-from trialboot.core.update.change_summary import format_truncated_name_list
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.errors import RemovalRefusedError
+from trialboot.core.status_enums import NOT_LOOKED_AT
+from trialboot.core.trial.handback_delay import find_handback_delay
+from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.host.host import Host
 from trialboot.records import trial_records
-from trialboot.report.advice.failure_advice import describe_undo_unless_kernel
-from trialboot.report.state.next_boot import failure_of_host_default_entry
-from trialboot.report.state.state_json_types import StateJson
-from trialboot.report.state.why_boot_failed import failure_reasons
-from trialboot.report.state_file import read_state
-from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
+from trialboot.records.handback_records import is_handback_forced, read_handback_facts
+from trialboot.records.next_and_past_boot_records import NEXT_BOOT
+from trialboot.report.advice.status_with_advice import FORCE_HANDBACK
+
+_FIX: Final = "install a fix or, if a kernel has failed, make a working one the host's default"
 
 
-def read_warning_before_disarm(host: Host) -> list[str]:
-    """Return the lines that `disarm` and a removal print first; usually none."""
-    try:
-        state = read_state(host)
-    except HostError:  # the daemon has not run in this boot
-        trial = trial_records.read_trial(host)
-        state = build_state_json(
-            StateFileInputs(at=host.timestamp(), mode="observe", trial=trial, next_boot=None)
-        )
-    if not (why := _why_own_default_is_bad(state)):
-        return []
-    good = state["known_good"]["release"] if state["known_good"] else "a kernel that works"
-    wanted = state["next"] and state["next"]["wanted"]
-    undo = describe_undo_unless_kernel(state, wanted["release"]) if wanted else ""
+def read_why_own_default_is_bad(host: Host) -> str:
+    """Return what has failed of the boot that our pin keeps out, by the last snapshot; or empty.
+
+    It needs no daemon, and does not count whether the operator has forced the handback.
+    """
+    found = NEXT_BOOT.load(host)
+    next_boot = found if isinstance(found, NextBoot) else None
+    if next_boot and not next_boot.controlled:
+        return ""
+    delay = find_handback_delay(
+        trial_records.read_trial(host),
+        next_boot.wanted if next_boot else Unknown(NOT_LOOKED_AT),
+        replace(read_handback_facts(host, next_boot), is_forced=False),
+    )
+    return delay.why if delay else ""
+
+
+def describe_forced_handback(why: str) -> list[str]:
+    """Return the warning before the boot loader is given back anyway; none without a `why`."""
+    advice = f"Nothing will roll that boot back. Before you reboot, {_FIX}."
+    return [f"WARNING: {why}", advice] if why else []
+
+
+def describe_delayed_handback(why: str) -> list[str]:
+    """Return what `disarm` says if the known-good stays the default."""
     return [
-        f"WARNING: {why}",
-        (
-            f"Nothing will roll that boot back. Before you reboot, {undo}install a fix, or make "
-            f"{good} the boot loader's default until a fix is out."
-        ),
+        "disarmed: trialboot lifts its cordon, and starts no trial and no reboot",
+        f"the known-good stays the boot loader's default, because {why}",
+        f"the boot loader is given back by itself once you {_FIX}",
+        f"to get it back now, and boot what has failed: «{FORCE_HANDBACK}»",
     ]
 
 
-def _why_own_default_is_bad(state: StateJson) -> str:
-    next_boot, refused, fleet = state["next"], state["refused"], state["fleet"]
-    failed, verb = failure_of_host_default_entry(state), "will"
-    if state["condemned"] and (not next_boot or not next_boot["wanted"] or next_boot["outdated"]):
-        failed, verb = failed or state["condemned"][-1], "may"
-    if failed:
-        what = "was recalled" if failed.get("recalled") else "has failed here"
-        cause = failure_reasons(failed)[0]
-        name, wanted = failed["release"], next_boot and next_boot["wanted"]
-        if failed.get("applies") and wanted and wanted["release"] != name:
-            name = f"{wanted['release']} with a part of an earlier update"
-        return f"the next boot {verb} load {name}, which {what}: {cause}"
-    if next_boot and (held := next_boot["held_firmware"]):
-        names = format_truncated_name_list(held)
-        return f"the next boot will load the installed {names}, which was in a boot that failed"
-    if second := state["second_trial"]:
-        return f"the next boot will load {second['release']}, which did not pass: {second['why']}"
-    if refused and refused["objections"]:
-        cause = refused["objections"][0]
-        return f"the next boot will load {refused['release']}, which failed a pre-check: {cause}"
-    if state["candidate"] and fleet and fleet["answer"] == BoardAnswer.FAILED:
-        release = state["candidate"]["release"]
-        return f"the next boot will load {release}, whose rollout has stopped: {fleet['why']}"
-    return ""
+def require_safe_removal(host: Host) -> list[str]:
+    """Return the warning for a forced removal; usually none. Raises `RemovalRefusedError`."""
+    why = read_why_own_default_is_bad(host)
+    if why and not is_handback_forced(host):
+        raise RemovalRefusedError(
+            f"the removal is refused, because {why}. Only trialboot keeps that from booting. "
+            f"First {_FIX}. To remove trialboot anyway, run '{FORCE_HANDBACK}', and then "
+            "repeat this command"
+        )
+    return describe_forced_handback(why)

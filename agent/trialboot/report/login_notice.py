@@ -5,6 +5,7 @@ from typing import Final
 
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.status_enums import Exposure, Phase, phase_display_name
+from trialboot.report.advice.package_run_advice import describe_hung_package_run
 from trialboot.report.layout.text_wrapping import WIDTH, wrap_text
 from trialboot.report.rows.board_news import (
     describe_age_if_old,
@@ -86,8 +87,9 @@ def build_login_notice_lines(state: StateJson) -> list[str]:
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED} and not is_rolled_back(state)
     more = "next" if is_calm else "why"
     lacks_something = is_verdict_worse(state) or list_known_losses_of_state(state)
+    is_passive = state["report_only"] or state["delayed_handback"]
     if [*_warnings(state)] or (
-        is_calm and (state["report_only"] or lacks_something or state["due_verdict"])
+        is_calm and (is_passive or lacks_something or state["due_verdict"])
     ):
         more = "status"
     return _format_notice(state, _notices_by_urgency(state), more)
@@ -122,7 +124,9 @@ def _warnings(state: StateJson) -> Iterator[str]:
 
 
 def _due_verdict_notices(state: StateJson) -> Iterator[str]:
-    if (due := state["due_verdict"]) and due["failing"]:
+    if hung := describe_hung_package_run(state):
+        yield f"A package run does not end: {hung}."
+    elif (due := state["due_verdict"]) and due["failing"]:
         yield f"This node is being checked, and so far fails: {summarize_cause(due['failing'])}"
     elif due and state["phase"] in AT_REST:
         yield "This node is being checked: wait for its verdict before you go on."
@@ -171,6 +175,8 @@ def _notices_when_steady_or_armed(state: StateJson) -> Iterator[str]:
         yield "the record could not be read: only reports are made"
     if is_rolled_back(state):
         yield _describe_last_failure(state)
+    if state["delayed_handback"]:
+        yield "This host is disarmed, but its known-good stays the default."
     if failed := failure_that_boots_next(state):
         yield f"No reboot: it would load {failed['release']}, which has failed here."
 

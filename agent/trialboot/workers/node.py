@@ -258,12 +258,12 @@ def remove_node_labels_and_condition(host: Host) -> None:
 def _read_node_summary(
     host: Host, config: Config, desired: DesiredNodeState
 ) -> NodeSummary | None:
-    """Return the summary to publish; None once a disarmed node has its boot loader back."""
+    """Return the summary to publish; None once a node has finished disarming."""
     trial, next_boot = (
         trial_records.read_trial(host),
         next_and_past_boot_records.NEXT_BOOT.load(host),
     )
-    if desired.reason == OBSERVING and not trial.pinned:
+    if desired.reason == OBSERVING and not trial.is_of_armed_host:
         return None
     summary = build_node_summary(
         trial,

@@ -13,6 +13,7 @@ from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
 from trialboot.records import trial_records
+from trialboot.records.handback_records import is_handback_forced
 from trialboot.workers import pin, service
 from trialboot.writers import apt_protection
 
@@ -47,7 +48,8 @@ def prepare_boot_loader_for_downgrade(host: Host, decision: Decision) -> None:
 
 def _schedule_pin_for_next_install(host: Host) -> None:
     """Record that a reinstalled trialboot must first make the known-good the default again."""
-    if decision := package_removal.decision_for_reinstall(trial_records.read_decision(host)):
+    record, is_forced = trial_records.read_decision(host), is_handback_forced(host)
+    if decision := package_removal.decision_for_reinstall(record, is_forced=is_forced):
         trial_records.save_decision(host, decision)
 
 

@@ -12,14 +12,17 @@ from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run, write_program
 PRERM, POSTRM = "debian/trialboot.prerm", "debian/trialboot.postrm"
 SPEC = "packaging/rpm/trialboot.spec"
 RELEASE = "/usr/bin/python3 -I -B -m trialboot.workers.uninstall"
+CHECK = "/usr/bin/python3 -I -B -m trialboot.workers.check_removal"
 STANDS_THERE = ("/boot/", "/efi/", "/var/lib/trialboot", "/run/systemd/system")
 KEPT = ("boot/trialboot/aa/vmlinuz", "usr/lib/trialboot/kept/aa/firmware/x")
 OURS = "menuentry 'known-good' {\n linux /trialboot/aa/vmlinuz\n}\n"
 THEIRS = "### BEGIN /etc/grub.d/09_trialboot ###\nmenuentry 'own' {\n linux /vmlinuz\n}\n"
 
 
-def before_removal(root: Path, name: str, release: str) -> tuple[int, str, str]:
-    """Run what comes before the files go, below another root; `release` is its worker."""
+def before_removal(
+    root: Path, name: str, release: str, check: str = "exit 0", *, is_upgrade: bool = False
+) -> tuple[int, str, str]:
+    """Run what comes before the files go, below another root, with these two workers."""
     text = (ROOT / name).read_text(encoding="utf-8")
     if name == SPEC:
         text = text.partition("\n%preun\n")[2].partition("\n%postun\n")[0]
@@ -27,16 +30,18 @@ def before_removal(root: Path, name: str, release: str) -> tuple[int, str, str]:
         text = re.sub(r"%{ours}/\S+", ":", text)
     assert text.count(RELEASE) == 1
     text = text.replace(RELEASE, f"{root}/release").replace("/boot/efi/", "/boot-efi/")
+    text = text.replace(CHECK, f"{root}/check")
     for place in STANDS_THERE:
         text = re.sub(rf"(?<= ){re.escape(place)}", f"{root}{place}", text)
     text = text.replace("/boot-efi/", f"{root}/boot/efi/").replace(" /run/", f" {root}/run/")
     root.mkdir(exist_ok=True)
     write_program(root / "release", f"echo asked\n{release}")
+    write_program(root / "check", check)
     programs = root / "bin"
     programs.mkdir()
     for used in ("timeout", "rm"):
         (programs / used).symlink_to(shutil.which(used) or "")
-    word = "0" if name == SPEC else "remove"
+    word = (("remove", "failed-upgrade"), ("0", "1"))[name == SPEC][is_upgrade]
     return run(DASH, "-c", text, "script", word, PATH=str(programs))
 
 
@@ -81,6 +86,28 @@ def test_failed_boot_loader_restore_prints_manual_commands(
     assert "could not be given back" in said
     for word in (*commands, "efibootmgr -N", "bootctl set-default ''", "EFI/trialboot on the ESP"):
         assert word in said
+
+
+@pytest.mark.parametrize("name", [PRERM, SPEC])
+@pytest.mark.parametrize(
+    ("check", "release", "result"),
+    [
+        (3, 0, (1, "")),
+        (0, 3, (1, "asked\n")),
+        *((fault, 0, (0, "asked\n")) for fault in (1, 74, 124, 127)),
+    ],
+)
+def test_only_a_refusal_keeps_the_package(
+    tmp_path: Path, name: str, check: int, release: int, result: tuple[int, str]
+) -> None:
+    write(tmp_path, "var/lib/trialboot/decision.json")
+    assert before_removal(tmp_path, name, f"exit {release}", f"exit {check}") == (*result, "")
+
+
+@pytest.mark.parametrize("name", [PRERM, SPEC])
+def test_upgrade_is_never_refused(tmp_path: Path, name: str) -> None:
+    write(tmp_path, "var/lib/trialboot/decision.json")
+    assert before_removal(tmp_path, name, "exit 3", "exit 3", is_upgrade=True) == SILENT
 
 
 # --- purge ---------------------------------------------------------------------------------------

@@ -70,10 +70,12 @@ def test_dnf5_actions_file_works_with_oldest_version_of_actions_plugin() -> None
     lines = (ROOT / "packaging/dnf/trialboot.actions").read_text().splitlines()
     actions = [line.split(":", 4) for line in lines if not line.startswith("#")]
     assert [[callback, command] for callback, *_, command in actions] == [
+        ["pre_transaction", f"{OURS}/dnf5-hook leave ${{pkg.action}}"],
         ["pre_transaction", f"{OURS}/dnf5-hook begin"],
         ["post_transaction", f"{OURS}/dnf5-hook end"],
     ]
-    for _, names, direction, options, _ in actions:
+    assert actions[0][1:4] == ["trialboot", "out", "enabled=host-only"]
+    for _, names, direction, options, _ in actions[1:]:
         assert (names, direction) == ("", "")
         assert {option.partition("=")[0] for option in options.split()} == {"enabled", "mode"}
 
@@ -191,6 +193,19 @@ def test_dnf5_hook_tolerates_missing_scripts_and_folders(
 def test_dnf5_hook_ignores_unknown_argument(place: Place, event: str) -> None:
     assert _dnf5(place, event) == ("", "")
     assert place.notes() == ()
+
+
+@pytest.mark.parametrize(
+    ("action", "code", "answer"), [("E", 3, "stop=no\n"), ("E", 1, ""), ("E", 0, ""), ("O", 3, "")]
+)
+def test_dnf5_is_stopped_only_by_a_refused_removal(
+    tmp_path: Path, action: str, code: int, answer: str
+) -> None:
+    check = write_program(tmp_path / "check", f"echo no >&2; exit {code}")
+    text = (ROOT / "packaging/dnf/dnf5-hook").read_text(encoding="utf-8")
+    for fixed in ("package-hook", "python/bin/python3"):
+        text = text.replace(f"{OURS}/{fixed}", str(check))
+    assert run(DASH, "-c", text, "hook", "leave", action) == (0, answer, "")
 
 
 # --- dnf4 ----------------------------------------------------------------------------------------

@@ -83,6 +83,7 @@ from trialboot.records import (
     node_object_records,
     trial_records,
 )
+from trialboot.records.handback_records import read_handback_facts
 from trialboot.records.package_result_records import load_package_failures
 from trialboot.report import state_file
 from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
@@ -410,7 +411,8 @@ class Life(Node):
         elif seen.crowded:
             self.happens(seen.crowded)
         taken = SnapshotTaken(at=at, wanted=seen.wanted, once=seen.once)
-        self.happens(replace(taken, crowded=bool(seen.crowded)))
+        handback = read_handback_facts(self.host, seen)
+        self.happens(replace(taken, crowded=bool(seen.crowded), handback=handback))
         runs = PackageRuns(self.host, self.boot)
         runs.reconcile_with_snapshot(seen, at)
         self.journal = runs.journal

@@ -52,7 +52,7 @@ REBOOT_HOLDS: Final = (
         "TrialbootNextBootUnknown, TrialbootBootSetRefused", "`trialboot allow`, for a pre-check"),
     RebootHold("held_back", _HELD_BACK,
         (Kind.UPDATE_UNKNOWN, Kind.HOLD, Kind.SECOND_TRIAL, Kind.RECALLED, Kind.FAILED,
-         Kind.OBSTACLE, Kind.REFUSED, Kind.NOT_ARMED),
+         Kind.OBSTACLE, Kind.REFUSED, Kind.DISARMED, Kind.NOT_ARMED),
         "This node would not try its update.", "what `trialboot next` advises",
         "TrialbootNodeBehind", "`may_reboot.without_change`, for a hold or failure"),
     RebootHold("rollout", _HELD_BACK, (Kind.FLEET,), "The board does not let it try its update.",

@@ -1,6 +1,6 @@
 """Defines the events that change a trial: what a boot or a snapshot shows, verdicts, requests."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar, Final, TypeAlias
 
 from trialboot.core.basic_host_facts import BootId, Unknown
@@ -8,7 +8,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.how_boots_ended import BootEnd
-from trialboot.core.trial.state_types import BootSetWithEntry, DrillFault
+from trialboot.core.trial.state_types import BootSetWithEntry, DrillFault, HandbackFacts
 from trialboot.core.verdict import Verdict
 
 NOT_LOOKED_AT: Final = Unknown("not looked at")
@@ -68,6 +68,7 @@ class SnapshotTaken:
     """Whether `at` can be trusted to expire a hold: after a boot the clock may be years ahead."""
     crowded: bool = False
     """The previous known-good uses space that the next package run needs."""
+    handback: HandbackFacts = field(default_factory=HandbackFacts)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -79,6 +79,11 @@ class Trial(TrialFields):
         return isinstance(self.pin, Pinned)
 
     @property
+    def is_of_armed_host(self) -> bool:
+        """Whether it is pinned because the host is armed, and not only to keep a failure out."""
+        return self.pinned and self.delayed_handback is None
+
+    @property
     def known_good(self) -> BootSet | None:
         """The boot set that last proved itself."""
         return self.pin.known_good
@@ -263,7 +268,7 @@ def without_previous_known_good(trial: Trial) -> Trial:
 
 def with_boot_loader_given_back(trial: Trial) -> Trial:
     """Return the trial of a host that has its boot loader back."""
-    return replace(trial, pin=Unpinned(trial.known_good, trial.previous))
+    return replace(trial, pin=Unpinned(trial.known_good, trial.previous), delayed_handback=None)
 
 
 def with_timeline_entry(

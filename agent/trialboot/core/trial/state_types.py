@@ -172,6 +172,27 @@ class Hold:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class HandbackFacts:
+    """What decides, besides the trial's record, whether the host gets its boot loader back."""
+
+    held_firmware: tuple[str, ...] = ()
+    """As in `NextBoot`."""
+    stopped: Fingerprint | None = None
+    """The update of which the board has last said that it has failed on another node."""
+    is_forced: bool = False
+    """The operator wants the boot loader back, or trialboot can no longer write it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DelayedHandback:
+    """The known-good of a disarmed host stays the default, because the host's own has failed."""
+
+    why: str
+    suspect: BootSet | None = None
+    """What has failed, if nothing else in the record says so after the disarming."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Probation:
     """The days after a blessing, in which crashes can still fail the known-good."""
 

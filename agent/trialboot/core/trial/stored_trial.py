@@ -13,6 +13,7 @@ from trialboot.core.trial.state_types import (
     NO_BOOT,
     ArmedStage,
     BootSetWithEntry,
+    DelayedHandback,
     Drill,
     DrillResult,
     Failure,
@@ -80,6 +81,8 @@ class TrialFields:
     """Evidence from this boot that the boot loader reads another menu; empty without any."""
     lack: UpdateWithoutSpace | None = None
     """The last candidate that did not fit in the boot store; None once a candidate is armed."""
+    delayed_handback: DelayedHandback | None = None
+    """Why the known-good is still pinned in observe mode; see `handback_delay.py`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,6 +90,7 @@ class StoredTrial(TrialFields):
     """A `Trial` with the fields of its stage, pin and lost one-shots among its own."""
 
     STORED_AS: ClassVar[str] = "Trial"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"delayed_handback"})
 
     phase: Phase = Phase.STEADY
     known_good: BootSet | None = None

@@ -18,5 +18,5 @@ def may_be_armed(host: Host) -> bool:
     if isinstance(mode := read_mode(host), Mode):
         return mode is Mode.ARMED
     trial = trial_records.read_trial(host)
-    was_armed = trial.pinned or bool(trial.report_only)
+    was_armed = trial.is_of_armed_host or bool(trial.report_only)
     return was_armed or read_config_ignoring_errors(host).mode is Mode.ARMED

@@ -22,6 +22,14 @@ from trialboot.report.advice.failure_advice import (
     advise_on_failed_update,
     describe_undo_unless_kernel,
 )
+from trialboot.report.advice.handback_advice import (
+    advise_on_delayed_handback,
+    advise_on_leaving_failed_boot,
+)
+from trialboot.report.advice.package_run_advice import (
+    advise_on_hung_package_run,
+    advise_on_lack_of_room,
+)
 from trialboot.report.advice.probation_advice import advise_on_probation
 from trialboot.report.advice.status_with_advice import (
     ATTENTION,
@@ -103,6 +111,8 @@ def choose_most_urgent_status(
         if is_at_rest
         else advise_on_trial_or_rollback(state, progress)
     )._replace(accept=build_accept_command(state))
+    for hung in advise_on_hung_package_run(state):  # it also delays each repair and rollback
+        return hung if is_at_rest else hung._replace(text=found.text)
     for row in state["half_installed"]:
         text = "packages are half installed" if is_at_rest else found.text
         todo = "finish the package run, and do not reboot before that"
@@ -138,7 +148,9 @@ def _unless_too_early(
 def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
     """Yield what is true of a node outside a trial, the most urgent first; never nothing."""
     yield from advise_on_own_blocked_drain(state)
+    yield from advise_on_leaving_failed_boot(state)
     yield from _broken_node_situations(state)
+    yield from advise_on_delayed_handback(state)
     if state["mode"] == "observe" and state["pinned"]:
         yield StatusWithAdvice(WAITING, "the boot loader is being given back to this host")
     if failed := failure_that_boots_next(state):
@@ -163,6 +175,7 @@ def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
         yield StatusWithAdvice(ATTENTION, text, todo)
     by_phase = _BY_PHASE[Phase(state["phase"])](state)
     if by_phase.word == OK:
+        yield from advise_on_lack_of_room(state)
         yield from _missed_upgrade_situations(state)
     yield _unless_loss_is_known(state, by_phase)
 

@@ -8,6 +8,10 @@ from trialboot.core.timestamp import seconds_between
 from trialboot.report.advice.blocked_drain_advice import read_blockers
 from trialboot.report.advice.blocked_drain_text import describe_blocker
 from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.package_run_advice import (
+    describe_hung_package_run,
+    describe_lack_of_room,
+)
 from trialboot.report.layout.screen_layout import (
     Block,
     Cell,
@@ -348,10 +352,12 @@ def trouble_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
     """Yield what is wrong with trialboot itself, the known-good or the packages."""
     damage = state["next"]["damage"] if state["next"] else []
     others = [text for text in state["trouble"] if not text.startswith("known-good: ")]
+    hung = describe_hung_package_run(state)
     rows = {
         "record": [state["report_only"]] if state["report_only"] else [],
         "damage": damage,
-        "packages": [row["what"] for row in state["half_installed"]],
+        "packages": [row["what"] for row in state["half_installed"]] or [*filter(None, [hung])],
+        "/boot": [*filter(None, [describe_lack_of_room(state)])],
         "trouble": others if damage else state["trouble"],
     }
     for label, texts in rows.items():

@@ -43,7 +43,8 @@ def monitoring_exit_code(state: StateJson) -> int:
     if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or damage or state["broken"]:
         return BAD
     waits = (is_rolled_back(state), state["refused"], state["report_only"])
-    needs_look = any((*waits, state["trouble"], state["half_installed"]))
+    stuck = (state["half_installed"], state["hung_package_run"], state["delayed_handback"])
+    needs_look = any((*waits, *stuck, state["trouble"]))
     needs_look = (
         needs_look or has_excess_crashes_on_probation(state) or bool(state["wants_reboot"])
     )
@@ -84,12 +85,14 @@ def _short_status_remarks(state: StateJson) -> Iterator[str]:
         )
     if state["refused"]:
         yield f"{state['refused']['release']} is refused"
-    if state["hold"]:
-        yield "updates are held"
-    if state["half_installed"]:
-        yield "packages are half installed"
-    if state["trouble"]:
-        yield "trouble"
+    remarks = {
+        "updates are held": state["hold"],
+        "the known-good stays the default": state["delayed_handback"],
+        "packages are half installed": state["half_installed"],
+        "a package run does not end": state["hung_package_run"],
+        "trouble": state["trouble"],
+    }
+    yield from (remark for remark, is_true in remarks.items() if is_true)
 
 
 def format_duration(seconds: float) -> str:

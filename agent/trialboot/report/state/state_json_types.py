@@ -371,6 +371,14 @@ class MayRebootJson(TypedDict):
     drain_waits: list[str]
 
 
+class HungPackageRunJson(TypedDict):
+    """A package run that has lasted for hours."""
+
+    manager: str
+    pid: int | None
+    hours: int
+
+
 class HalfInstalledJson(TypedDict):
     """An unfinished installation, and the command that finishes it."""
 
@@ -541,6 +549,8 @@ class StateJson(BlameJson):
     retried_with: str
     """What has changed since `failed_before`, and has earned the new trial; or empty."""
     condemned: list[FailureJson]
+    delayed_handback: str
+    """Why the known-good of a disarmed host is still the default; or empty."""
     rest_waits: bool
     """The update that failed last waits for a trial without its failed firmware."""
     second_trial: SecondTrialJson | None
@@ -561,6 +571,7 @@ class StateJson(BlameJson):
     next: NextBootJson | None
     may_reboot: MayRebootJson
     half_installed: list[HalfInstalledJson]
+    hung_package_run: HungPackageRunJson | None
     transactions: list[TransactionJson]
     story: list[TimelineEntryJson]
     cluster: ClusterJson

@@ -12,6 +12,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.checks.cni_restart import lacks_only_work_of_cni
 from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.packages.hung_package_run import find_hung_package_run
 from trialboot.core.packages.transaction import (
     Journal,
     Transaction,
@@ -79,6 +80,7 @@ from trialboot.report.state.state_json_types import (
     BootSetWithEntryJson,
     ChangeJson,
     DrillJson,
+    HungPackageRunJson,
     KeptEntryJson,
     LossesJson,
     MayRebootJson,
@@ -161,6 +163,7 @@ class StateFileInputs(RebootFacts):
     """The known-good is not in the boot store yet."""
     transactions: tuple[Transaction, ...] = ()
     """Package transactions, newest last."""
+    uptime: float = 0.0
     package_failures: tuple[PackageFailure, ...] = ()
     last_sound_start: Timestamp = NEVER
     """Since when package changes may have caused a fault; empty if that is not known."""
@@ -217,6 +220,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         "failed_before": _why_candidate_failed_before(trial),
         "retried_with": _describe_what_earned_new_trial(trial),
         "condemned": [failure_to_json(item, trial, view.next_boot) for item in trial.condemned],
+        "delayed_handback": _why_handback_is_delayed(view),
         "rest_waits": _does_rest_of_last_failure_wait(view),
         "second_trial": _second_trial_to_json(view),
         "behind": to_json_without_type_tags(view.behind),
@@ -254,6 +258,7 @@ def build_state_json(view: StateFileInputs) -> StateJson:
             to_json_without_type_tags(row)
             for row in current_half_installed_packages(view.next_boot, view.outdated)
         ],
+        "hung_package_run": _hung_package_run_to_json(view),
         "transactions": [
             _package_transaction_to_json(item) for item in view.transactions[-MAX_TRANSACTIONS:]
         ],
@@ -296,10 +301,17 @@ def reboot_holds_to_json(reasons: Sequence[WaitReason]) -> MayRebootJson:
     }
 
 
+def _why_handback_is_delayed(view: StateFileInputs) -> str:
+    delay = view.trial.delayed_handback
+    return delay.why if delay and view.mode == "observe" else ""
+
+
 def _describe_phase(view: StateFileInputs) -> str:
     trial = view.trial
     if view.mode == "observe" and trial.pinned:
-        return "the boot loader is being given back to this host"
+        stays = "disarmed; the known-good stays the boot loader's default"
+        given = "the boot loader is being given back to this host"
+        return stays if trial.delayed_handback else given
     if trial.phase is Phase.ARMED:
         if view.unfinished:
             return "a trial is being armed; the boot loader is not set yet"
@@ -361,7 +373,7 @@ def _describe_what_earned_new_trial(trial: Trial) -> str:
 def _does_rest_of_last_failure_wait(view: StateFileInputs) -> bool:
     trial = view.trial
     wanted = trial.candidate or (view.next_boot.wanted if view.next_boot else None)
-    waits = trial.pinned and trial.phase in {Phase.ARMED, Phase.STEADY}
+    waits = trial.is_of_armed_host and trial.phase in {Phase.ARMED, Phase.STEADY}
     return (
         waits
         and isinstance(wanted, BootSetWithEntry)
@@ -421,6 +433,15 @@ def observed_boot_to_json(boot: ObservedBoot, runs: Journal) -> ObservedBootJson
         "brought": changed["brought"],
         "differences": None if boot.result is OutcomeIfArmed.KEEP else changed["differences"],
     }
+
+
+def _hung_package_run_to_json(view: StateFileInputs) -> HungPackageRunJson | None:
+    """Return the run with its age in whole hours, so that the state rarely changes."""
+    run = find_hung_package_run(view.transactions, view.uptime)
+    if run is None:
+        return None
+    hours = int(view.uptime - run.opened_at) // 3600
+    return {"manager": run.manager, "pid": run.leader.pid or None, "hours": hours}
 
 
 def _package_transaction_to_json(item: Transaction) -> TransactionJson:

@@ -208,7 +208,8 @@ class Laws:
     def _check(self, world: World, event: Event, decision: Decision) -> None:
         before, after = self.trial(world), decision.trial
         if not self.acts(world):
-            harmless = all(gives_back(action) for action in decision.todo)
+            keeps = (PinKnownGood, Repair) if after.delayed_handback else ()
+            harmless = all(gives_back(x) or isinstance(x, keeps) for x in decision.todo)
             self.demand(harmless, f"observe mode, and yet: {todo_of(decision)}")
         if isinstance(event, KeepFailed):
             self._check_unkept(world, after, decision)
@@ -590,7 +591,12 @@ class Laws:
     def _check_observed(self, world: World) -> None:
         ours = world.once is not None and not world.stray
         self.demand(not ours, "observe mode, and the one-shot stays for ever")
-        self.demand(world.default is None, "observe mode, and the pin stays for ever")
+        trial = self.trial(world)
+        if delay := trial.delayed_handback:
+            has_failed = trial.condemned or trial.forgiven or trial.refused or delay.suspect
+            self.demand(bool(has_failed), "observe mode, and the pin stays without a failure")
+        else:
+            self.demand(world.default is None, "observe mode, and the pin stays for ever")
         self.demand(not world.cordoned, "observe mode, and the cordon stays for ever")
 
     def _check_taking_pods(self, world: World, running: str) -> None:

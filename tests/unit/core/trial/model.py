@@ -725,8 +725,10 @@ class Model(Laws):
 
     def _skipped_by_daemon(self, stored: int, *, armed: bool) -> int:
         """Return how many actions are skipped: in observe mode, or since their boot has ended."""
-        batch = next_action_batch(self.shelf.decisions[stored].todo, NOW)
-        is_performed = may_run_pin_worker(batch.pins, armed=armed) if batch.pins else batch.then
+        decision = self.shelf.decisions[stored]
+        batch, stays = next_action_batch(decision.todo, NOW), bool(decision.trial.delayed_handback)
+        may_pin = may_run_pin_worker(batch.pins, armed=armed, stays_pinned=stays)
+        is_performed = may_pin if batch.pins else batch.then
         return 0 if is_performed else batch.size
 
     def _remembered(

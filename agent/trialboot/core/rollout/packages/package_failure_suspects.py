@@ -35,7 +35,7 @@ def would_suspects_be_recorded(trial: Trial) -> bool:
     An observing node records none. And a boot that has never been sound may lack something because
     of any package, even if that stops no version on the board.
     """
-    return trial.pinned and EVERY_CHECK in list_passed_checks(trial)
+    return trial.is_of_armed_host and EVERY_CHECK in list_passed_checks(trial)
 
 
 def find_start_of_failures(

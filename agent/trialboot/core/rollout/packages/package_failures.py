@@ -186,7 +186,7 @@ def with_package_verdict(
     results = with_losses_that_older_release_missed(results, losses, is_blind=is_blind)
     new = _find_new_losses(results, turn, verdict)
     runs = select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
-    results = _with_new_losses(results, event, runs if trial.pinned else (), new)
+    results = _with_new_losses(results, event, runs if trial.is_of_armed_host else (), new)
     results = replace(
         results,
         first_verdict=results.first_verdict or event.at,

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.trial.actions import Action, ForgetOnce, Unpin
+from trialboot.core.trial.actions import Action, ForgetOnce, PinKnownGood, Repair, Unpin
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision, Trial
 
@@ -37,7 +37,7 @@ def is_config_error_fatal(
 
 def is_pinned_but_config_lacks_mode(trial: Trial, *, has_mode: bool) -> bool:
     """Return whether this host was armed, and its configuration no longer names a mode."""
-    return trial.pinned and not has_mode
+    return trial.is_of_armed_host and not has_mode
 
 
 def is_daemon_armed(
@@ -52,9 +52,13 @@ def is_daemon_armed(
     return says_armed or is_pinned_but_config_lacks_mode(trial, has_mode=has_mode)
 
 
-def may_run_pin_worker(pins: Sequence[Action], *, armed: bool) -> bool:
-    """Return whether the pin worker runs. In observe mode it only undoes our changes."""
-    return armed or all(isinstance(action, ForgetOnce | Unpin) for action in pins)
+def may_run_pin_worker(pins: Sequence[Action], *, armed: bool, stays_pinned: bool = False) -> bool:
+    """Return whether the pin worker runs. In observe mode it only undoes our changes.
+
+    With `stays_pinned`, for a delayed handback, it also keeps the known-good the default.
+    """
+    allowed = (ForgetOnce, Unpin, *([PinKnownGood, Repair] if stays_pinned else []))
+    return armed or all(isinstance(action, allowed) for action in pins)
 
 
 def keep_one_shot_deletion_if_skipped(decision: Decision, skipped: int) -> Decision | None:

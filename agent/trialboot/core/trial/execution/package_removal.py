@@ -14,7 +14,9 @@ from trialboot.core.trial.state import (
     desired_loader_state,
     is_previous_known_good_running,
     one_shot_for_probation,
+    with_boot_loader_given_back,
     with_probation,
+    without_candidate,
 )
 
 
@@ -32,14 +34,19 @@ def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None)
     return isinstance(once, str) and once not in {KNOWN_GOOD, *ours}
 
 
-def decision_for_reinstall(record: Decision | Unknown | None) -> Decision | None:
+def decision_for_reinstall(
+    record: Decision | Unknown | None, *, is_forced: bool = False
+) -> Decision | None:
     """Return a decision that first makes the known-good the default again; None if none is needed.
 
-    The record stays, with its failed boot sets: the host's own default may be one of them.
+    The record stays, with its failed boot sets: the host's own default may be one of them. After
+    a forced handback, the host keeps its boot loader until it is armed again.
     """
     decision = decision_if_known_good_is_default(record)
     if decision is None:
         return None
+    if is_forced:
+        return Decision(trial=with_boot_loader_given_back(without_candidate(decision.trial)))
     good = desired_loader_state(decision.trial).default
     if good is None or Repair(good) in decision.todo:
         return None

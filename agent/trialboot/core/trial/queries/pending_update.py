@@ -48,6 +48,7 @@ _LABELS: Final[Mapping[WaitKind, PendingUpdateReason]] = {
     WaitKind.FAILED: PendingUpdateReason.FAILED,
     WaitKind.OBSTACLE: PendingUpdateReason.OBSTACLE,
     WaitKind.REFUSED: PendingUpdateReason.REFUSED,
+    WaitKind.DISARMED: PendingUpdateReason.FAILED,
     WaitKind.FLEET: PendingUpdateReason.FLEET,
 }
 """The released name of each reason that can keep a node from a known update."""

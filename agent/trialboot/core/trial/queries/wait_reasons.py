@@ -43,6 +43,7 @@ class WaitKind(IntEnum):
     FAILED = auto()
     OBSTACLE = auto()
     REFUSED = auto()
+    DISARMED = auto()
     NOT_ARMED = auto()
     FLEET = auto()
     # What is wrong with the next boot.
@@ -91,7 +92,10 @@ def list_reasons_why_update_waits(
     `no_permission` is the fleet's reason, if it makes this node wait.
     """
     reasons = [WaitReason(WaitKind.REPORT_ONLY, trial.report_only)] if trial.report_only else []
-    if trial.pinned:
+    if trial.delayed_handback:
+        release = wanted.boot_set.release if isinstance(wanted, BootSetWithEntry) else ""
+        reasons += [WaitReason(WaitKind.DISARMED, trial.delayed_handback.why, release)]
+    elif trial.pinned:
         # A reboot tries an armed candidate, even if the next snapshot is going to disarm it.
         reasons += () if trial.phase is Phase.ARMED else _list_own_waits(trial, wanted)
         reasons += [WaitReason(WaitKind.FLEET, no_permission)] if no_permission else []

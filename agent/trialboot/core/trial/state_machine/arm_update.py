@@ -31,6 +31,7 @@ from trialboot.core.trial.state_machine.boot_loader_actions import (
     find_foreign_one_shot,
     why_one_shot_is_wrong,
 )
+from trialboot.core.trial.state_machine.disarm import on_snapshot_in_observe_mode
 from trialboot.core.trial.state_machine.hold_expiry import end_hold_if_expired
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
 from trialboot.core.trial.state_types import ArmedStage, BootSetWithEntry, Pinned, RefusedUpdate
@@ -44,7 +45,8 @@ def on_snapshot(trial: Trial, event: SnapshotTaken, policy: TrialSettings) -> De
     trial = replace(trial, next_unknown=unknown)
     trial = end_hold_if_expired(trial, event.at, clock_is_right=event.clock_is_right)
     if not policy.armed:
-        return _unpin_and_uncordon(_record_objections(trial, event), event)
+        return on_snapshot_in_observe_mode(_record_objections(trial, event), event)
+    trial = replace(trial, delayed_handback=None)
     before, trial = trial, probation_one_shot.end_probation_or_its_one_shot(trial, event, policy)
     # If a guard has ended, the snapshot counts again: `snapshot_after_probation_one_shot_ended`.
     if not isinstance(pin := trial.pin, Pinned) or desired_loader_state(
@@ -127,20 +129,6 @@ def _on_snapshot_before_drill(
     else:
         return drill.with_drill_menu_entry(trial, wanted.entry)
     return _on_snapshot_at_rest(drill.cancel_drill(trial, event.at, why), event, wanted, good)
-
-
-def _unpin_and_uncordon(trial: Trial, event: SnapshotTaken) -> Decision:
-    """Undo the pin and the cordon in observe mode, in any phase."""
-    if not trial.pinned and not trial.cordon:
-        return Decision(trial=trial)
-    words = "observe mode: boot loader and cordon are the host's own again"
-    update = make_node_update_action(trial, event.at, "Observing", words)
-    if not trial.pinned:  # otherwise `loader_handback` adds it, once it is true
-        trial = with_timeline_entry(trial, event.at, words)
-    return Decision(
-        trial=replace(with_boot_loader_given_back(without_candidate(trial)), hold=None),
-        todo=(update,),
-    )
 
 
 def _record_objections(trial: Trial, event: SnapshotTaken) -> Trial:

@@ -45,7 +45,8 @@ What does not count as a failure:
 A fault that the known-good shares is not blamed on the change: it is inconclusive (see
 `known_good_comparison`). If it is only a known loss, the trial does not count at all.
 
-In observe mode nothing is pinned, cordoned or rebooted (see `observed`).
+In observe mode nothing is tried, cordoned or rebooted (see `observe_mode`). The known-good stays
+pinned only while the host's own default has failed (see `handback_delay`).
 
 Handlers change the state, and may ask for an update of the Node, a reboot, or work on the boot
 store. None sets the boot loader: `state.desired_loader_state` derives that, and
@@ -55,6 +56,7 @@ store. None sets the boot loader: `state.desired_loader_state` derives that, and
 
 - `after_boot`: the machine has booted.
 - `arm_update`: a snapshot shows what the host would boot next.
+- `disarm`: the same in observe mode, by way of `arm_update`.
 - `trial_end`: a verdict has arrived, or the boot store has failed or needs too much space.
 - `probation`: what the end of the last boot means for a new known-good, and a recall.
 - `probation_one_shot`: whether the previous known-good is the default during a probation.
@@ -209,7 +211,7 @@ def _dispatch_event(trial: Trial, event: Event, policy: TrialSettings) -> Decisi
 def _on_known_good_damaged(trial: Trial, event: Damaged, policy: TrialSettings) -> Decision:
     """Repair the known-good in any phase, because every rollback depends on it."""
     good = desired_loader_state(trial).default
-    if not policy.armed or good is None or not event.why:
+    if not (policy.armed or trial.delayed_handback) or good is None or not event.why:
         return Decision(trial=trial)
     words = f"the known-good is damaged, and is being repaired: {event.why[0]}"
     trial = with_recurring_timeline_entry(trial, event.at, words)

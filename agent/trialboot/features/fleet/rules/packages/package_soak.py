@@ -158,7 +158,7 @@ def _find_waiting_worker(board: Board, node: str, new: Iterable[str]) -> str:
 def must_read_pods_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a poll needs this node's pods: a soak needs them, or an application fails."""
     results = this.packages.results
-    if not (results.watch and this.trial.pinned):
+    if not (results.watch and this.trial.is_of_armed_host):
         return False
     has_failure = any(each.state in APPLICATIONS_FAIL for each in results.failures)
     does_any_fail = has_failure or this.work.has_failing_application

@@ -137,7 +137,7 @@ def _list_versions_at_stake(board: Board, this: OwnNodeFacts) -> tuple[str, ...]
     """Return what a reboot would try; nothing if the node needs that reboot, or asks nobody."""
     results = this.packages.results
     is_repair = is_reboot_a_repair(this.trial) or _has_own_failure(this)
-    is_free = is_repair or not this.trial.pinned or board.rules.gate is Gate.OPEN
+    is_free = is_repair or not this.trial.is_of_armed_host or board.rules.gate is Gate.OPEN
     return () if is_free else results.unbooted
 
 
@@ -208,7 +208,7 @@ def _grant_turn(
         takers=tuple(sorted({*before.takers, request.taker})),
     )
     added = [version for version in new if version not in before.plan]
-    if added and this.trial.pinned:  # the soak begins again
+    if added and this.trial.is_of_armed_host:  # the soak begins again
         return replace(turn, new=(*turn.new, *added), soak=None)
     return turn
 

@@ -35,7 +35,7 @@ def build_boot_reports(
 
     With `verify.cordon_after_boot = false` a broken node wants no cordon, and holds nobody back.
     """
-    if not trial.pinned:
+    if not trial.is_of_armed_host:
         return
     own = board.reports_by(node)
     if trial.broken and trial.cordon:
