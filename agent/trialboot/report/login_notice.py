@@ -176,7 +176,7 @@ def _notices_when_steady_or_armed(state: StateJson) -> Iterator[str]:
     if is_rolled_back(state):
         yield _describe_last_failure(state)
     if state["delayed_handback"]:
-        yield "This host is disarmed, but its known-good stays the default."
+        yield "This host only observes, but its known-good stays the default."
     if failed := failure_that_boots_next(state):
         yield f"No reboot: it would load {failed['release']}, which has failed here."
 

@@ -24,6 +24,7 @@ from trialboot.core.basic_host_facts import BootId, BpfVerifierCost, EntryId, Un
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.accepted_losses import AcceptedLoss, LastLostItems, LostBaselineItems
 from trialboot.core.kubernetes.drain_blockers import Drain, DrainBlocker
+from trialboot.core.packages.hook_note import PackageManagerProcess
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.rollout.board_entries import (
@@ -135,7 +136,8 @@ def busy() -> dict[str, Any]:
     run = Transaction(key="k", manager="apt", boot=boot, opened_at=1.0, time=AT, changes=(kernel,))
     return state(
         made,
-        transactions=(run,),
+        transactions=(replace(run, leader=PackageManagerProcess(pid=8, name="apt")),),
+        uptime=86400.0,
         next_boot=next_boot(damage=("d",), evidence=("e",), not_seen=("n",), rehearsed="r"),
         delivered=DeliveredNodeState(
             desired=replace(WISH, boot=made.boot),

@@ -50,7 +50,7 @@ def test_disarmed_host_stays_on_its_known_good_until_its_own_default_has_changed
     node.judge(SOUND)
     assert node.running_release() == OLD
     status = say(node, "status --exit-code")
-    for words in (f"ATTENTION: disarmed, but {OLD} stays the default", FORCE, "[ends with 1]"):
+    for words in (f"ATTENTION: observing, but {OLD} stays the default", FORCE, "[ends with 1]"):
         assert words in status
     assert "its known-good stays the default" in node.host.read_text("/run/trialboot/motd")
     node.menu(OLD)
@@ -67,7 +67,7 @@ def test_host_that_is_disarmed_before_its_rollback_is_told_to_reboot(root: Path)
     node.judge(BROKEN)
     node.going_down = False
     node.disarm()
-    assert f"NEEDS YOU: disarmed while {NEW} runs, which has failed" in say(node, "status")
+    assert f"NEEDS YOU: {NEW} has failed, and still runs" in say(node, "status")
     assert node.release_of(node.next_load()) == OLD
 
 

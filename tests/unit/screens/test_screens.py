@@ -67,6 +67,7 @@ from trialboot.core.verdict import Verdict
 from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
+from trialboot.records.handback_records import save_whether_forced
 from trialboot.records.package_result_records import RESULTS
 from trialboot.report.advice.status_with_advice import ROLL_BACK_IN_TURN
 from trialboot.report.screens import why_screen  # noqa: F401  nobody may not load it
@@ -524,8 +525,16 @@ def observing_a_bad_kernel(root: Path) -> Life:
 
 
 @story
+def disarmed_after_a_rollback(root: Path) -> Life:
+    node = recovered(root)
+    node.disarm()
+    return node
+
+
+@story
 def observing_after_a_rollback(root: Path) -> Life:
     node = recovered(root)
+    save_whether_forced(node.host, is_forced=True)
     node.disarm()
     return node
 

@@ -21,7 +21,7 @@ def advise_on_leaving_failed_boot(state: StateJson) -> Iterator[StatusWithAdvice
         name, good = (boot_set_display_name(state, x) for x in (running, state["known_good"]))
         drain = text_if_in_cluster(state, "drain this node and ")
         todo = f"{drain}reboot: the boot loader still starts {good}"
-        yield _with_force(NEEDS_YOU, f"disarmed while {name} runs, which has failed", todo)
+        yield _with_force(NEEDS_YOU, f"{name} has failed, and still runs", todo)
 
 
 def advise_on_delayed_handback(state: StateJson) -> Iterator[StatusWithAdvice]:
@@ -32,7 +32,7 @@ def advise_on_delayed_handback(state: StateJson) -> Iterator[StatusWithAdvice]:
             "install a fix; if a kernel has failed, you can also make one that works this host's "
             "own default. The boot loader is then given back by itself"
         )
-        yield _with_force(ATTENTION, f"disarmed, but {good} stays the default", todo)
+        yield _with_force(ATTENTION, f"observing, but {good} stays the default", todo)
 
 
 def _with_force(word: str, text: str, todo: str) -> StatusWithAdvice:

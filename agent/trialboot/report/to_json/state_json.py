@@ -309,7 +309,7 @@ def _why_handback_is_delayed(view: StateFileInputs) -> str:
 def _describe_phase(view: StateFileInputs) -> str:
     trial = view.trial
     if view.mode == "observe" and trial.pinned:
-        stays = "disarmed; the known-good stays the boot loader's default"
+        stays = "observing; the known-good stays the boot loader's default"
         given = "the boot loader is being given back to this host"
         return stays if trial.delayed_handback else given
     if trial.phase is Phase.ARMED:

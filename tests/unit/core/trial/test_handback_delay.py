@@ -11,7 +11,6 @@ from tests.unit.core.trial.samples import (
     BLIND,
     GIVEN_BACK,
     GOOD,
-    HERE,
     INCONCLUSIVE,
     LACKING,
     LEAVING,
@@ -36,7 +35,6 @@ from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.trial.actions import BootOnce, PinKnownGood, Repair
 from trialboot.core.trial.events import Damaged
 from trialboot.core.trial.execution.armed_mode import is_daemon_armed, may_run_pin_worker
-from trialboot.core.trial.execution.package_removal import decision_for_reinstall
 from trialboot.core.trial.queries.wait_reasons import WaitKind, list_reasons_why_update_waits
 from trialboot.core.trial.state import Decision, LoaderState, Trial, desired_loader_state
 from trialboot.core.trial.state_machine.transitions import step
@@ -172,9 +170,3 @@ def test_only_the_operator_arms_such_a_host_again() -> None:
 def test_update_of_such_a_host_is_promised_no_second_trial() -> None:
     trial = disarm(replace(RECOVERED, condemned=(INCONCLUSIVE,))).trial
     assert [x.kind for x in list_reasons_why_update_waits(trial, NEW)] == [WaitKind.DISARMED]
-
-
-def test_installation_after_a_forced_removal_leaves_the_boot_loader_alone() -> None:
-    decision = decision_for_reinstall(Decision(trial=DELAYED), is_forced=True)
-    assert decision
-    assert (decision.trial.pinned, decision.todo, decision.trial.boot) == (False, (), HERE)

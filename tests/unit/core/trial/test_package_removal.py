@@ -15,6 +15,7 @@ from tests.unit.core.trial.pinned_trials import (
     REBOOT,
     STEADY,
 )
+from tests.unit.core.trial.samples import RECOVERED
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, TRIAL
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.menus.menu import KNOWN_GOOD
@@ -110,3 +111,10 @@ def test_ending_a_guard_pins_the_known_good_after_what_is_still_to_do():
 )
 def test_default_is_moved_only_for_a_guarded_known_good_that_may_stay(decision):
     assert decision_without_probation_one_shot(decision) is None
+
+
+def test_installation_after_a_forced_removal_leaves_the_boot_loader_alone() -> None:
+    decision = decision_for_reinstall(Decision(trial=RECOVERED), is_forced=True)
+    assert decision
+    assert (decision.trial.pinned, decision.todo) == (False, ())
+    assert decision.trial.condemned == RECOVERED.condemned

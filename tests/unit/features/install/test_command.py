@@ -11,9 +11,11 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from tests.unit.core.trial.samples import RECOVERED
 from trialboot.cli import install as command
-from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.protection.doctor_setting import DoctorSetting
+from trialboot.core.errors import HostError, RemovalRefusedError, TrialbootError
+from trialboot.core.trial.state import Decision
 from trialboot.features.install import install_system_files
 from trialboot.features.install.install_system_files import (
     COMMAND,
@@ -23,6 +25,7 @@ from trialboot.features.install.install_system_files import (
     PythonEnvironment,
 )
 from trialboot.host.host import Host
+from trialboot.records.trial_records import save_decision
 from trialboot.writers import doctor_setting_files
 
 ROOT = Path(__file__).parents[4]
@@ -305,6 +308,17 @@ def test_uninstall_removes_nothing_if_boot_loader_restore_fails(machine: Machine
         machine.uninstall()
     assert machine.files() == before
     assert machine.ran[-1].startswith("systemctl start trialbootd.service")
+
+
+def test_uninstall_stops_nothing_while_the_host_would_boot_what_has_failed(
+    machine: Machine,
+) -> None:
+    machine.install()
+    save_decision(machine.host, Decision(trial=RECOVERED))
+    before, ran = machine.files(), [*machine.ran]
+    with pytest.raises(RemovalRefusedError, match="disarm --force"):
+        command.uninstall_command(machine.host, OURS)
+    assert (machine.files(), machine.ran) == (before, ran)
 
 
 def test_uninstall_without_installation_only_prints_a_notice(
