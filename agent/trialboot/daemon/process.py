@@ -112,7 +112,6 @@ class Daemon:
             lambda: (runner.decision, runner.next_boot, settings.config),
             runner.handle_recall,
         )
-        self._fleet.on_poll = self._pass_on_news_of_poll
         self._waits: object = None
         self._rehearsals = RehearsalScheduler(tools, self._has_urgent_work, snapshots.due)
         self._protect = scheduler.add_worker(self._make_protect_worker())
@@ -172,6 +171,7 @@ class Daemon:
 
     def _subscribe_to_events(self) -> None:
         """Subscribe to everything else that wakes the daemon."""
+        self._fleet.on_poll = self._pass_on_news_of_poll
         self._bus.watch_startup_finished(self._verifications.end_startup_delay)
         self._bus.watch_shutdown(
             self._store_shutdown_request_time, self._delete_shutdown_request_time

@@ -184,7 +184,7 @@ def _unless_loss_is_known(state: StateJson, found: StatusWithAdvice) -> StatusWi
     """Replace the news that all is well while the node has a known loss."""
     if found.word not in {OK, OBSERVING} or not list_known_losses_of_state(state):
         return found
-    text = "this node works, but has lost a route, rule or virtual link"
+    text = "this node works, but has lost a route, rule, link or service"
     return StatusWithAdvice(ATTENTION, text, f"{_RESTORE_OR_ACCEPT}; it stops no update")
 
 

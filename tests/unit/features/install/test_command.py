@@ -13,8 +13,8 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.samples import RECOVERED
 from trialboot.cli import install as command
-from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.errors import HostError, RemovalRefusedError, TrialbootError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.trial.state import Decision
 from trialboot.features.install import install_system_files
 from trialboot.features.install.install_system_files import (
