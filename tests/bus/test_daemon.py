@@ -1063,7 +1063,7 @@ def test_switch_to_observe_mode_stops_rollback_without_reload(
     machine.script(pin=[{"delay": 1.5}])
     machine.runs_until(PIN)
     machine.configure(OBSERVE)
-    wait_for("the release", lambda: not machine.state()["pinned"])
+    wait_for("the end of the rollback", lambda: machine.state()["delayed_handback"])
     assert machine.state()["mode"] == "observe"
     assert machine.reboots() == []
 

@@ -19,7 +19,7 @@ from trialboot.core.status_enums import KNOWN_GOOD, BoardAnswer, ChangeArea, Cha
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.queries.wait_reasons import WaitKind as Kind
 from trialboot.core.trial.state import Trial
-from trialboot.core.trial.state_types import Drill, DrillFault
+from trialboot.core.trial.state_types import DelayedHandback, Drill, DrillFault
 from trialboot.features.fleet.rules.overview.node_summary import build_node_summary
 from trialboot.report.metrics import render_metrics_page
 
@@ -34,6 +34,7 @@ KEXEC = replace(ROW, area=ChangeArea.LOADER, subject="kexec", risk=ChangeRisk.DA
 HALF_DONE = replace(NEXT_BOOT.condition, updates=("0001",))
 BLOCKED = replace(blocked_drain(NOW), desired=replace(WISH, boot=STEADY.boot, cordoned=False))
 RUNC = PackageWait("runc has no verdict", "runc")
+DELAY = DelayedHandback(why="this host's own default has failed")
 RECALLED = flat_replace(STEADY, wants_reboot="recalled")
 
 
@@ -96,6 +97,7 @@ NO_TRIAL_WILL_COME = [
     (Kind.FAILED, "held_back", failed()),
     (Kind.OBSTACLE, "held_back", refused(objections=(), obstacles=("/boot is full",))),
     (Kind.REFUSED, "held_back", refused(objections=("no driver",))),
+    (Kind.DISARMED, "held_back", node(delayed_handback=DELAY) | {"mode": "observe"}),
     (Kind.NOT_ARMED, "held_back", node() | boots(next_entry=KNOWN_GOOD)),
     (Kind.FLEET, "rollout", board(permission=replace(WAIT, answer=BoardAnswer.FAILED))),
 ]

@@ -1,7 +1,6 @@
 """Failed firmware and microcode stay behind: snapshot, state machine, pin and take together."""
 
 import gzip
-import json
 import lzma
 import shlex
 import subprocess
@@ -29,9 +28,8 @@ from trialboot.readers.initrd_firmware import read_firmware_files
 from trialboot.records import fleet_records
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
 from trialboot.records.failures_of_older_release import BROUGHT, FirmwareOfFailedUpdate
-from trialboot.report.disarm_warning import read_warning_before_disarm
+from trialboot.report.disarm_warning import read_why_own_default_is_bad
 from trialboot.report.screens.next_screen import failed_firmware_rows
-from trialboot.report.to_json.state_json import StateFileInputs, build_state_json
 from trialboot.workers import keep_boot_sets, take_turn
 from trialboot.writers.boot_store import file_layout
 from trialboot.writers.boot_store.free_space import measure_firmware_bytes
@@ -249,7 +247,7 @@ def test_file_that_no_trial_can_load_is_a_part_once_the_initrd_is_rebuilt(tmp_pa
     assert [part.split()[1] for part in server.look().parts] == [ICE]
 
 
-def test_firmware_that_an_older_release_held_back_stays_so_and_leaving_warns(burnt):
+def test_firmware_that_an_older_release_held_back_stays_so_after_leaving(burnt):
     wanted, (failed,) = burnt.look().wanted, burnt.trial.condemned
     old = FirmwareOfFailedUpdate(
         fingerprint=failed.fingerprint, parts=failed.blame.parts, is_alone=True
@@ -258,11 +256,7 @@ def test_firmware_that_an_older_release_held_back_stays_so_and_leaving_warns(bur
     burnt.remember(replace(burnt.trial, condemned=(replace(failed, blame=None),)))
     seen = burnt.settle()
     assert seen.wanted == wanted
-    state = build_state_json(
-        StateFileInputs(at=AT, mode="armed", trial=burnt.trial, next_boot=seen)
-    )
-    burnt.write(f"{daemon_paths.RUN}/state.json", json.dumps(state))
-    assert f"will load the installed {ICE}" in read_warning_before_disarm(burnt.host)[0]
+    assert f"loads the installed {ICE}" in read_why_own_default_is_bad(burnt.host)
 
 
 @pytest.mark.parametrize(("content", "is_held"), [(b"bad", True), (b"fixed", False)])
