@@ -877,6 +877,9 @@ CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
     r"the same as this boot": lambda node, load, _: (
         node.release_of(load) == node.running_release()
     ),
+    r"(\S+), which may differ from this boot$": lambda node, load, found: (
+        node.release_of(load) == found[1]
+    ),
     r"not known$": lambda node, _, __: node.decision.trial.running is None,
     r"the kept boot set$": lambda _, load, __: load.kernel.startswith("/trialboot/"),
     r"(.*), once$": lambda _, load, found: load.once and load.title == found[1],

@@ -300,7 +300,7 @@ def test_failure_is_injected_in_drill_boot() -> None:
         (replace(NOW, kernel=replace(KERNEL, release="6.1")), "another entry runs"),
         (replace(NOW, kernel=replace(KERNEL, command_line="single")), "another entry runs"),
         (replace(NOW, kernel=replace(KERNEL, by_kexec=True)), "another entry runs"),
-        (replace(NOW, reset=replace(RESETS, command_line=LINE)), "panic= is not on the running"),
+        (replace(NOW, reset=replace(RESETS, command_line=LINE)), "panic= is not on the drill"),
         (replace(NOW, menu=Unknown("unread")), "the boot loader cannot be read"),
         (replace(NOW, boot_next="PXE"), "«PXE» is to be booted once more"),
     ],

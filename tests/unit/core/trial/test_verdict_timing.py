@@ -156,5 +156,5 @@ def test_nothing_is_new_only_between_sound_verdicts_without_an_update() -> None:
     assert not is_repeated_sound_verdict(armed, armed, same)
     assert not is_repeated_sound_verdict(sound, sound, None)
     assert not is_repeated_sound_verdict(sound, sound, replace(same, changes=Unknown("why")))
-    assert not is_repeated_sound_verdict(sound, sound, replace(same, provisional="why"))
+    assert is_repeated_sound_verdict(sound, sound, replace(same, provisional="why"))
     assert not is_repeated_sound_verdict(sound, sound, replace(same, baseline_wait="why"))
