@@ -24,6 +24,7 @@ def plainly_armed(image: Image, package: Path, folder: Path, say: Say) -> Iterat
         _bring_into_service(node)
         node.install_trialboot(package)
         # On a real server the CNI has run for weeks. No baseline is learned from a young one.
+        say("the CNI has to be five minutes old")
         while _age_of_cni(node) < STABLE_SECONDS:
             time.sleep(5)
         node.show("arm")

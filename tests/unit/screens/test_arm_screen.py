@@ -24,6 +24,8 @@ def test_arm_waits_for_the_fallback_and_lists_what_it_has_changed(
     node = life(tmp_path, arguments="")
     node.write("/etc/grub.d/09_trialboot", "").chmod(0o755)
     node.write("/sys/class/watchdog/watchdog0/identity", "iTCO_wdt\n")
+    # Without a journal, the file system that holds this test's folder makes no difference.
+    node.write("/proc/self/mountinfo", "1 0 8:2 / / rw - ext2 /dev/sda2 rw\n")
     for link in ENABLED:
         node.write(f"/etc/systemd/system/{link}", "")
     node.judge(SOUND)
@@ -37,9 +39,8 @@ def test_arm_waits_for_the_fallback_and_lists_what_it_has_changed(
 
     def play_systemd(*words, **options):
         is_fed = drop_in_exists(node.host, DoctorSetting.WATCHDOG)
-        return (
-            60_000_000 * is_fed if words[-1] == "RuntimeWatchdogUSec" else call(*words, **options)
-        )
+        is_asked = words[-1] in {"RuntimeWatchdogUSec", "RebootWatchdogUSec"}
+        return 60_000_000 * is_fed if is_asked else call(*words, **options)
 
     vars(node).update(_sleep=play_daemon, _call=play_systemd)
     compare(Path(__file__).with_name("doctor") / "arm.txt", run(node, "arm"))
