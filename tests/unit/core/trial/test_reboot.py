@@ -110,6 +110,12 @@ def test_nothing_is_held_back_when_known_good_is_wanted() -> None:
     assert why_change_held_back(FAILED, replace(NEXT_BOOT, wanted=GOOD)) == ""
 
 
+def test_provisional_known_good_may_differ_from_what_runs() -> None:
+    same = replace(NEXT_BOOT, wanted=GOOD, changes=())
+    assert will_next_boot_set_differ(STEADY, same) is False
+    assert will_next_boot_set_differ(STEADY, replace(same, provisional="why")) is None
+
+
 def test_next_boot_is_unknown_without_next_boot_or_wanted_boot_set() -> None:
     assert (why_change_held_back(STEADY, None), will_next_boot_set_differ(STEADY, None)) == (
         "",

@@ -691,3 +691,15 @@ def test_obstacle_exists_exactly_if_protection_is_none_or_below_minimum(
 )
 def test_risk_is_what_arming_would_cause_or_not_cure(other, *, is_risk) -> None:
     assert bool(diagnose(replace(WELL, **other)).risks) is is_risk
+
+
+@pytest.mark.parametrize(
+    ("level", "gets_panic", "armed"),
+    [
+        (ProtectionLevel.USERSPACE_ONLY, True, ProtectionLevel.PANIC_ONLY),
+        (ProtectionLevel.USERSPACE_ONLY, False, ProtectionLevel.USERSPACE_ONLY),
+        (ProtectionLevel.NONE, True, ProtectionLevel.NONE),
+    ],
+)
+def test_arming_raises_the_level_only_by_its_panic_argument(level, gets_panic, armed) -> None:
+    assert replace(diagnose(WELL), level=level, gets_panic=gets_panic).level_once_armed is armed
