@@ -2,7 +2,7 @@
 
 _LOADERS = (
     "detection", "entry_checks", "grub", "grub_bls", "grub_cfg", "copied_kernel_arguments",
-    "interface", "known_good_file", "host_menu_backup", "systemd_boot",
+    "interface", "known_good_file", "host_menu_backup", "panic_argument", "systemd_boot",
 )  # fmt: skip
 _CARRIERS = (
     "uefi_boot_next", "carriers", "efi_variable", "environment_block", "kexec", "failed_carriers",
