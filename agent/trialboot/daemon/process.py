@@ -79,6 +79,8 @@ class _HistoryAndNoticeObserver:
 class Daemon:
     """Connects the parts of the daemon with the scheduler, and with what wakes it."""
 
+    _waits: object = None
+
     def __init__(self, host: Host, bus: Bus) -> None:
         self._host, self._bus = host, bus
         self._failed_firmware = load_fleet_firmware_failures(host)
@@ -112,7 +114,7 @@ class Daemon:
             lambda: (runner.decision, runner.next_boot, settings.config),
             runner.handle_recall,
         )
-        self._waits: object = None
+        self._fleet.on_poll = self._pass_on_news_of_poll
         self._rehearsals = RehearsalScheduler(tools, self._has_urgent_work, snapshots.due)
         self._protect = scheduler.add_worker(self._make_protect_worker())
         self._judging = VerdictHandler(tools, snapshots, runner, settings)
@@ -171,7 +173,6 @@ class Daemon:
 
     def _subscribe_to_events(self) -> None:
         """Subscribe to everything else that wakes the daemon."""
-        self._fleet.on_poll = self._pass_on_news_of_poll
         self._bus.watch_startup_finished(self._verifications.end_startup_delay)
         self._bus.watch_shutdown(
             self._store_shutdown_request_time, self._delete_shutdown_request_time
