@@ -144,6 +144,7 @@ def test_removal_deletes_apt_autoremove_protection(debian: Installed) -> None:
 
 
 def test_removal_deletes_only_drop_ins_written_by_doctor(debian: Installed) -> None:
+    debian.write("/etc/default/grub.d/00.cfg", "GRUB_CMDLINE_LINUX= GRUB_CMDLINE_LINUX_DEFAULT=\n")
     own = furnish(debian)
     for drop_in in doctor_setting_files.DROP_INS.values():
         debian.write(drop_in.path, f"{doctor_setting_files.MARK} (doctor)\n{drop_in.lines}")

@@ -15,7 +15,10 @@ from trialboot.core.sample.cni_profiles import KUBELET_UNITS
 from trialboot.core.sample.network_facts import SystemdServices
 from trialboot.core.verdict import SERVICE
 
-_PASSING: Final = ("trialboot", "run-", "user@", "user-runtime-dir@", "sshd@", "ssh@")
+_PASSING: Final = (
+    *("trialboot", "run-", "user@", "user-runtime-dir@", "sshd@", "ssh@"),
+    *("systemd-timedated.", "systemd-hostnamed.", "systemd-localed.", "packagekit."),
+)
 """The prefixes of our own units, and of those that come and go with commands and logins."""
 _KUBELETS: Final = frozenset(f"{x}.service" for units in KUBELET_UNITS.values() for x in units)
 _VITAL: Final = re.compile(

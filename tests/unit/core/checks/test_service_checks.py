@@ -200,3 +200,8 @@ def test_service_does_not_make_an_outage_the_fault_of_the_node() -> None:
     assert (
         excuse_control_plane_outage(judge(lambda _: seen)[1], away, GOOD, seen).outcome == "unsure"
     )
+
+
+def test_daemon_that_a_command_has_started_for_a_while_is_not_learned() -> None:
+    services = SystemdServices(active=(SSH, "systemd-timedated.service", "user@1000.service"))
+    assert learn(replace(sample(), services=services)).services == (SSH,)
