@@ -55,6 +55,7 @@ from trialboot.core.trial.execution.verdict_timing import SHORTEST_PAUSE
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import Failure
 from trialboot.core.update.next_boot_change import Change
+from trialboot.daemon.process import PROTECT
 from trialboot.features.notify import queue
 from trialboot.host import records
 from trialboot.records import (
@@ -151,7 +152,7 @@ def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> 
     assert todo(pinned) == ["Keep good", "PinKnownGood good", "uncordon"]
     assert machine.decision().todo == ()
     units = [call["unit"] for call in machine.calls() if call.get("unit") != RENDER]
-    assert units == [SNAPSHOT, VERIFY, PIN, SNAPSHOT, KEEP_OBJECTS]
+    assert units == [SNAPSHOT, VERIFY, PIN, SNAPSHOT, PROTECT, KEEP_OBJECTS]
 
 
 def test_may_reboot_says_no_until_first_verdict_if_next_boot_differs(machine: Machine) -> None:
