@@ -28,6 +28,10 @@ def test_disarm_during_a_rollback_keeps_the_known_good_until_it_is_forced() -> N
         assert not node.server.nodes[node.name]["metadata"].get("labels")
         assert node.state()["may_reboot"]["holds"].keys() == {"held_back"}
 
+        ended, screen = node.trialboot("retry")
+        assert ended
+        assert "would boot without a trial" in " ".join(screen.split())
+
         node.remove("/boot/trialboot/known-good.sh")
         node.menu(node.running_release())
         node.wait(120)

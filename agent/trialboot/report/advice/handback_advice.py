@@ -29,8 +29,8 @@ def advise_on_delayed_handback(state: StateJson) -> Iterator[StatusWithAdvice]:
     if state["delayed_handback"]:
         good = boot_set_display_name(state, state["known_good"])
         todo = (
-            "install a fix; if a kernel has failed, you can also make one that works this host's "
-            "own default. The boot loader is then given back by itself"
+            "install a fix, or set a working kernel as this host's own default. The boot loader "
+            "is then given back by itself"
         )
         yield _with_force(ATTENTION, f"observing, but {good} stays the default", todo)
 

@@ -178,7 +178,7 @@ def build_why_screen(
                 f"{_describe_how_trial_ended(earlier['release'], earlier)} («trialboot history»)",
             )
         )
-        if earlier["applies"] and (ends := describe_what_ends_failure(earlier)):
+        if earlier["applies"] and (ends := _describe_what_gives_new_trial(state, earlier)):
             rows.append(("", f"it is tried again {ends}"))
     rows += [
         *rows_on_why_change_is_not_tried(state, verbose=verbose),
@@ -294,13 +294,17 @@ def _failed_trial_rows(
     yield "result", _describe_rollback_result(state)
     if state["rest_waits"]:
         yield "next", REST_IS_TRIED
-    elif not is_removed and (ends := describe_what_ends_failure(failed)):
+    elif not is_removed and (ends := _describe_what_gives_new_trial(state, failed)):
         yield "new trial", ends
     if compared := _COMPARED.get(failed["control"]):
         yield "compared", compared
     if _is_known_good_running(state):
         own = [why for why in verdict_reasons_and_evidence(state["verdict"]) if why not in reasons]
         yield from labeled_rows("now", truncate_value_list(own, 1, verbose=verbose))
+
+
+def _describe_what_gives_new_trial(state: StateJson, failed: FailureJson) -> str:
+    return describe_what_ends_failure(failed) if state["mode"] == "armed" else ""
 
 
 def _main_cause_and_other_reason_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:

@@ -33,10 +33,11 @@ from tests.unit.core.trial.samples import (
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.trial.actions import BootOnce, PinKnownGood, Repair
-from trialboot.core.trial.events import Damaged
+from trialboot.core.trial.events import Allowed, Damaged
 from trialboot.core.trial.execution.armed_mode import is_daemon_armed, may_run_pin_worker
 from trialboot.core.trial.queries.wait_reasons import WaitKind, list_reasons_why_update_waits
 from trialboot.core.trial.state import Decision, LoaderState, Trial, desired_loader_state
+from trialboot.core.trial.state_machine.operator_requests import why_request_refused
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.core.trial.state_types import (
     BootSetWithEntry,
@@ -160,6 +161,19 @@ def test_known_good_that_stays_the_default_is_repaired_but_nothing_is_tried() ->
     assert may_run_pin_worker(pins, armed=False, stays_pinned=True)
     assert not may_run_pin_worker(pins, armed=False)
     assert not may_run_pin_worker((BootOnce(NEW.entry),), armed=False, stays_pinned=True)
+
+
+def test_no_request_for_a_trial_lets_such_a_host_boot_a_failure_without_one() -> None:
+    for request in (RETRY, Allowed(at=AT)):
+        assert "without a trial" in why_request_refused(DELAYED, request, OBSERVING)
+        assert not why_request_refused(DELAYED, request, ARMED)
+        assert not why_request_refused(STEADY, request, OBSERVING)
+
+
+def test_accepted_losses_withdraw_the_failure_of_such_a_host() -> None:
+    accepted = replace(RETRY, only=NEW.boot_set.fingerprint)
+    assert not why_request_refused(DELAYED, accepted, OBSERVING)
+    assert todo_of(disarm(step(DELAYED, accepted, OBSERVING).trial)) == GIVEN_BACK
 
 
 def test_only_the_operator_arms_such_a_host_again() -> None:

@@ -60,6 +60,7 @@ from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.trial.trial_settings import TrialSettings
 
 _UNARMED = "this host is not armed: its boot loader is its own (trialboot arm)"
+_NO_TRIAL = "this host is disarmed, so what has failed would boot without a trial (trialboot arm)"
 _UNKNOWN = "what runs is not known yet: try again in a moment"
 
 
@@ -71,8 +72,8 @@ def why_request_refused(trial: Trial, event: Event, policy: TrialSettings) -> st
         return why_drill_cannot_be_cancelled(trial, policy)
     if isinstance(event, Released):
         return "" if trial.hold else "nothing is held"
-    if isinstance(event, Held | GoesAlone | RolledBack | Blessed) and not policy.armed:
-        return _UNARMED
+    if not policy.armed:
+        return _why_refused_in_observe_mode(trial, event)
     if isinstance(event, GoesAlone):
         return "" if trial.phase is Phase.ARMED else "no update waits for a reboot here"
     return (
@@ -80,6 +81,14 @@ def why_request_refused(trial: Trial, event: Event, policy: TrialSettings) -> st
         if isinstance(event, RolledBack | Blessed)
         else ""
     )
+
+
+def _why_refused_in_observe_mode(trial: Trial, event: Event) -> str:
+    """Refuse what needs the boot loader, or would give it back with a failure as its default."""
+    if isinstance(event, Held | GoesAlone | RolledBack | Blessed):
+        return _UNARMED
+    asks_for_trial = isinstance(event, Allowed) or (isinstance(event, Retried) and not event.only)
+    return _NO_TRIAL if asks_for_trial and trial.delayed_handback else ""
 
 
 def _why_rollback_or_bless_refused(trial: Trial, event: RolledBack | Blessed) -> str:
