@@ -52,6 +52,7 @@ def test_good_update_starts_no_needless_worker(checkpoints: Checkpoints) -> None
         "node": 6,  # one of them only says that the package run is being checked
         "fleet": 1,
         "notify": 2,
+        "protect": 1,  # once in each boot: it may be the first one with a watchdog
         "render": 4,
     }
 

@@ -150,8 +150,8 @@ WRONG: Final = {
             f"boot_loader_actions.why_one_shot_is_wrong: {CONDEMNED_ONCE} -> False"
         ),
         "a default that somebody else set is left alone": (
-            "transitions._on_known_good_damaged: not policy.armed or good is None or (not "
-            "event.why) -> True"
+            "transitions._on_known_good_damaged: not (policy.armed or trial.delayed_handback) or "
+            "good is None or (not event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
             "arm_update._on_snapshot_at_rest: (once := "
