@@ -62,7 +62,7 @@ def work(host: Host) -> None:
     service.print_to_journal_and_console("rebooting into the known-good")
     if abandoned:
         service.save_if_possible(lambda: mark_trial_abandoned(host))
-    if not (abandoned and _try_orderly_reboot(host)):
+    if not _try_orderly_reboot(host):
         reboot.reboot_without_logind(host)
 
 

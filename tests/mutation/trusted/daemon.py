@@ -33,10 +33,17 @@ TESTS = (
     ),
     *(
         f"tests/unit/core/trial/test_{name}.py"
-        for name in ("execution", "verdict_timing", "armed_mode")
+        for name in (
+            "execution",
+            "verdict_timing",
+            "armed_mode",
+            "shutdown_catch_up",
+            "handback_delay",
+        )
     ),
 )
 EQUIVALENT = {
+    "daemon.shutdown_catch_up.ShutdownCatchUp._advance: return -> pass": "nothing follows it",
     "daemon.trial_runner.TrialRunner._is_pin_needed: not self._is_performing -> True": (
         "resuming does nothing while the pin worker runs"
     ),

@@ -87,6 +87,17 @@ EQUIVALENT = {
         "core.rollout.boot_loader_at_shutdown.must_restore_default: "
         "without trial.known_good is not None"
     ): "a pinned trial always has a known-good",
+    "core.rollout.boot_loader_at_shutdown.decision_for_present_known_good: without good": (
+        "a pinned trial always has a known-good"
+    ),
+    (
+        "core.rollout.boot_loader_at_shutdown.decision_for_present_known_good: "
+        "without trial.probation"
+    ): "only a probation has a guard; the test only narrows a type",
+    (
+        "workers.take_turn._pin_present_known_good: "
+        "without (good := pinning.trial.known_good) is None"
+    ): "a pinned trial always has a known-good",
     "workers.drill.work: without not isinstance(trial, Trial)": _NARROWS,
     "workers.drill.work: without not trial.drill": _NARROWS,
     "workers.drill.work: without not isinstance(order, DrillOrder)": _NARROWS,

@@ -80,6 +80,15 @@ def test_kubelet_from_a_package_is_no_second_run(start) -> None:
     assert NODE_VERSIONS.load(rig.host) == name_node_versions("v1.36.3", "")
 
 
+def test_verdict_during_a_package_run_counts_if_no_version_has_changed(start) -> None:
+    rig = start(RUNNING)
+    verify(rig, SOUND, "v1.35.4")
+    begin(rig)
+    rig.begin_package_run()
+    rig.snapshots.runs.import_hook_notes()
+    assert end(rig, WORSE, "v1.35.4")
+
+
 def test_change_during_a_package_run_waits_for_its_packages(start) -> None:
     rig = start(RUNNING)
     verify(rig, SOUND, "v1.35.4")

@@ -23,6 +23,7 @@ from tests.unit.core.trial.samples import (
     seen,
 )
 from tests.unit.daemon.rig import next_boot_of
+from trialboot.core.daemon_paths import STATE_FILE
 from trialboot.core.errors import (
     BootStoreError,
     BootStoreFullError,
@@ -33,7 +34,7 @@ from trialboot.core.errors import (
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Damaged, DrillWanted, Held
-from trialboot.core.trial.state_types import DrillFault
+from trialboot.core.trial.state_types import DelayedHandback, DrillFault
 from trialboot.daemon.trial_runner import DELAYED, GIVE_BACK_AGAIN, TRY_AGAIN
 from trialboot.records import pending_drill
 
@@ -61,6 +62,14 @@ def test_no_op_event_starts_no_worker_and_logs_nothing(start, caplog) -> None:
     assert (rig.later(), caplog.messages) == ([], [])
 
 
+def test_state_file_is_written_also_after_an_event_that_changes_nothing(start) -> None:
+    rig = start(STEADY)
+    rig.process()
+    rig.host.path(STATE_FILE).unlink()
+    rig.process(seen(GOOD))
+    assert rig.state["phase"] == "steady"
+
+
 def test_change_of_trial_state_schedules_update_of_node_labels(start) -> None:
     rig = start(STEADY)
     rig.process(judged(SOUND))
@@ -74,6 +83,13 @@ def test_unfinished_arming_is_dropped_in_observe_mode(start, caplog) -> None:
     rig.process()
     assert ("pin" in rig.later(), rig.stored.todo) == (False, ())
     assert "not pinning, because the operator chose to observe meanwhile" in caplog.messages
+
+
+def test_disarmed_host_that_keeps_a_failure_out_still_pins(start) -> None:
+    trial = replace(STEADY, delayed_handback=DelayedHandback(why="it has failed"))
+    rig = start(trial, PinKnownGood(GOOD.boot_set), mode="observe")
+    rig.process()
+    assert rig.pinned == ["PinKnownGood good"]
 
 
 def test_one_shot_of_probation_guard_is_deleted_even_in_observe_mode(start) -> None:

@@ -1,5 +1,8 @@
 """What the daemon still does after SIGTERM while the system goes down."""
 
+import logging
+import os
+import socket
 from dataclasses import replace
 
 import pytest
@@ -22,11 +25,14 @@ class Stopping(Rig):
 
     def __init__(self, root, trial=STEADY, mode="armed"):
         super().__init__(root, trial, mode=mode)
+        self.later()
+
+    def start_daemon(self):
+        super().start_daemon()
         tools = DaemonContext(self.host, self.bus, self.publisher, self.scheduler)
         self.catch_up = ShutdownCatchUp(tools, self.snapshots, self.runner)
         self.snapshots.worker.on_end = self._pass_on_snapshot
         self.found, self.runner.next_boot = UPDATE, UNCHANGED
-        self.later()
 
     def _pass_on_snapshot(self, result):
         if result == "done":
@@ -46,6 +52,11 @@ class Stopping(Rig):
         return self.bus.started
 
 
+@pytest.fixture(autouse=True)
+def _whole_journal(caplog):
+    caplog.set_level(logging.INFO, "trialboot")
+
+
 @pytest.fixture
 def rig(tmp_path):
     made = Stopping(tmp_path)
@@ -59,25 +70,57 @@ def test_change_is_armed_without_a_pause_and_without_other_workers(rig):
     assert (rig.stored.trial.phase, rig.stored.todo, rig.seconds) == (Phase.ARMED, (), 0)
 
 
+def test_systemd_is_asked_for_the_time_and_the_journal_says_why(rig, monkeypatch, caplog):
+    name = f"trialboot-test-{os.getpid()}"
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
+        supervisor.bind(f"\0{name}")
+        monkeypatch.setenv("NOTIFY_SOCKET", f"@{name}")
+        rig.stop()
+        assert supervisor.recv(4096, socket.MSG_DONTWAIT) == b"EXTEND_TIMEOUT_USEC=330000000"
+    assert caplog.messages[0] == "the system goes down: first the next boot is prepared"
+    assert caplog.messages[-1] == "the next boot is prepared"
+
+
+def test_snapshot_for_a_notice_counts_for_decisions(rig):
+    rig.snapshots.is_for_notice = True
+    assert (rig.stop(), rig.snapshots.disturbed) == (["snapshot", "pin"], False)
+
+
 def test_daemon_that_has_just_been_restarted_takes_its_first_snapshot(tmp_path):
     rig = Stopping(tmp_path)
     rig.runner.next_boot = None
     assert rig.stop() == ["snapshot", "pin"]
 
 
-def test_shutdown_with_nothing_pending_starts_nothing(tmp_path):
-    assert Stopping(tmp_path).stop() == []
+def test_shutdown_with_nothing_pending_starts_nothing(tmp_path, caplog):
+    assert (Stopping(tmp_path).stop(), caplog.messages) == ([], [])
 
 
 @pytest.mark.parametrize("other", [{"trial": LEAVING}, {"mode": "observe"}])
-def test_rollback_and_observe_mode_start_nothing(tmp_path, other):
+def test_rollback_and_observe_mode_start_nothing(tmp_path, other, caplog):
     rig = Stopping(tmp_path, **other)
     rig.snapshots.mark_stale()
-    assert rig.stop() == []
+    assert (rig.stop(), caplog.messages) == ([], [])
 
 
 def test_plain_stop_of_the_daemon_starts_nothing(rig):
     assert rig.stop(is_shutdown=False) == []
+
+
+def test_plain_stop_waits_for_the_pin_worker(rig):
+    del rig.bus.workers["pin"]
+    rig.snapshots.due.mark()
+    assert rig.later() == ["snapshot", "pin"]
+    assert rig.catch_up.continue_work()
+
+
+def test_pin_worker_of_an_earlier_daemon_delays_the_shutdown_too(tmp_path, caplog):
+    rig = Stopping(tmp_path)
+    rig.bus.running.add("pin")
+    rig.start_daemon()
+    rig.bus.leaving = rig.bus.has_queued_shutdown = True
+    assert rig.catch_up.continue_work()
+    assert caplog.messages == ["the system goes down: first the next boot is prepared"]
 
 
 def test_package_run_whose_note_is_unread_gets_no_trial(rig):

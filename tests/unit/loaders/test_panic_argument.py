@@ -13,6 +13,7 @@ from tests.unit.features.doctor.machines import (
     Fedora,
     Machine,
 )
+from tests.unit.loaders.disk import Disk
 from tests.unit.loaders.host_folder import PLAIN
 from trialboot.core.formats.kernel_command_line import OUR_PANIC
 
@@ -85,6 +86,14 @@ def test_menu_that_was_edited_by_hand_is_not_replaced_for_panic(machine: Machine
     assert (machine.has(PANIC), machine.menu()) == (True, edited)
 
 
+def test_unset_panic_does_not_replace_a_menu_that_was_edited_by_hand(machine: Machine) -> None:
+    machine.cli("--set", "panic")
+    edited = WITH_OURS.replace(" quiet", " quiet nomodeset")
+    machine.write("/boot/grub/grub.cfg", edited)
+    assert machine.cli("--unset", "panic") == 0
+    assert (machine.has(PANIC), machine.menu()) == (False, edited)
+
+
 def test_value_that_the_operator_chooses_later_wins_over_ours(machine: Machine) -> None:
     machine.cli("--set", "panic")
     machine.set_arguments("panic=30")
@@ -125,6 +134,41 @@ def test_set_panic_reaches_present_and_later_entries_of_systemd_boot(tmp_path: P
     assert shell.run("doctor", "--unset", "panic") == 0
     assert entry.read_text() == before
     assert "panic" not in shell.host.read_text("/etc/kernel/cmdline")
+
+
+def test_set_panic_leaves_a_value_of_the_operator_and_the_files_of_an_unused_grub(
+    tmp_path: Path,
+) -> None:
+    shell = Shell(tmp_path)
+    controlled_systemd_boot(shell.root)
+    kept = {
+        "/boot/efi/loader/entries/debug.conf": "options root=UUID=a panic=60\nlinux /debug\n",
+        "/etc/default/grub": 'GRUB_CMDLINE_LINUX="quiet"\n',
+    }
+    for name, text in kept.items():
+        shell.write(name, text)
+    assert shell.run("doctor", "--set", "panic") == 0, shell.err
+    assert {name: shell.host.read_text(name) for name in kept} == kept
+
+
+def test_new_kernels_get_no_arguments_from_an_entry_that_has_none(tmp_path: Path) -> None:
+    shell = Shell(tmp_path)
+    controlled_systemd_boot(shell.root)
+    for entry in (tmp_path / "boot/efi/loader/entries").iterdir():
+        entry.write_text(entry.read_text().replace("options", "# options"))
+    assert shell.run("doctor", "--set", "panic") == 74
+    assert not shell.host.exists("/etc/kernel/cmdline")
+
+
+def test_grub_can_read_its_edited_entries_after_a_power_cut_and_needs_no_new_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host = Fedora(tmp_path)
+    (tmp_path / "etc/kernel/cmdline").unlink()
+    disk = Disk(monkeypatch)
+    assert host.run("doctor", "--set", "panic") == 0
+    assert disk.was_checkpointed(tmp_path / "etc/default")
+    assert not host.host.exists("/etc/kernel/cmdline")
 
 
 def test_set_panic_updates_bls_entries_and_defaults_but_not_known_good(

@@ -10,6 +10,7 @@ from tests.unit.loaders.host_folder import SIMPLE, Node
 from tests.unit.workers.standing import stand
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd, line_of
 from trialboot.core.errors import HostError
+from trialboot.core.menus.menu import KNOWN_GOOD
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Reboot
 from trialboot.core.trial.state import Decision
@@ -101,6 +102,12 @@ def test_decided_rollback_is_carried_out(trial):
     assert trial.run(standstill) == [ORDERLY]
 
 
+def test_known_good_is_not_rebooted_for_a_daemon_that_fails_there_too(trial, capsys):
+    trial.node.write("/proc/cmdline", f"{line_of(trial.node, KNOWN_GOOD)}\n")
+    assert trial.run(standstill) == []
+    assert "the known-good runs" in capsys.readouterr().out
+
+
 def test_reboot_is_forced_without_a_bus(trial):
     trial.has_bus = False
     assert trial.run(standstill) == [REBOOT]
@@ -109,6 +116,14 @@ def test_reboot_is_forced_without_a_bus(trial):
 def test_reboot_is_forced_if_the_system_has_not_come_up(trial):
     del trial.systemd.properties["FinishTimestampMonotonic"]
     assert trial.run(standstill) == [REBOOT]
+
+
+def test_stalled_boot_is_reset_past_any_lock_and_not_blamed_on_the_daemon(trial):
+    del trial.systemd.properties["FinishTimestampMonotonic"]
+    trial.daemon_is("inactive", 0)
+    trial.locks = [("shutdown", "fwupd", "it runs", "block", 0, 42)]
+    assert trial.run(standstill) == [REBOOT]
+    assert not was_trial_abandoned(trial.host)
 
 
 def test_daemon_that_is_repaired_in_the_last_minute_keeps_its_trial(trial):

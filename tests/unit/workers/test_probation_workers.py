@@ -16,6 +16,7 @@ from trialboot.core.trial.state import Decision, LoaderState, desired_loader_sta
 from trialboot.core.trial.state_types import Probation
 from trialboot.loaders.menu_files import read_menu
 from trialboot.records import trial_records
+from trialboot.records.expected_boot_records import FORETOLD
 from trialboot.workers import take_turn, uninstall
 
 
@@ -53,9 +54,12 @@ def shut_down_with_new_initrd(node: Any) -> Any:
     return read_menu(node.host).known_good
 
 
-def test_present_known_good_boots_if_the_files_of_its_one_shot_have_changed(node: Any) -> None:
+def test_present_known_good_boots_if_the_files_of_its_one_shot_have_changed(
+    node: Any, capsys: pytest.CaptureFixture[str]
+) -> None:
     good = trial_records.read_trial(node.host).known_good
     assert shut_down_with_new_initrd(node) == good.fingerprint
+    assert f"the known-good {good.release} is the default now" in capsys.readouterr().out
     assert desired_loader_state(trial_records.read_trial(node.host)) == LoaderState(good)
 
 
@@ -81,6 +85,15 @@ def test_shutdown_finishes_the_end_of_a_guard_that_the_daemon_has_decided(node: 
     todo = (ForgetOnce(), PinKnownGood(trial.known_good))
     trial_records.save_decision(node.host, Decision(trial=ended, todo=todo))
     assert shut_down_with_new_initrd(node) == trial.known_good.fingerprint
+
+
+def test_next_boot_is_expected_without_the_one_shot_of_an_ended_guard(node: Any) -> None:
+    trial = trial_records.read_trial(node.host)
+    ended = with_probation(trial, replace(trial.probation, guard=None))
+    back = replace(ended, running=replace(trial.running, boot_set=trial.previous))
+    trial_records.save_decision(node.host, Decision(trial=back, todo=(ForgetOnce(),)))
+    take_turn.work(node.host)
+    assert (node.boots(), FORETOLD.load(node.host).entry) == (KNOWN_GOOD, KNOWN_GOOD)
 
 
 def test_uninstall_deletes_one_shot_of_probation_guard(node: Any) -> None:

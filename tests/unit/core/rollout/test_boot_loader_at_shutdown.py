@@ -170,7 +170,8 @@ def test_guard_without_its_one_shot_ends_and_is_not_set_again():
 
 
 def test_default_that_the_daemon_has_not_moved_yet_needs_no_new_decision():
-    assert pinning(UNGUARDED, (PRESENT,)) == Decision(trial=UNGUARDED, todo=(PRESENT,))
+    todo = (PRESENT, BootOnce(OTHER.id))
+    assert pinning(UNGUARDED, todo) == Decision(trial=UNGUARDED, todo=todo)
 
 
 @pytest.mark.parametrize(

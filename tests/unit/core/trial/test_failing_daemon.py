@@ -7,7 +7,7 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.faults import UNSURE
 from tests.unit.core.trial.samples import DEFAULTS, GOOD, HERE, LATER, NEW, booted, end_of
-from trialboot.core.trial.actions import Reboot
+from trialboot.core.trial.actions import ForgetOnce, Reboot
 from trialboot.core.trial.execution.failing_daemon import (
     DaemonUnit,
     describe_lasting_failure,
@@ -63,6 +63,7 @@ REBOOT = (Reboot("worse", HERE),)
         (Decision(trial=replace(trials.TRYING, judged=UNSURE)), HERE, False),
         (Decision(trial=replace(trials.TRYING, judged=UNSURE)), LATER, True),
         (Decision(trial=trials.LEAVING, todo=REBOOT), HERE, True),
+        (Decision(trial=trials.LEAVING, todo=(ForgetOnce(), *REBOOT)), HERE, True),
         (Decision(trial=trials.LEAVING, todo=REBOOT), LATER, False),
         (Decision(trial=trials.BACK), HERE, False),
     ],
