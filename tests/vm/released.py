@@ -206,6 +206,10 @@ class Release:
         node.api.add_board(_BOARD)
         node.say(f"trialboot {self.version} on a fresh machine")
         node.boot()
+        if _survive_a_drill in self.life:  # these releases leave panic= to the operator
+            node.write("/etc/default/grub.d/panic.cfg", 'GRUB_CMDLINE_LINUX_DEFAULT="panic=5"\n')
+            node.exec("update-grub", timeout=900)
+            node.reboot_into(node.good)
         node.write(_KEEP, _KEEPER, 0o755)
         node.write("/etc/systemd/system/keep-records.service", _AT_SHUTDOWN)
         node.exec("systemctl enable --now keep-records.service")

@@ -13,12 +13,14 @@ from tests.vm.image import Image
 from tests.vm.node import Node, Say
 from tests.vm.released import RELEASES, Release
 from trialboot import __version__
+from trialboot.core.formats.kernel_command_line import without_our_panic
 
 pytestmark = pytest.mark.vm
 
 KEPT = ("phase", "pinned", "known_good", "condemned", "refused", "report_only", "running")
 BOOT_STORE = "find /boot/trialboot /usr/lib/trialboot/kept -type f | sort | xargs sha256sum"
-MENU = "sha256sum /boot/grub/grubenv /boot/grub/grub.cfg /boot/trialboot/known-good.sh"
+MENU = "cat /boot/grub/grubenv /boot/grub/grub.cfg /boot/trialboot/known-good.sh"
+LEARNED_AGAIN = {"learned_at", "boot", "services"}
 
 
 @pytest.mark.parametrize("release", RELEASES.values(), ids=RELEASES)
@@ -39,6 +41,7 @@ def test_upgrade_from_older_release_keeps_state_boot_store_and_baseline(
         node.install_trialboot(package, "--reinstall")
         node.say(f"{__version__} is installed over {release.version}")
         _wait_judged(node)
+        _wait_for_safe_defaults(node)
         assert _as_then(_known(node), before) == before
         assert _as_then(_baseline(node), baseline) == baseline
 
@@ -73,12 +76,22 @@ def _wait_judged(node: Node) -> None:
     )
 
 
+def _wait_for_safe_defaults(node: Node) -> None:
+    """Wait until new kernels get panic= and a dead daemon counts, with no command or boot."""
+    boot = node.boot_id()
+    assert node.wait_until(lambda: " panic=" in node.read("/boot/grub/grub.cfg"), 600)
+    assert node.wait_until(lambda: "testcni.service" in _baseline(node).get("daemons", ()), 600)
+    assert node.boot_id() == boot
+    assert not node.exists("/run/reboot-required")
+    node.say("it has set panic= and learned the daemons, and asks for no reboot")
+
+
 def _known(node: Node) -> dict[str, Any]:
     state = node.state()
     return {
         "state": {name: state[name] for name in KEPT},
         "vault": node.exec(BOOT_STORE).stdout.splitlines(),
-        "menu": node.exec(MENU).stdout.splitlines(),
+        "menu": without_our_panic(node.exec(MENU).stdout).splitlines(),
     }
 
 
@@ -88,7 +101,7 @@ def _baseline(node: Node) -> dict[str, Any]:
     for link in baseline["links"]:
         if link["kind"] == "vxlan":  # the CNI gives it another address in each boot
             del link["mac"]
-    return {name: part for name, part in baseline.items() if name not in {"learned_at", "boot"}}
+    return {name: part for name, part in baseline.items() if name not in LEARNED_AGAIN}
 
 
 def _as_then(now: Any, then: Any) -> Any:
