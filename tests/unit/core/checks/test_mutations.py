@@ -39,6 +39,7 @@ from tests.unit.core.checks import (
     test_replaced_cards,
     test_routes,
     test_running_agents,
+    test_service_checks,
     test_verdict,
     test_work,
 )
@@ -53,6 +54,7 @@ from trialboot.core.baseline import (
     network_summary,
     route_summary,
     sysctls,
+    systemd_services,
 )
 from trialboot.core.checks import (
     application_health,
@@ -63,6 +65,7 @@ from trialboot.core.checks import (
     new_pods,
     pod_state,
     preexisting_faults,
+    service_checks,
     start_errors,
 )
 from trialboot.core.checks.network import (
@@ -84,7 +87,7 @@ LAW = (
     network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
     preexisting_faults, application_health, replaced_cards, pod_state, new_pods, start_errors,
-    container_starts, line_patterns,
+    container_starts, line_patterns, service_checks, systemd_services,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
@@ -94,6 +97,7 @@ Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
     "baseline_comparison.build_comparison_context: renames -> True": "the same, only slower",
+    "baseline_comparison.rename_links_in_baseline: True -> False": "both have the same length",
     "replaced_cards._list_routes: '' -> 'mutant'": "any name that all routes share will do",
     "network_summary._find_spare_links: return set() -> return ()": "both are empty",
     (
@@ -148,6 +152,7 @@ TABLES = (
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
     test_failed_work, test_failure_cause, test_new_pods, test_known_losses, test_moved_failures,
+    test_service_checks,
 )  # fmt: skip
 
 

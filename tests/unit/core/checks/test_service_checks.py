@@ -20,7 +20,10 @@ from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.checks.compare_with_baseline import compare_with_baseline
 from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.known_losses import is_mere_loss, keep_known_losses, with_known_losses
-from trialboot.core.checks.network.baseline_comparison import build_comparison_context
+from trialboot.core.checks.network.baseline_comparison import (
+    build_comparison_context,
+    rename_links_in_baseline,
+)
 from trialboot.core.checks.network.gateway_and_api_server import (
     excuse_control_plane_outage,
     list_faults_local_to_node,
@@ -32,6 +35,7 @@ from trialboot.core.checks.verdict_from_samples import (
     judge_samples,
 )
 from trialboot.core.record_codec import parse_record, to_json_value
+from trialboot.core.sample.cni_profiles import KUBELET_UNITS
 from trialboot.core.sample.network_facts import SystemdServices
 from trialboot.core.verdict import Check, CheckAnswer, list_known_losses
 
@@ -202,6 +206,66 @@ def test_service_does_not_make_an_outage_the_fault_of_the_node() -> None:
     )
 
 
-def test_daemon_that_a_command_has_started_for_a_while_is_not_learned() -> None:
-    services = SystemdServices(active=(SSH, "systemd-timedated.service", "user@1000.service"))
-    assert learn(replace(sample(), services=services)).services == (SSH,)
+def test_daemons_and_firewalls_count_and_other_jobs_are_named() -> None:
+    learned = learn(sample())
+    assert (learned.services, learned.named_services) == ((PROXY, SSH, UFW), (K3S, WAIT))
+
+
+def learn_only(name):
+    return learn(replace(sample(), services=SystemdServices(active=(f"{name}.service",))))
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("systemd-timedated", "systemd-hostnamed", "systemd-localed", "packagekit"),
+        *("user@1000", "user-runtime-dir@1000", "ssh@0-a", "sshd@0-a", "run-u7", "trialbootd"),
+    ],
+)
+def test_daemon_that_a_command_has_started_for_a_while_is_not_learned(name) -> None:
+    assert (learn_only(name).services, learn_only(name).named_services) == ((), ())
+
+
+@pytest.mark.parametrize("name", [x for units in KUBELET_UNITS.values() for x in units])
+def test_kubelet_is_left_to_its_own_check(name) -> None:
+    assert learn_only(name).named_services == (f"{name}.service",)
+
+
+@pytest.mark.parametrize(
+    ("state", "words"),
+    [
+        ("failed", "has failed"),
+        ("starting", "has not finished starting"),
+        ("stopped", "is stopped"),
+    ],
+)
+def test_reason_says_what_has_become_of_the_service(state, words) -> None:
+    found = check(sample(**{state: (SSH,)}), learn_only("ssh"))
+    assert found.reasons == (f"{SSH} {words}, it ran before",)
+
+
+def test_service_that_is_still_starting_or_may_be_stopped_keeps_a_note_at_rest() -> None:
+    gone = sample(gone=(PROXY,))
+    unread = replace(gone, services=replace(gone.services, stopped=Unknown("an old sample")))
+    for seen in (sample(starting=(PROXY,)), unread):
+        assert named(check(seen, on_trial=False).notes) == [PROXY]
+
+
+def test_many_named_services_are_counted() -> None:
+    names = tuple(f"job-{number}.service" for number in range(40))
+    seen = replace(sample(), services=SystemdServices(active=(), failed=names))
+    assert "the services" in check(seen, replace(GOOD, named_services=names)).untried[-1]
+
+
+def test_known_loss_of_a_service_outlasts_the_renaming_of_a_card() -> None:
+    lost = f"service: {PROXY}"
+    known = replace(GOOD, known_losses=(lost, "link: gone"))
+    assert rename_links_in_baseline(known, {"eth0": "eno1"}).known_losses == (lost,)
+
+
+def test_pattern_for_a_service_that_is_only_named_pins_nothing() -> None:
+    amendments = BaselineAmendments(pin=(f"service: {WAIT}",), ignore=("service: none",))
+    assert find_unmatched_patterns(GOOD, amendments) == [
+        ("ignore", "service: none"),
+        ("pin", f"service: {WAIT}"),
+    ]
