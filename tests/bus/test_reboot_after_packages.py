@@ -34,7 +34,7 @@ def install_firmware_on_probation(node: Member) -> None:
 def test_kernel_is_tried_with_a_cordon_and_its_package_run_is_in_the_journal(node: Member) -> None:
     assert node.running_release() == NEW
     assert node.server.cluster.nodes[node.name]["spec"]["unschedulable"]
-    node.wait_until("the trial", lambda state: state["phase"] == "trial")
+    node.wait_until("the blessing", lambda state: state["known_good"]["release"] == NEW)
     (run,) = node.state()["transactions"]
     assert (run["state"], run["changed"], run["command"]) == ("closed", 1, "apt-get dist-upgrade")
 
