@@ -79,7 +79,8 @@ def test_kernel_gets_its_trial_and_so_does_a_new_initrd_on_probation(node: Node)
     node.machine.wait_for(("grub-editenv", "-", "list"), "next_entry=gnulinux", timeout=60)
     reboot_after(node, rebuild_initrd(NEW))
     assert (node.booted.release, node.booted.is_known_good) == (NEW, False)
-    node.machine.wait_for(("trialboot", "status", "--json"), '"phase": "trial"', timeout=60)
+    trials = ("sh", "-c", "echo $(journalctl -u trialbootd | grep -c ' trial: ') trials")
+    node.machine.wait_for(trials, "2 trials", timeout=60)
 
 
 def rebuild_initrd(release: str) -> str:
