@@ -33,6 +33,7 @@ from trialboot.cluster.kubelet_credential import (
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
 from trialboot.core.text.secret_masking import mask_log_line
 from trialboot.core.timestamp import Timestamp, to_timestamp
+from trialboot.host.c_library import create_file_in_memory
 from trialboot.host.host import Host
 
 Body: TypeAlias = dict[str, Any]
@@ -376,7 +377,7 @@ def _pem_as_file_path(host: Host, source: Source) -> Iterator[str]:
     if isinstance(source, PurePosixPath):
         yield str(host.path(str(source)))
         return
-    descriptor = os.memfd_create("trialboot", os.MFD_CLOEXEC)
+    descriptor = create_file_in_memory("trialboot")
     try:
         os.write(descriptor, source)
         yield f"/proc/self/fd/{descriptor}"

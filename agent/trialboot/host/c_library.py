@@ -11,6 +11,7 @@ Functions: TypeAlias = Mapping[str, tuple[object, tuple[object, ...]]]
 """Maps the name of a C function to its result type and argument types."""
 
 LIBC: Final = ctypes.CDLL(None, use_errno=True)
+_MFD_CLOEXEC: Final = 1
 _BOUND: Final[dict[tuple[str, ...], ctypes.CDLL]] = {}
 """The libraries that this process has loaded, by name and declared functions."""
 
@@ -40,3 +41,11 @@ def check_libc_result(answer: int, call: str) -> int:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), call)
     return answer
+
+
+def create_file_in_memory(name: str) -> int:
+    """Return the descriptor of a new file that no disk holds. Raises `OSError`.
+
+    A Python that was built against an old glibc has no `os.memfd_create`.
+    """
+    return check_libc_result(LIBC.memfd_create(name.encode(), _MFD_CLOEXEC), "memfd_create(2)")

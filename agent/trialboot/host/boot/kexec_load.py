@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from trialboot.core.architecture import KEXEC_FILE_LOAD
-from trialboot.host.c_library import LIBC, check_libc_result
+from trialboot.host.c_library import LIBC, check_libc_result, create_file_in_memory
 from trialboot.host.files import open_fd
 
 _SYSCALL: Final = LIBC["syscall"]
@@ -50,7 +50,7 @@ def open_concatenated_initrds(initrds: Sequence[Path]) -> BinaryIO:
     first, *others = initrds
     if not others:
         return first.open("rb")
-    archive = os.fdopen(os.memfd_create("initrds", os.MFD_CLOEXEC), "w+b", buffering=0)
+    archive = os.fdopen(create_file_in_memory("initrds"), "w+b", buffering=0)
     for initrd in initrds:
         with initrd.open("rb") as file:
             shutil.copyfileobj(file, archive)

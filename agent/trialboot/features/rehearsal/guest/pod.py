@@ -19,6 +19,7 @@ from trialboot.features.rehearsal.rules.pod_to_service_test import (
     build_pod_network_setup_commands,
     build_service_nat_commands,
 )
+from trialboot.host.c_library import create_file_in_memory
 from trialboot.host.host import Host
 from trialboot.host.network.netns import NewNamespace
 
@@ -59,7 +60,7 @@ def _set_up_network(host: Host, way: PodPathConfig) -> tuple[NewNamespace, NewNa
 
 def _run_iproute2_batch(host: Host, lines: list[str]) -> None:
     """Run `ip` commands as one batch, from an anonymous file in memory."""
-    text = os.memfd_create("commands")
+    text = create_file_in_memory("commands")
     try:
         os.write(text, "\n".join([*lines, ""]).encode())
         _run_command_or_raise(host, ("ip", "-batch", f"/proc/{os.getpid()}/fd/{text}"))
