@@ -321,7 +321,8 @@ class Failure:
 
     def __call__(self, event, arguments):
         """Fail, if it is time."""
-        path = str(arguments[0]) if arguments else ""
+        # Since Python 3.13, a glob lists a folder by a name that ends with a slash.
+        path = str(arguments[0]).removesuffix("/") if arguments else ""
         writes = _is_effect(event, arguments, str(self.root))
         reads = event in {"open", "os.listdir", "os.scandir"} and path.startswith(str(self.root))
         if self.what or not (writes or reads) or not path.endswith(self.at):

@@ -46,7 +46,7 @@ def test_base_url_is_parsed_with_optional_port_path_and_slash(url, server):
         ("https://locks:0", "'https://locks:0' is not https://NAME"),
         ("https://locks:port", "'https://locks:port' is not a URL: Port could not be cast"),
         ("https://[::1", "'https://[::1' is not a URL: Invalid IPv6"),
-        ("https://a..b", "'https://a..b' is not a URL: encoding with 'idna' codec failed"),
+        ("https://a..b", "'https://a..b' is not a URL: "),
         ("https://a:b@locks", "a FleetLock server takes no user and no password"),
         ("https://locks/?a=b", "'https://locks/?a=b' is not the base URL"),
         ("https://locks/#", "'https://locks/#' is not the base URL"),
