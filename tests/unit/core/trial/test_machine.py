@@ -1095,7 +1095,10 @@ def test_decisions_do_not_depend_on_last_verdict_or_timeline(
 ) -> None:
     bare = step(trial, event, policy)
     told = step(step(trial, RETRY, policy).trial, event, policy)
-    again = step(replace(trial, judged=WORSE, story=told.trial.story), event, policy)
+    # A host that stops acting during a trial keeps its known-good if the verdict was not sound.
+    is_leaving = trial.phase is Phase.TRIAL and (trial.report_only or not policy.armed)
+    judged = trial.judged if is_leaving else WORSE
+    again = step(replace(trial, judged=judged, story=told.trial.story), event, policy)
     assert (again.todo, again.trial.phase) == (bare.todo, bare.trial.phase)
 
 
