@@ -62,7 +62,6 @@ def test_kernel_finds_kept_modules_after_a_soft_reboot(machine: Machine) -> None
     places = {"proc": "/run/kernel", "modprobe_path": "/run/kernel/modprobe"}
     write(machine.place, "srv/uncover", with_places("packaging/boot/uncover", **places))
     machine.run(("sh", "-ec", ROLLED_BACK))
-    machine.run(("systemctl", "--no-block", "soft-reboot"))
-    machine.wait_for(("systemctl", "show", "-PSoftRebootsCount"), "1\n", timeout=60)
+    machine.soft_reboot()
     asked = machine.run(("sh", "-c", '"$(cat /run/kernel/modprobe)" veth'))
     assert asked == "-d /run/trialboot/late veth\n"
