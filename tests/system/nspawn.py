@@ -162,14 +162,6 @@ class Machine:
         self._wait_for_reboot(" ".join(how), timeout)
         self.start()
 
-    def soft_reboot(self) -> None:
-        """Restart all but the kernel, for the first time in this boot.
-
-        The shutdown syncs the disk, and so waits for what other tests have written to it.
-        """
-        self.run(("systemctl", "--no-block", "soft-reboot"))
-        self.wait_for(("systemctl", "show", "-PSoftRebootsCount"), "1\n", timeout=300)
-
     def asks_for_reboot(self) -> bool:
         """Tell whether it has gone down for a reboot; :meth:`begin` is its next boot."""
         return self._nspawn is not None and self._nspawn.poll() == _REBOOT

@@ -158,7 +158,8 @@ def test_soft_reboot_does_not_end_trial(machine: Machine) -> None:
     """The kernel stays, and with it the boot id: a trial neither ends nor begins."""
     machine.start()
     on_trial = put_on_trial(machine)
-    machine.soft_reboot()
+    machine.run(("systemctl", "--no-block", "soft-reboot"))
+    machine.wait_for(("systemctl", "show", "-PSoftRebootsCount"), "1\n", timeout=60)
     _wait_until_it_has_looked(machine)
     assert replace(record(machine).trial, story=(), next_unknown="") == on_trial
 

@@ -62,6 +62,10 @@ def test_kernel_finds_kept_modules_after_a_soft_reboot(machine: Machine) -> None
     places = {"proc": "/run/kernel", "modprobe_path": "/run/kernel/modprobe"}
     write(machine.place, "srv/uncover", with_places("packaging/boot/uncover", **places))
     machine.run(("sh", "-ec", ROLLED_BACK))
-    machine.soft_reboot()
+    # After a boot, systemd reads a new mount up to a second late, and its options later still.
+    options = ("systemctl", "show", "-POptions", "run-trialboot-late.mount")
+    machine.wait_for(options, "x-initrd.mount")
+    machine.run(("systemctl", "--no-block", "soft-reboot"))
+    machine.wait_for(("systemctl", "show", "-PSoftRebootsCount"), "1\n", timeout=60)
     asked = machine.run(("sh", "-c", '"$(cat /run/kernel/modprobe)" veth'))
     assert asked == "-d /run/trialboot/late veth\n"
