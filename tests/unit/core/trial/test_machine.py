@@ -77,6 +77,7 @@ from trialboot.core.trial.events import (
     Event,
     Judgement,
     KeepFailed,
+    SnapshotTaken,
 )
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_machine.transitions import LEGAL, IllegalMoveError, step
@@ -1095,10 +1096,16 @@ def test_decisions_do_not_depend_on_last_verdict_or_timeline(
 ) -> None:
     bare = step(trial, event, policy)
     told = step(step(trial, RETRY, policy).trial, event, policy)
-    # A host that stops acting during a trial keeps its known-good if the verdict was not sound.
-    is_leaving = trial.phase is Phase.TRIAL and (trial.report_only or not policy.armed)
-    judged = trial.judged if is_leaving else WORSE
-    again = step(replace(trial, judged=judged, story=told.trial.story), event, policy)
+    again = step(replace(trial, judged=WORSE, story=told.trial.story), event, policy)
+    delay = again.trial.delayed_handback
+    if delay != bare.trial.delayed_handback:
+        # The one exception: a host that leaves a failing trial keeps its known-good as default.
+        assert isinstance(event, SnapshotTaken)
+        assert trial.report_only or not policy.armed
+        assert trial.phase is Phase.TRIAL
+        assert delay.suspect == trial.candidate.boot_set
+        assert again.trial.pinned
+        bare = step(replace(trial, judged=WORSE), event, policy)
     assert (again.todo, again.trial.phase) == (bare.todo, bare.trial.phase)
 
 
