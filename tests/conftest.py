@@ -47,6 +47,8 @@ def pytest_collection_finish():
 
 def pytest_configure(config):
     gc.set_threshold(20_000)
+    if hasattr(config, "workerinput"):  # pytest-xdist gives each of its processes a second thread
+        config.addinivalue_line("filterwarnings", "ignore:This process .* is multi-threaded")
     if os.environ.get("TRIALBOOT_ONLY_LISTED_SKIPS"):
         config.pluginmanager.import_plugin("tests.skips")
 

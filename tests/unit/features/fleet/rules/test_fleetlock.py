@@ -46,7 +46,6 @@ def test_base_url_is_parsed_with_optional_port_path_and_slash(url, server):
         ("https://locks:0", "'https://locks:0' is not https://NAME"),
         ("https://locks:port", "'https://locks:port' is not a URL: Port could not be cast"),
         ("https://[::1", "'https://[::1' is not a URL: Invalid IPv6"),
-        ("https://a..b", "'https://a..b' is not a URL: "),
         ("https://a:b@locks", "a FleetLock server takes no user and no password"),
         ("https://locks/?a=b", "'https://locks/?a=b' is not the base URL"),
         ("https://locks/#", "'https://locks/#' is not the base URL"),
@@ -59,6 +58,13 @@ def test_invalid_base_url_is_rejected_with_reason(url, why):
     with pytest.raises(ValueError) as error:  # noqa: PT011  the text is compared below
         parse_lock_server(url)
     assert str(error.value).startswith(why)
+
+
+def test_name_with_an_empty_label_is_rejected_with_reason():
+    # Python words this error in two ways.
+    why = r"^'https://a\.\.b' is not a URL: .*'idna' codec .*label empty"
+    with pytest.raises(ValueError, match=why):
+        parse_lock_server("https://a..b")
 
 
 @pytest.mark.parametrize(
