@@ -110,8 +110,8 @@ class KubeServer:
             self.line.request(method, path, *sent)
             answer = self.line.getresponse()
             text = answer.read().decode()
-        except _CLOSED:
-            self.line.close()
+        except (OSError, http.client.HTTPException):
+            self.line.close()  # it would otherwise refuse each further request
             raise
         is_one = text.startswith("{") and "\n{" not in text
         return answer.status, json.loads(text) if is_one else text
