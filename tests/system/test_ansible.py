@@ -3,7 +3,6 @@
 import json
 import platform
 import shlex
-import shutil
 import threading
 import time
 from collections.abc import Iterator
@@ -15,11 +14,21 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import write
-from tests.system.ansible import CONNECTION, EXAMPLES, FENCE, connect, play, run
-from tests.system.cluster_node import CONFIGURATION, Node, furnished, running
-from tests.system.conftest import PACKAGE, Lend
+from tests.system.ansible import EXAMPLES, FENCE, connect, play, run
+from tests.system.cluster_node import CONFIGURATION, furnished, running
+from tests.system.conftest import Lend
 from tests.system.kubeserver import KubeServer, kube_server
 from tests.system.packages import Installed
+from tests.system.play_nodes import (
+    BAD,
+    BAD_TWICE,
+    BAD_WITHOUT_TRIAL,
+    KUBECTL,
+    NOT_TRIED,
+    PACKAGES,
+    TRIALBOOT,
+    Folders,
+)
 from tests.system.switch import Switch
 from tests.system.toys import KERNELS
 
@@ -41,164 +50,6 @@ def test_playbooks_pass_syntax_check_and_ansible_lint(tmp_path, checks, example)
 
 
 # --- an upgrade, on nodes that are folders ------------------------------------------------------
-
-# Each command knows its node.
-IN_FOLDER = """
-    def exec_command(self, cmd, in_data=None, sudoable=True):
-        node = self._play_context.remote_addr
-        return super().exec_command(f"export NODE={node}; {cmd}", in_data, sudoable)
-"""
-# A node's files list what it answers, a line for each question; the last line stays.
-#   life: a hold on reboots (1 or 4, otherwise 0), the phase, and the verdict unless it is due.
-#     After «worse» may follow the only check that fails; without one, the node's work fails.
-#   now: the exit status of may-reboot without such a hold. With «rebooted», somebody else has
-#     just rebooted the node.
-#   upgrade: the exit status of may-upgrade.
-# The files «upgraded» and «trial» become its life after the upgrade and after a reboot.
-TRIALBOOT = """\
-#!/bin/sh
-cd FOLDER/$NODE
-take() { head -n 1 "$1"; [ "$(wc -l <"$1")" -le 1 ] || sed -i 1d "$1"; }
-log() { echo "$NODE $1" >>../log; }
-case "$*" in
---version) cat release 2>/dev/null || echo trialboot 0.10.0 ;;
-why) echo "the story of $NODE" ;;
-next*)
-  read -r hold phase rest <life
-  printf '{"phase": "%s"}' "$phase"
-  exit "$(cat next)" ;;
-"may-upgrade --done")
-  log done
-  [ ! -e upgraded ] || mv upgraded life ;;
-may-upgrade*)
-  log asks
-  set -- $(take upgrade)
-  printf '{"stopped": %s, "reason": "somebody upgrades"}' "${2:-false}"
-  exit "$1" ;;
-may-reboot*)
-  code=$(cat hold)
-  [ "$code" != 0 ] || code=$(take now)
-  [ "$code" != rebooted ] || { echo 0 | tee now >next; rm -f reboot-note; code=0; }
-  case "$code $*" in *--no-reserve*) ;; 0*) log reserves ;; esac
-  printf '{"reasons": ["answer %s", "and more"]}' "$code"
-  exit "$code" ;;
-status*)
-  words=$*
-  set -- $(take life)
-  echo "$1" >hold
-  case "$3 $words" in " "*--watch*) exit 124 ;; esac
-  printf '{"boot": "boot-%s", "phase": "%s", "meaning": "it is %s",' "$NODE" "$2" "$2"
-  [ "$3 $4" = "worse " ] && work_fails=true || work_fails=false
-  printf ' "running": {"release": "%s"},' "$(cat kernel 2>/dev/null || echo 6.1)"
-  printf ' "fleet": {"waits_until": "TOMORROW"}, "verdict": {"outcome": "%s",' "$3"
-  printf ' "work_fails": %s, "reasons": ["%s"],' $work_fails "$4"
-  printf ' "checks": {"%s": "fail"}}}' "$4"
-  case "$2 $3 $words" in
-  *worse*--exit-code) exit 2 ;;
-  recovered*--exit-code | *unsure*--exit-code) exit 1 ;;
-  esac ;;
-esac
-"""
-REBOOT = """\
-#!/bin/sh
-cd FOLDER/$NODE
-echo "$NODE reboots" >>../log
-cat /proc/sys/kernel/random/uuid >boot_id
-mount --bind boot_id /proc/sys/kernel/random/boot_id
-cp trial life
-grep -q condemned life || echo 6.2 >kernel
-echo 0 | tee now >next
-rm -f reboot-note reboot-required
-[ ! -e url-dies ] || mv url-dies url-is-dead
-"""
-LS = """\
-#!/bin/sh
-cat FOLDER/$NODE/etcd || exit 2
-"""
-# The file «packages» lists a node's updates. With «apt-fails», the upgrade says that, and fails.
-APT_GET = """\
-#!/bin/sh
-cd FOLDER/$NODE
-case "$*" in
-*--simulate*) [ ! -e packages ] || sed 's/.*/Inst & [1] (2 Ubuntu [amd64])/' packages ;;
-*dist-upgrade)
-  ! cat apt-fails 2>/dev/null || exit 100
-  echo "$NODE installs" >>../log
-  rm packages ;;
-esac
-"""
-# The real kubectl. The file «interrupt» names a command after which the play is killed.
-KUBECTL = """\
-#!/bin/sh
-cd FOLDER
-case "$1" in drain | uncordon) echo "$2 $1" >>log ;; esac
-REAL "$@" || exit
-! grep -qsx "$1" interrupt || { rm interrupt; kill -INT "$(cat play-pid)"; sleep 60; }
-"""
-GOOD = "4 trial\n0 steady sound\n"
-BAD = "4 trial\n4 condemned worse\n0 recovered\n0 recovered sound\n"
-BAD_TWICE = "4 trial\n4 condemned worse\n1 stranded worse\n"
-NOT_TRIED = "0 armed\n0 armed sound\n"
-BAD_WITHOUT_TRIAL = "0 steady\n0 steady worse\n"
-DEFAULTS = {"next": "1", "now": "0", "upgrade": "0", "life": "0 steady sound", "trial": GOOD}
-PACKAGES = {"packages": "sed\nrunc"}
-
-
-class Folders:
-    """Plays the upgrade on nodes whose `trialboot`, apt, `ls` and reboot are stand-ins."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.names: list[str] = []
-        self.variables: dict[str, object] = {}
-        self.write_program("connections/test.py", CONNECTION + IN_FOLDER + MAY_BE_AWAY)
-        programs = {"trialboot": TRIALBOOT, "reboot-node": REBOOT, "ls": LS, "apt-get": APT_GET}
-        for name, text in programs.items():
-            self.write_program(f"bin/{name}", text)
-
-    def write_program(self, name: str, text: str) -> None:
-        write(self.folder, name, text.replace("FOLDER", str(self.folder))).chmod(0o755)
-
-    def add(self, **nodes: dict[str, str]) -> None:
-        for name, files in nodes.items():
-            self.names.append(name)
-            for file, text in (DEFAULTS | files).items():
-                write(self.folder, f"{name}/{file}", f"{text.strip()}\n")
-
-    def play(self, code: int, *options: str, **variables: object) -> str:
-        """Run the play with an empty log, check its exit status, and return its output."""
-        write(self.folder, "log", "")
-        own = f"{self.folder}/{{{{ inventory_hostname }}}}"
-        shared = {
-            "patience": 2,
-            "turn_minutes": 6,
-            "short_pause": 0,
-            "long_pause": 0,
-            "ansible_pipelining": True,
-            "reboot_command": str(self.folder / "bin/reboot-node"),
-            "reboot_request": f"{own}/reboot-required",
-            "reboot_note": f"{own}/reboot-note",
-            "url_note": f"{own}/url-note",
-            "faults_note": f"{own}/faults-note",
-            "upgrade_log": f"{own}/upgrade.log",
-        }
-        words = play(self.names, "upgrade.yml", **shared | self.variables | variables)
-        # The first process of a namespace would ignore a signal.
-        start = (
-            "sh",
-            "-c",
-            'sh -c \'echo $$ >play-pid; exec env --default-signal=INT "$@"\' - "$@"; exit',
-            "-",
-        )
-        done = run(self.folder, *FENCE, *start, *words, *options)
-        assert done.returncode == code, done.stdout + done.stderr
-        return done.stdout
-
-    def log(self) -> list[str]:
-        return (self.folder / "log").read_text().splitlines()
-
-    def who(self, deed: str) -> list[str]:
-        return [line.split()[0] for line in self.log() if line.endswith(f" {deed}")]
 
 
 @pytest.fixture
@@ -302,18 +153,6 @@ def test_playbooks_fail_if_they_match_no_node(tmp_path, example, hosts, options)
 
 
 # --- a node that does not answer ----------------------------------------------------------------
-
-# While the log has the line of the node's file «away-after», SSH fails.
-MAY_BE_AWAY = """
-    run_in_folder = exec_command
-
-    def exec_command(self, cmd, in_data=None, sudoable=True):
-        from ansible.errors import AnsibleConnectionFailure
-        away = Path("FOLDER", self._play_context.remote_addr, "away-after")
-        if away.exists() and away.read_text().strip() in Path("FOLDER/log").read_text():
-            raise AnsibleConnectionFailure("No route to host")
-        return self.run_in_folder(cmd, in_data, sudoable)
-"""
 
 
 @pytest.mark.parametrize("example", ["install.yml", "upgrade.yml"])
@@ -658,57 +497,6 @@ def test_dead_url_stops_each_run_until_it_answers(drained, server, tmp_path, url
     (tmp_path / "a/url-is-dead").unlink()
     drained.play(0, url=url)
     assert (drained.who("reboots"), cordoned(server)) == (["b"], [])
-
-
-# --- an installation, on nodes with a systemd ---------------------------------------------------
-
-NODES = ("n1", "n2")
-SETTINGS = """\
-[verify]
-minimum_settle_seconds = 2
-settle_seconds = 2
-interval_seconds = 1
-[node]
-enabled = false
-"""
-
-
-@pytest.fixture
-def nodes(bare: Lend, tmp_path: Path) -> Iterator[list[Node]]:
-    """Two running nodes without trialboot."""
-    with ExitStack() as stack:
-        switch = stack.enter_context(Switch())
-        made = []
-        for number, name in enumerate(NODES, 11):
-            place = stack.enter_context(furnished(bare("bookworm"), tmp_path / name))
-            started = running(place, tmp_path / name, name, switch, number)
-            made.append(stack.enter_context(started))
-        yield made
-
-
-def test_install_playbook_arms_nodes_and_is_idempotent(nodes: list[Node], tmp_path: Path) -> None:
-    connect(tmp_path, nodes)
-    shutil.copy(nodes[0].place / PACKAGE[1:], tmp_path / "trialboot.deb")
-    words = play(
-        NODES,
-        "install.yml",
-        ansible_python_interpreter="/usr/bin/python3",
-        package=str(tmp_path / "trialboot.deb"),
-        settings=str(write(tmp_path, "settings.toml", SETTINGS)),
-    )
-    observing = run(tmp_path, *words, "--extra-vars", "arm=false")
-    assert observing.returncode == 0, observing.stdout + observing.stderr
-    assert [node.state()["mode"] for node in nodes] == ["observe", "observe"]
-    done = run(tmp_path, *words)
-    assert done.returncode == 0, done.stdout + done.stderr
-    for node in nodes:
-        state = node.state()
-        assert (state["mode"], state["pinned"]) == ("armed", True)
-        assert "may-upgrade" in node.machine.run(("systemctl", "cat", "apt-daily-upgrade"))
-    again = run(tmp_path, *words)
-    assert again.stdout.count("changed=0") == len(NODES), again.stdout + again.stderr
-    run(tmp_path, *words, "--extra-vars", "upgrades_take_turns=false")
-    assert "may-upgrade" not in nodes[0].machine.run(("systemctl", "cat", "apt-daily-upgrade"))
 
 
 # --- an upgrade, on one node with the real daemon and without a cluster --------------------------

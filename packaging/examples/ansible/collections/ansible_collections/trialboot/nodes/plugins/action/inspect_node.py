@@ -1,24 +1,13 @@
 """The first task of both plays: reach a node, and find out what it is. It changes nothing."""
 
-import re
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any
 
 from ..plugin_utils.errors import StopError, UnreachableError
-from ..plugin_utils.kubectl import Kubectl
 from ..plugin_utils.node_action import RECORDS, NodeAction
-from ..plugin_utils.progress import Progress
 from ..plugin_utils.settings import Settings, parse_settings
 from ..plugin_utils.shell import Shell
-from ..plugin_utils.trialboot_command import Trialboot
-
-_OLDEST_RELEASE: Final = "0.10.0"
-_FILES_OF_SERVERS: Final = (
-    *("/etc/kubernetes/manifests/kube-apiserver.yaml", "/var/lib/etcd", "/var/lib/k0s/etcd"),
-    *("/var/lib/rancher/k3s/server/db", "/var/lib/rancher/rke2/server/db"),
-    # These stay where they are if data-dir is moved.
-    *("/etc/rancher/k3s/k3s.yaml", "/etc/rancher/rke2/rke2.yaml"),
-)
+from ..plugin_utils.upgrade_inspection import inspect_for_upgrade
 
 
 class ActionModule(NodeAction):
@@ -51,23 +40,5 @@ class ActionModule(NodeAction):
     def _inspect_for_upgrade(self, shell: Shell, settings: Settings) -> dict[str, Any]:
         if self._task.check_mode:
             raise StopError("This play has no check mode. Nothing was changed.")
-        result = shell.run("trialboot --version")
-        if result.code or _parse_release(result.out) < _parse_release(_OLDEST_RELEASE):
-            raise StopError(
-                f"{self.host} has {'no trialboot' if result.code else result.out}, and this play "
-                f"needs {_OLDEST_RELEASE} or newer. Run install.yml first. Nothing was changed."
-            )
-        progress = Progress(self.host)
-        if state := Trialboot(shell).read_state():
-            progress.note_state(state)
-        RECORDS.save(progress)
-        has_files = bool(shell.run(f"ls -d {' '.join(_FILES_OF_SERVERS)}").out)
-        kubectl = Kubectl(settings, self._loader.get_basedir())
-        return {
-            "is_server": has_files or bool(state and state.is_server),
-            "is_drained": bool(settings.drain and state and kubectl.has_own_cordon(state.boot)),
-        }
-
-
-def _parse_release(text: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", text)[:3]]
+        kubectl = settings.open_kubectl(self._loader.get_basedir())
+        return inspect_for_upgrade(self.host, shell, settings, kubectl, RECORDS)

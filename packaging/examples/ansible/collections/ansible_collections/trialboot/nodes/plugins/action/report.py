@@ -5,7 +5,7 @@ from typing import Any
 from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.node_action import RECORDS, show
-from ..plugin_utils.progress import format_table
+from ..plugin_utils.progress import format_progress
 
 
 class ActionModule(ActionBase):
@@ -19,7 +19,7 @@ class ActionModule(ActionBase):
         result: dict[str, Any] = super().run(tmp, task_vars)
         nodes = [RECORDS.load(host) for host in self._task.args["nodes"]]
         parts = [node.report for node in nodes if node.report]
-        parts.append(format_table(nodes))
+        parts.append(format_progress(nodes))
         if stopped := [node.host for node in nodes if node.has_failed]:
             advice = "Once that is resolved, run the play again."
             result |= {"failed": True, "msg": f"Stopped at {', '.join(stopped)}. {advice}"}

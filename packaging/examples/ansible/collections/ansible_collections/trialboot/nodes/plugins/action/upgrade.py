@@ -4,7 +4,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..plugin_utils.errors import StopError
-from ..plugin_utils.kubectl import Kubectl
 from ..plugin_utils.node_action import RECORDS, NodeAction
 from ..plugin_utils.node_stop import stop_at_node
 from ..plugin_utils.node_upgrade import NodeUpgrade
@@ -27,7 +26,7 @@ class ActionModule(NodeAction):
         upgrade = NodeUpgrade(
             settings,
             self.open_shell(settings.patience, settings.short_pause),
-            Kubectl(settings, self._loader.get_basedir()),
+            settings.open_kubectl(self._loader.get_basedir()),
             progress,
             RECORDS,
         )

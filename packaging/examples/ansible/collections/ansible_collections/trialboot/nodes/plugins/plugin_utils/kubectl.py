@@ -9,7 +9,6 @@ import subprocess
 from typing import Final, NamedTuple
 
 from .errors import StopError
-from .settings import Settings
 from .shell import poll
 
 CORDON_OWNER: Final = "upgrade.yml"
@@ -30,9 +29,11 @@ class NodeObject(NamedTuple):
 class Kubectl:
     """The operator's command. Each method raises `StopError` if it keeps failing."""
 
-    def __init__(self, settings: Settings, folder: str) -> None:
-        self._settings = settings
+    def __init__(self, command: str, folder: str, *, patience: int, pause: float) -> None:
+        self._command = command
         self._folder = folder
+        self._patience = patience
+        self._pause = pause
 
     def find_node(self, boot: str) -> NodeObject:
         """Find a Node by its boot, because its name may also exist in another cluster."""
@@ -40,8 +41,8 @@ class Kubectl:
             f'jsonpath={{range .items[?(@.status.nodeInfo.bootID=="{boot}")]}}'
             '{.metadata.name} {.spec.unschedulable}{"\\n"}{end}'
         )
-        for _ in poll(_FIND_REPEATS, self._settings.short_pause):
-            found = self._ask("get", "nodes", "--output", template, repeats=_FIND_REPEATS)
+        for _ in poll(_FIND_REPEATS, self._pause):
+            found = self.ask("get", "nodes", "--output", template, repeats=_FIND_REPEATS)
             if len(found.splitlines()) == 1:
                 name, *cordon = found.split()
                 return NodeObject(name, bool(cordon))
@@ -54,21 +55,18 @@ class Kubectl:
         """Return whether an earlier run has left the Node of this boot cordoned."""
         template = f'jsonpath={{.items[?(@.status.nodeInfo.bootID=="{boot}")]{_OWN_MANAGER}}}'
         words = ("get", "nodes", "--show-managed-fields", "--output", template)
-        return CORDON_OWNER in self._ask(*words, repeats=_FIND_REPEATS)
+        return CORDON_OWNER in self.ask(*words, repeats=_FIND_REPEATS)
 
     def cordon(self, name: str) -> None:
         """Cordon a Node. A cordon that is there already keeps its owner."""
         patch = '{"spec": {"unschedulable": true}}'
-        self._ask("patch", "node", name, f"--field-manager={CORDON_OWNER}", "--patch", patch)
+        self.ask("patch", "node", name, f"--field-manager={CORDON_OWNER}", "--patch", patch)
 
-    def drain(self, name: str) -> None:
+    def drain(self, name: str, timeout: str, options: str) -> None:
         """Cordon a Node, and evict its pods as far as their disruption budgets allow."""
         self.cordon(name)
-        options = (
-            f"--timeout={self._settings.drain_timeout}",
-            *_split(self._settings.drain_options),
-        )
-        done = self._run("drain", name, "--ignore-daemonsets", *options)
+        words = ("drain", name, "--ignore-daemonsets", f"--timeout={timeout}", *_split(options))
+        done = self.run(*words)
         if done.returncode == 0:
             return
         # kubectl repeats a blocked eviction's message every five seconds.
@@ -83,26 +81,27 @@ class Kubectl:
     def remove_own_cordon(self, name: str) -> bool:
         """Uncordon a Node if the cordon is the play's. Return whether it takes pods now."""
         template = f"jsonpath={{{_OWN_MANAGER}}} {{.spec.unschedulable}}"
-        found = self._ask("get", "node", name, "--show-managed-fields", "--output", template)
+        found = self.ask("get", "node", name, "--show-managed-fields", "--output", template)
         if CORDON_OWNER in found:
-            self._ask("uncordon", name)
+            self.ask("uncordon", name)
         return found.strip() != "true"
 
-    def _ask(self, *words: str, repeats: int | None = None) -> str:
+    def ask(self, *words: str, repeats: int | None = None) -> str:
         """Repeat a request until it succeeds: it may go to the server that has just rebooted."""
         why = ""
-        repeats = self._settings.patience if repeats is None else repeats
-        for _ in poll(repeats, self._settings.short_pause):
-            done = self._run(*words, _REQUEST_TIMEOUT)
+        repeats = self._patience if repeats is None else repeats
+        for _ in poll(repeats, self._pause):
+            done = self.run(*words, _REQUEST_TIMEOUT)
             if done.returncode == 0:
                 return done.stdout
             why = done.stderr.strip().rpartition("\n")[2]
         raise StopError(f"'kubectl {words[0]}' has failed on your machine: {why}")
 
-    def _run(self, *words: str) -> subprocess.CompletedProcess[str]:
+    def run(self, *words: str) -> subprocess.CompletedProcess[str]:
+        """Run kubectl once, and return its result whatever its exit code."""
         try:
             return subprocess.run(
-                (*_split(self._settings.kubectl), *words),
+                (*_split(self._command), *words),
                 cwd=self._folder,
                 stdin=subprocess.DEVNULL,
                 capture_output=True,

@@ -239,7 +239,8 @@ class NodeUpgrade:
         if not self.progress.is_drained:
             self.shell.say("is being drained")
         self.progress.is_drained = True
-        self.kubectl.drain(self.progress.node_name)
+        settings = self.settings
+        self.kubectl.drain(self.progress.node_name, settings.drain_timeout, settings.drain_options)
 
     def _begin_change(self) -> None:
         self._notes.remember_faults(self.progress.old_faults)

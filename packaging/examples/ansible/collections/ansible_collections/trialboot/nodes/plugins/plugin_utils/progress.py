@@ -12,6 +12,7 @@ from typing import Final
 from urllib.parse import quote
 
 from .node_state import NodeState
+from .table import format_table
 
 _HEADINGS: Final = ("NODE", "PACKAGES", "KERNEL", "VERDICT", "RESULT")
 
@@ -88,15 +89,12 @@ class Records:
         return self.folder / f"{quote(host, safe='')}.json"
 
 
-def format_table(nodes: Sequence[Progress]) -> str:
+def format_progress(nodes: Sequence[Progress]) -> str:
     """Return a line for each node, below the headings."""
-    rows = [_HEADINGS, *map(_list_cells, nodes)]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+    return format_table([_HEADINGS, *map(_list_cells, nodes)])
 
 
 def _list_cells(node: Progress) -> tuple[str, ...]:
     kernels = dict.fromkeys(filter(None, (node.first_kernel, node.kernel)))
     count = str(len(node.packages)) if node.has_installed else ""
-    cells = (node.host, count, " -> ".join(kernels), node.verdict, node.result)
-    return tuple(cell or "-" for cell in cells)
+    return node.host, count, " -> ".join(kernels), node.verdict, node.result

@@ -4,6 +4,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, fields
 from typing import Any
 
+from .kubectl import Kubectl
+
 
 @dataclass(frozen=True)
 class Settings:
@@ -29,6 +31,10 @@ class Settings:
     """This and the next two follow from the tags."""
     installs: bool = True
     reboots: bool = True
+
+    def open_kubectl(self, folder: str) -> Kubectl:
+        """Return the operator's kubectl, which runs in a folder."""
+        return Kubectl(self.kubectl, folder, patience=self.patience, pause=self.short_pause)
 
 
 def parse_settings(
