@@ -1,11 +1,8 @@
 # The rollout board of a fleet. With it, the nodes of this cluster try a changed boot one after the
 # other, and a candidate that fails on one node is not tried by the next.
 #
-# This file sets no budget, so that the boards that were made with it keep their pace. For a new
-# board, and its upgrades, use examples/new-board.yaml instead.
-#
 # Apply it once in each cluster, with the rights of an administrator. It starts no pod.
-# The Helm chart has the same objects: use one of the two.
+# The Helm chart has the same objects, and a test pod: use one of the two.
 #
 # To turn it off, delete only the ConfigMap: each node then decides for itself again.
 #   kubectl -n trialboot-system delete configmap trialboot-fleet
@@ -27,8 +24,8 @@ metadata:
 #   gate      asks    nodes try a change one after the other (the default)
 #             open    all nodes may try it at once: for an urgent fix
 #             closed  no node may try it
-#   budget            how many nodes may be at risk at once: 3, or 10%; 0 starts no trial
-#   servers_wait      how long a change must have run before most control plane nodes get it
+#   budget    10%     how many nodes may be at risk at once: 3, or 10%; 0 starts no trial
+#   servers_wait  1d  how long a change must have run before most control plane nodes get it
 #   soak      30m     how long a node runs a change in service before others may follow
 #   failures  1       how many failures stop an update that has passed on 16 nodes; until then, one
 #   first             names or patterns of the nodes that try a change first: "worker-1, canary-*"
@@ -42,6 +39,8 @@ metadata:
   annotations:
     kustomize.toolkit.fluxcd.io/ssa: merge
     argocd.argoproj.io/sync-options: Replace=false
+# Without this table, 'kubectl apply' would delete all entries if an earlier file had settings.
+data: {}
 ---
 # Nodes may read and change the board, with their kubelet's credential. They cannot create or
 # delete it.

@@ -78,13 +78,14 @@ groups:
           summary: "{{ $labels.node }} is not Ready: no other node is rebooted"
 
       # Agents of CNIs, kube-proxy and whatever else each node needs. kured's own pod never starts on
-      # a node without trialboot. A manager of Longhorn that is down reports no degraded volume.
+      # a node without trialboot. Nothing depends on the test pod, whose image a cluster may be unable
+      # to pull. A manager of Longhorn that is down reports no degraded volume.
       - alert: RebootGateDaemonSetIncomplete
         expr: |
           (
             kube_daemonset_status_number_unavailable{
               namespace=~"kube-(system|flannel)|cilium.*|calico-system|tigera-operator|openshift-.*",
-              daemonset!~".*kured.*"
+              daemonset!~".*kured.*|trialboot-pod"
             }
             or kube_daemonset_status_number_unavailable{daemonset="longhorn-manager"}
           ) > 0

@@ -15,12 +15,14 @@ from tests.system import helm as helms
 from tests.system.helm import CHART
 from tests.system.kubeserver import MANIFEST, KubeServer, kube_server
 from trialboot import __version__
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 
 ROOT: Final = CHART.parents[2]
 BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 STATE: Final = {"node.n1": '{"is":"worse"}', "gate": "closed", "recall": "kernel 6.1.2"}
 """What nodes and people have written on the board."""
+LIMITS: Final = {"budget": "10%", "servers_wait": "1d"}
+"""What the chart and a manifest of 0.11.0 have written on a new board."""
+POD: Final = CHART / "files/trialboot-pod.yaml"
 INSTALL: Final = ("upgrade", "--install", "trialboot", CHART, "--create-namespace")
 OPERATOR: Final = (
     "--api-versions=monitoring.coreos.com/v1/PrometheusRule",
@@ -66,7 +68,6 @@ def test_chart_renders_same_objects_as_plain_manifest(tmp_path: Path) -> None:
         one = found[wanted["kind"], wanted["metadata"]["name"]]
         if not wanted["kind"].startswith("ClusterRole"):
             wanted["metadata"].setdefault("annotations", {})["helm.sh/resource-policy"] = "keep"
-        assert one.pop("data", {}) == {}
         assert one == wanted
     dashboard = found["ConfigMap", "trialboot-dashboard"]["data"]["trialboot.json"]
     assert dashboard == (ROOT / "packaging/grafana/trialboot.json").read_text()
@@ -74,7 +75,6 @@ def test_chart_renders_same_objects_as_plain_manifest(tmp_path: Path) -> None:
 
 def test_chart_that_is_only_rendered_gets_its_budget_from_the_values(tmp_path: Path) -> None:
     key = ("ConfigMap", "trialboot-fleet")
-    assert rendered(tmp_path, f"--values={CHART}/values-new-board.yaml")[key]["data"] == SHIPPED
     assert rendered(tmp_path, "--set=board.budget=0")[key]["data"] == {"budget": "0"}
 
 
@@ -91,13 +91,22 @@ def test_each_optional_right_can_be_left_out(tmp_path: Path, value: str, name: s
     assert gone == {("ClusterRole", name), ("ClusterRoleBinding", name)}
 
 
-def test_pod_to_look_at_is_rendered_only_on_request(tmp_path: Path) -> None:
-    plain, found = rendered(tmp_path), rendered(tmp_path, "--set=testPod=true")
+def test_pod_to_look_at_is_rendered_unless_it_is_switched_off(tmp_path: Path) -> None:
+    found = rendered(tmp_path)
     daemon_set = found.pop(("DaemonSet", "trialboot-pod"))
-    assert found == plain
-    assert daemon_set == yaml.safe_load((CHART / "files/trialboot-pod.yaml").read_text())
+    assert found == rendered(tmp_path, "--set=testPod=false")
+    assert daemon_set == yaml.safe_load(POD.read_text())
     spec = daemon_set["spec"]["template"]["spec"]
     assert (spec.get("hostNetwork"), spec["tolerations"]) == (None, [{"operator": "Exists"}])
+    assert spec["nodeSelector"] == {"kubernetes.io/os": "linux"}
+
+
+def test_pod_to_look_at_can_come_from_a_mirror(tmp_path: Path) -> None:
+    image = "mirror.example.org/busybox:1"
+    daemon_set = rendered(tmp_path, f"--set=testPodImage={image}")["DaemonSet", "trialboot-pod"]
+    assert [one["image"] for one in daemon_set["spec"]["template"]["spec"]["containers"]] == [
+        image
+    ]
 
 
 def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Path) -> None:
@@ -186,6 +195,7 @@ def helm(major: int, server: KubeServer, tmp_path: Path) -> Iterator[Helm]:
     on_server("uninstall", "trialboot")
     kinds = "configmap,role,rolebinding,validatingadmissionpolicy,validatingadmissionpolicybinding"
     server.kubectl("-n", "trialboot-system", "delete", kinds, "trialboot-fleet")
+    server.kubectl("delete", "--ignore-not-found", "--filename", POD)
 
 
 def write(server: KubeServer, data: dict[str, str]) -> None:
@@ -196,6 +206,12 @@ def write(server: KubeServer, data: dict[str, str]) -> None:
 
 def board(server: KubeServer) -> dict[str, str]:
     return dict(server.ask("GET", BOARD)[1].get("data", {}))
+
+
+def read_pod_image(server: KubeServer) -> str:
+    """Return the image of the test pod; empty without its DaemonSet."""
+    image = "--output=jsonpath={.spec.template.spec.containers[0].image}"
+    return server.kubectl("get", "--ignore-not-found", "--filename", POD, image)
 
 
 def wait_for_guard(server: KubeServer) -> None:
@@ -212,10 +228,10 @@ def test_helm_upgrade_rollback_and_uninstall_preserve_board_state(
 ) -> None:
     succeed(helm(*INSTALL, "--set=board.soak=1h,board.failures=3,board.first={n1,canary-*}"))
     write(server, STATE)
-    settings = SHIPPED | {"soak": "1h", "failures": "3", "first": "n1, canary-*"}
+    settings = {"soak": "1h", "failures": "3", "first": "n1, canary-*"}
     assert board(server) == STATE | settings
     succeed(helm(*INSTALL, "--reset-values"))
-    assert board(server) == STATE | SHIPPED
+    assert board(server) == STATE
     succeed(helm("rollback", "trialboot"))
     assert board(server) == STATE | settings
 
@@ -230,12 +246,14 @@ def test_helm_upgrade_rollback_and_uninstall_preserve_board_state(
     assert board(server).items() >= STATE.items()
 
 
-def test_upgrade_that_reuses_values_grants_rights_that_the_old_chart_lacked(
+def test_upgrade_that_reuses_values_adds_what_the_old_chart_lacked(
     helm: Helm, server: KubeServer, tmp_path: Path
 ) -> None:
     old = shutil.copytree(CHART, tmp_path / "old")
     values = yaml.safe_load((old / "values.yaml").read_text())
     del values["readDisruptionBudgets"], values["readLonghorn"]
+    del values["testPod"], values["testPodImage"]
+    (old / "templates/test-pod.yaml").unlink()
     (old / "values.yaml").write_text(yaml.safe_dump(values))
     objects = MANIFEST.read_text().split("\n---\n")
     kept = [one for one in objects if not re.search("trialboot-(longhorn|disruption)", one)]
@@ -248,38 +266,71 @@ def test_upgrade_that_reuses_values_grants_rights_that_the_old_chart_lacked(
     assert list_roles() == []
     succeed(helm(*INSTALL, "--reuse-values"))
     assert list_roles() == ["disruption-budgets", "longhorn"]
+    assert read_pod_image(server) == "busybox:1.37.0"
     succeed(helm(*INSTALL, "--reuse-values", "--set=readLonghorn=false"))
     assert list_roles() == ["disruption-budgets"]
 
 
-def test_chart_takes_over_a_pod_that_was_applied_by_hand_and_removes_it_again(
+def test_upgrade_keeps_the_limits_on_the_board_even_a_budget_of_0(
     helm: Helm, server: KubeServer
 ) -> None:
-    listing = ("get", "daemonset", "--namespace=kube-system", "--output=name")
-    server.kubectl("apply", "--filename", CHART / "files/trialboot-pod.yaml")
-    succeed(helm(*INSTALL, "--set=testPod=true", "--take-ownership"))
-    assert server.kubectl(*listing) == "daemonset.apps/trialboot-pod\n"
+    succeed(helm(*INSTALL, "--set=board.budget=10%,board.servers_wait=1d"))
+    write(server, STATE | {"budget": "0"})
+    succeed(helm(*INSTALL, "--reset-values"))
+    assert board(server) == STATE | LIMITS | {"budget": "0"}
+
+
+def test_chart_keeps_its_own_pod_until_that_is_switched_off(
+    helm: Helm, server: KubeServer
+) -> None:
+    succeed(helm(*INSTALL))
+    succeed(helm(*INSTALL, "--set=testPodImage=mine:1"))
+    assert read_pod_image(server) == "mine:1"
     succeed(helm(*INSTALL, "--set=testPod=false"))
-    assert server.kubectl(*listing) == ""
+    assert read_pod_image(server) == ""
 
 
-@pytest.mark.long
-def test_manifest_of_a_new_board_gives_a_budget_that_a_later_chart_keeps(
-    helm: Helm, major: int, server: KubeServer
+def test_chart_leaves_a_pod_that_was_applied_by_hand(helm: Helm, server: KubeServer) -> None:
+    server.kubectl("apply", "--filename", POD)
+    server.kubectl("set", "image", "--filename", POD, "wait=mine:1")
+    for words in (INSTALL, (*INSTALL, "--take-ownership"), ("uninstall", "trialboot")):
+        succeed(helm(*words))
+        assert read_pod_image(server) == "mine:1"
+
+
+def test_pod_is_admitted_where_pod_security_is_restricted(server: KubeServer) -> None:
+    server.kubectl("create", "namespace", "strict")
+    server.kubectl("label", "namespace", "strict", "pod-security.kubernetes.io/enforce=restricted")
+    server.kubectl("create", "serviceaccount", "default", "--namespace=strict")
+    spec = yaml.safe_load(POD.read_text())["spec"]["template"]["spec"]
+
+    def create(spec: dict[str, Any]) -> int:
+        pod = {"metadata": {"name": "test"}, "spec": spec}
+        return server.ask("POST", "/api/v1/namespaces/strict/pods?dryRun=All", pod)[0]
+
+    assert (create(spec), create(spec | {"securityContext": {}})) == (201, 403)
+
+
+def test_manifest_keeps_the_state_of_a_board_that_a_file_with_limits_has_made(
+    helm: Helm, major: int, server: KubeServer, tmp_path: Path
 ) -> None:
     """Flux applies on the server's side, as Helm 4 does; kubectl and Argo CD on the client's."""
-    apply = (
-        "apply",
-        f"--server-side={major == 4}",
-        "-f",
-        ROOT / "packaging/examples/new-board.yaml",
+    apply = ("apply", f"--server-side={major == 4}", "--filename")
+    objects = yaml.safe_load_all(MANIFEST.read_text())
+    with_limits = tmp_path / "with-limits.yaml"
+    with_limits.write_text(
+        yaml.safe_dump_all(
+            x | {"data": LIMITS} if x["kind"] == "ConfigMap" else x for x in objects
+        )
     )
-    server.kubectl(*apply)
+    server.kubectl(*apply, with_limits)
     write(server, STATE)
-    server.kubectl(*apply)
-    assert board(server) == STATE | SHIPPED
+    server.kubectl(*apply, MANIFEST)
+    assert board(server) == STATE
+    write(server, {"budget": "0"})
+    server.kubectl(*apply, MANIFEST)
     succeed(helm(*INSTALL, "--take-ownership"))
-    assert board(server) == STATE | SHIPPED
+    assert board(server) == STATE | {"budget": "0"}
 
 
 def test_migration_from_manifest_to_chart_preserves_board_state(

@@ -24,7 +24,7 @@ SOURCE = f"trialboot-{__version__}"
 PLAYS = f"trialboot-ansible-{__version__}.tar.gz"
 FILES = {
     *(DEB, f"{SOURCE}-1.noarch.rpm", f"{SOURCE}.tar.gz", f"{SOURCE}.tgz", "kubectl-trialboot"),
-    *("new-board.yaml", PLAYS),
+    *("fleet.yaml", PLAYS),
     *("kured-values.yaml", "install.yml", "upgrade.yml", "cloud-init.yaml"),
     *("SHA256SUMS", "SHA256SUMS.asc"),
     *("InRelease", "Packages", "Packages.gz", "trialboot.asc"),

@@ -1,11 +1,10 @@
 # The settings of the rollout board. A setting that is null is left as it is on the board.
 # A pause (gate) and a recall are not values, so that no upgrade or rollback undoes them.
 board:
-  # How many nodes may be at risk at once: a number, or a share. A new board gets 10%.
+  # How many nodes may be at risk at once: a number, or a share. The nodes' default is 10%.
   # With 0, no node starts a trial.
   budget: null
-  # How long a change must have run before most control plane nodes get it. A new board gets 1d.
-  # Argo CD and «helm template» cannot see that a board is new: add values-new-board.yaml there.
+  # How long a change must have run before most control plane nodes get it. The nodes' default is 1d.
   servers_wait: null
   # How long a node runs a change in service before others may follow. The nodes' default is 30m.
   soak: null
@@ -23,7 +22,9 @@ readLonghorn: true
 
 # Runs the DaemonSet trialboot-pod in kube-system. A drained node tests its pod network with it.
 # Cilium, or any other DaemonSet without hostNetwork except kured, makes it needless.
-testPod: false
+testPod: true
+# Another image of busybox for that pod, such as the one in your mirror. Empty means Docker Hub's.
+testPodImage: ""
 
 monitoring:
   # operator:  a PrometheusRule and a ScrapeConfig, for the Prometheus Operator

@@ -18,7 +18,9 @@ PORT: Final = 5000
 ADDRESS: Final = f"{SERVER}:{PORT}"
 _TYPE: Final = "application/vnd.oci.image"
 _ARCHITECTURES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
-_PATH: Final = re.compile(r"/v2/(?P<image>[^/]+)/(?:manifests|blobs)/(?P<reference>[^?]+).*")
+_PATH: Final = re.compile(
+    r"/v2/(?:library/)?(?P<image>[^/]+)/(?:manifests|blobs)/(?P<reference>[^?]+).*"
+)
 
 
 class Registry:

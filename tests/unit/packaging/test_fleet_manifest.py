@@ -16,7 +16,6 @@ from trialboot.features.fleet.rules.board.board_format import (
     NAMESPACE,
     entry_key,
 )
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
 RIGHTS: Final = {
@@ -51,16 +50,7 @@ def test_board_configmap_name_and_namespace_match_the_code() -> None:
     assert (board["namespace"], board["name"]) == (NAMESPACE, BOARD_NAME)
     assert found["Namespace"]["metadata"]["name"] == NAMESPACE
     # What stands here would be written again with each `kubectl apply`, over the operator's word.
-    assert found["ConfigMap"].keys() == {"apiVersion", "kind", "metadata"}
-
-
-def test_manifest_of_a_new_board_only_adds_the_shipped_settings() -> None:
-    wanted = [
-        {**each, "data": SHIPPED} if each["kind"] == "ConfigMap" else each
-        for each in every_object()
-    ]
-    text = (MANIFEST.parents[1] / "examples/new-board.yaml").read_text(encoding="utf-8")
-    assert [*yaml.safe_load_all(text)] == wanted
+    assert found["ConfigMap"]["data"] == {}
 
 
 def test_nodes_may_only_get_and_patch_the_rollout_board() -> None:

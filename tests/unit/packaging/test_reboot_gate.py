@@ -54,6 +54,7 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
     "missing agent": ({CILIUM: "0 1 0"}, {0: [], 1: [AGENT], 2: []}),
     "an application's DaemonSet": ({CILIUM.replace("kube-system", "shop"): "1"}, {0: []}),
     "node without trialboot": ({CILIUM.replace("cilium", "my-kured"): "1"}, {0: []}),
+    "test pod without its image": ({CILIUM.replace("cilium", "trialboot-pod"): "3"}, {0: []}),
     "broken node awaits its reboot": (BROKEN, {59: [NODE, AGENT], 61: []}),
     "no reboot would repair it": (BROKEN | {PENDING: "0x70"}, {61: [NODE, AGENT]}),
     "it is down": (BROKEN | {PENDING: "1x59 stale"}, {61: [NODE, AGENT]}),

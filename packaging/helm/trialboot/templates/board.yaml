@@ -7,18 +7,13 @@ withdraw them. Such a value is missing after --reuse-values, which counts as tru
 {{- fail "the nodes look for the board in trialboot-system: add --namespace trialboot-system --create-namespace" }}
 {{- end }}
 
-{{- /* Even without settings there is a table: Helm 3 would delete a missing one with all entries. */ -}}
-{{- $settings := dict }}
 {{- /*
-A new board gets a budget. One that exists keeps what it has, because older plays would time out.
-Without a cluster to ask, as under «helm template», the board may exist.
+Even without settings there is a table: Helm 3 would delete a missing one with all entries.
+The board's own limits are repeated, or Helm would delete those that an earlier revision has set,
+even a budget that is 0 by now. No default is written, which Argo CD would enforce over that pause.
 */ -}}
 {{- $board := lookup "v1" "ConfigMap" "trialboot-system" "trialboot-fleet" }}
-{{- if $board }}
-{{- $settings = pick ($board.data | default dict) "budget" "servers_wait" }}
-{{- else if lookup "v1" "Namespace" "" "kube-system" }}
-{{- $settings = dict "budget" "10%" "servers_wait" "1d" }}
-{{- end }}
+{{- $settings := pick ($board.data | default dict) "budget" "servers_wait" }}
 {{- range $key, $value := .Values.board }}
 {{- if kindIs "slice" $value }}
 {{- $_ := set $settings $key (join ", " $value) }}

@@ -16,7 +16,7 @@ from trialboot.features.doctor.rules.facts_and_rows import (
 )
 
 METRICS_SOCKET: Final = "trialboot-metrics.socket"
-_INSTALL_BOARD: Final = "install trialboot's Helm chart, or new-board.yaml: see cluster.md"
+_INSTALL_BOARD: Final = "install trialboot's Helm chart, or fleet.yaml: see cluster.md"
 _RISK: Final = "a reboot could take a volume's last good replica"
 _LOCAL: Final = ("127.", "[::1]:", "/", "@")
 """The beginnings of socket addresses that no other host can reach."""

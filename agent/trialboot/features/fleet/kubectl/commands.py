@@ -185,7 +185,7 @@ def _read_board_or_raise(kubectl: Kubectl) -> StoredBoard:
     stored = read_stored_board(kubectl)
     if stored is None:
         raise TrialbootError(
-            "this cluster has no rollout board: install trialboot's chart, or apply new-board.yaml"
+            "this cluster has no rollout board: install trialboot's chart, or apply fleet.yaml"
         )
     return stored
 
