@@ -182,10 +182,24 @@ def test_doctor_as_non_root_does_not_crash_on_unreadable_directories(
         assert ("Permission denied" in node.err) is (code == 74)
 
 
+def test_doctor_json_has_the_table_and_the_findings_of_the_screen(node: Shell) -> None:
+    node.run("doctor")
+    screen = " ".join(node.out.split())
+    node.run("doctor", "--json")
+    found = json.loads(node.out)
+    assert len(found["failures"]) == 4
+    assert found["findings"]
+    for each in found["failures"]:
+        assert f"{each['failure']} {each['recovers']}" in screen.lower()
+    for each in found["findings"]:
+        assert f"{each['mark']} {each['subject']}: " in screen
+
+
 def test_doctor_json_includes_all_rows(node: Shell) -> None:
     assert node.run("doctor", "--json") == 0
     found = json.loads(node.out)
-    assert set(found) == {"format", "level", "reasons", "notes", "as_root", "rows"}
+    summary = {"failures", "findings"}
+    assert set(found) == {"format", "level", "reasons", "notes", "as_root", "rows", *summary}
     assert (found["format"], found["level"]) == (1, "panic-only")
     assert found["as_root"] is True
     for row in found["rows"]:

@@ -1,6 +1,6 @@
 """Formats a diagnosis for tools, and lays out the screens of `doctor` and `arm`."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from trialboot.core.basic_host_facts import Unknown
@@ -12,6 +12,7 @@ from trialboot.features.doctor.rules import recoverable_failures
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts_and_rows import ARM, DoctorRow, Severity, note
 from trialboot.features.doctor.rules.recoverable_failures import (
+    FailureRecovery,
     RecoveryAnswer,
     assess_recovery_per_failure,
 )
@@ -44,12 +45,21 @@ _UNSOUND: Final[Mapping[Outcome | None, str]] = {
 RISKY: Final = "it would not be safe on this host"
 ACCEPT_RISKS: Final = SuggestedCommand(f"{ARM} --accept-risks", "To arm it anyway:")
 _MAX_STOPPED: Final = 3
-_MARKS: Final[Mapping[Severity, Cell]] = {
-    Severity.BLOCKS: error_text("problem"),
-    Severity.LOWERS: warning_text("warning"),
-    Severity.UNKNOWN: warning_text("unknown"),
+_MARKS: Final[Mapping[Severity, str]] = {
+    Severity.BLOCKS: "problem",
+    Severity.LOWERS: "warning",
+    Severity.UNKNOWN: "unknown",
     Severity.NOTE: "hint",
-    Severity.FINE: success_text("ok"),
+    Severity.FINE: "ok",
+}
+"""Part of the JSON: never rename one."""
+_COLORS: Final[Mapping[str, Callable[[str], Cell]]] = {
+    "problem": error_text,
+    "risk": error_text,
+    "warning": warning_text,
+    "unknown": warning_text,
+    "hint": str,
+    "ok": success_text,
 }
 
 
@@ -69,7 +79,36 @@ def diagnosis_to_json(diagnosis: Diagnosis) -> dict[str, Any]:
             }
             for row in diagnosis.rows
         ],
+        "failures": [
+            {"failure": each.failure, "recovers": str(each.recovers), "next_step": each.next_step}
+            for each in _assess_recovery(diagnosis)
+        ],
+        "findings": [
+            {
+                "mark": _choose_mark(row, diagnosis.risks),
+                "subject": row.subject,
+                "found": row.found,
+                "remedy": row.remedy,
+            }
+            for row in _rows_for_short_screen(diagnosis)
+            if row.severity is not Severity.FINE
+        ],
     }
+
+
+def _assess_recovery(diagnosis: Diagnosis) -> tuple[FailureRecovery, ...]:
+    """Return the answer for each failure, also on a host whose screen has no such table."""
+    answers = assess_recovery_per_failure(diagnosis.rows, is_armed=diagnosis.is_armed)
+    if _can_host_recover(diagnosis):
+        return answers
+    answer = RecoveryAnswer.NO if diagnosis.blocking_rows else RecoveryAnswer.UNKNOWN
+    return tuple(FailureRecovery(each.failure, answer) for each in answers)
+
+
+def _choose_mark(row: DoctorRow, risks: Sequence[DoctorRow]) -> str:
+    if row in risks:
+        return "risk"
+    return _MARKS[Severity.LOWERS if row.is_warning else row.severity]
 
 
 def render_doctor_screen(diagnosis: Diagnosis, *, verbose: bool = False) -> list[Block]:
@@ -244,9 +283,8 @@ def _render_recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
 def _render_findings_table(rows: Iterable[DoctorRow], risks: Sequence[DoctorRow]) -> Table:
     cells: list[tuple[Cell, str]] = []
     for row in rows:
-        mark = _MARKS[Severity.LOWERS if row.is_warning else row.severity]
-        mark = error_text("risk") if row in risks else mark
-        cells.append((mark, f"{row.subject}: {row.found}"))
+        mark = _choose_mark(row, risks)
+        cells.append((_COLORS[mark](mark), f"{row.subject}: {row.found}"))
         if row.remedy and not row.label:
             cells.append(("", f"→ {row.remedy}"))
     return Table(cells)
