@@ -1,10 +1,13 @@
 """The administrator's machine: the files of a release, Helm, Ansible, ssh and kubectl.
 
-Its commands run in the cluster's network, and see no settings of this machine.
+Its commands run in the cluster's network, and see no settings of this machine. Each has a
+terminal, at which the sudo password is typed when `ansible-playbook -K` asks for it.
 """
 
 import os
+import pty
 import re
+import select
 import shutil
 import subprocess
 import threading
@@ -14,12 +17,12 @@ from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Any, Final
 
 from tests.fakes import kured
 from tests.fakes.folder import write
 from tests.system import ansible, helm
-from tests.system.cluster.nodes import USER, address_of
+from tests.system.cluster.nodes import PASSWORD, USER, address_of
 from tests.system.cluster_node import Node
 from tests.system.kubeserver import KubeServer
 from tests.system.switch import Switch
@@ -53,11 +56,37 @@ _SECONDS: Final = 900.0
 """The most that one command takes, on a machine that is busy with others."""
 
 
-def commands_of_manual() -> list[str]:
-    """Return each command of the steps of «Set up a cluster», with continuation lines joined."""
+def command_of_manual(beginning: str) -> str:
+    """Return the first command of «Set up a cluster» that begins so, on one line."""
     script = "".join(re.findall(r"(?s)```sh\n(.*?)```", _MANUAL.read_text(encoding="utf-8")))
     lines = re.sub(r"\\\n\s*", "", script).splitlines()
-    return [line for line in lines if line and not line.startswith("#")]
+    return next(line for line in lines if line.startswith(beginning))
+
+
+class _Keyboard:
+    """The terminal of one command, at which a person answers each prompt for a password."""
+
+    def __init__(self, password: str) -> None:
+        self._ours, self._theirs = pty.openpty()
+        self._password = password
+        # The first terminal that a new session opens is its own, which Ansible finds as /dev/tty.
+        self.enter = ("setsid", "sh", "-c", ': <>"$0"; exec "$@"', os.ttyname(self._theirs))
+        """Words before the command."""
+
+    def attend(self, process: subprocess.Popen[Any]) -> None:
+        """Answer the prompts of a process until it has ended."""
+        threading.Thread(target=self._answer, args=(process,), daemon=True).start()
+
+    def _answer(self, process: subprocess.Popen[Any]) -> None:
+        shown = b""
+        while process.poll() is None:
+            if select.select([self._ours], [], [], 0.2)[0]:
+                shown += os.read(self._ours, 1024)
+            if re.search(rb"password.*: $", shown):
+                os.write(self._ours, f"{self._password}\n".encode())
+                shown = b""
+        os.close(self._theirs)
+        os.close(self._ours)
 
 
 class Laptop:
@@ -79,8 +108,7 @@ class Laptop:
             # An operator is not root, so a task on this machine must not need sudo.
             "ANSIBLE_BECOME_ALLOW_SAME_USER": "true",
         }
-        for folder in (self.release, folders[0]):
-            folder.mkdir(parents=True)
+        self.release.mkdir(parents=True)
 
     def write_inventory(self, names: Collection[str], servers: Collection[str]) -> None:
         """Write hosts.ini, which names each node by its address."""
@@ -92,26 +120,34 @@ class Laptop:
         )
         write(self.release, "hosts.ini", text)
 
-    def type(self, line: str) -> str:
-        """Run a line of shell, which must succeed, and return its output."""
-        done = subprocess.run(
-            (*self._enter, "sh", "-ec", line),
+    def type(self, line: str, *, code: int = 0, password: str = PASSWORD) -> str:
+        """Run a line of shell, check its exit code, and return its output."""
+        keyboard = _Keyboard(password)
+        with subprocess.Popen(
+            (*self._enter, *keyboard.enter, "sh", "-ec", line),
             env=self.environment,
             cwd=self.release,
             stdin=subprocess.DEVNULL,
-            capture_output=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
             text=True,
-            check=False,
-            timeout=_SECONDS,
-        )
-        assert done.returncode == 0, f"$ {line}\n{done.stdout}{done.stderr}"
-        return done.stdout
+        ) as process:
+            keyboard.attend(process)
+            try:
+                out, err = process.communicate(timeout=_SECONDS)
+            finally:
+                process.kill()
+        assert process.returncode == code, f"$ {line}\n{out}{err}"
+        return out
 
     def start(self, words: Sequence[str], log: Path) -> subprocess.Popen[bytes]:
         """Start a command that runs while the cluster's time passes."""
         variables = (f"{name}={value}" for name, value in self.environment.items())
         inside = ("env", "--ignore-environment", f"--chdir={self.release}", *variables)
-        return command.start((*self._enter, *inside, *words), log)
+        keyboard = _Keyboard(PASSWORD)
+        process = command.start((*self._enter, *keyboard.enter, *inside, *words), log)
+        keyboard.attend(process)
+        return process
 
 
 @contextmanager

@@ -22,7 +22,8 @@ _PACKAGES: Final = (
     "python3-apt",  # for Ansible, which would fetch it
 )
 USER: Final = "ops"
-"""Logs in over SSH, and may use sudo. Root cannot log in."""
+"""Logs in over SSH with a key, and may use sudo with a password. Root cannot log in."""
+PASSWORD: Final = "friday-at-five"  # noqa: S105  of a user in the tests' containers
 FILES: Final = Path(__file__).with_name("root")
 _BASELINE_SECONDS: Final = 30.0
 """How long agents must have run before a baseline is learned, in place of five minutes."""
@@ -44,7 +45,8 @@ def template(folder: Path) -> Iterator[Path]:
         toys.lay(installed)
         Installed(installed).apt("update")
         roots.chroot_run(installed, ("useradd", "--create-home", "--shell=/bin/bash", USER))
-        write(installed, f"etc/sudoers.d/{USER}", f"{USER} ALL=(ALL) NOPASSWD: ALL\n")
+        roots.chroot_run(installed, ("sh", "-c", f"echo {USER}:{PASSWORD} | chpasswd"))
+        write(installed, f"etc/sudoers.d/{USER}", f"{USER} ALL=(ALL) ALL\n")
         with cluster_node.bootable(installed, folder, FILES) as place:
             yield place
 

@@ -13,7 +13,7 @@ from typing import Any, Final
 from tests.system import toys
 from tests.system.cluster import images, nodes
 from tests.system.cluster.controlplane import control_plane
-from tests.system.cluster.laptop import Laptop, commands_of_manual, laptop
+from tests.system.cluster.laptop import Laptop, command_of_manual, laptop
 from tests.system.cluster.registry import Registry
 from tests.system.cluster_node import TOOLS, Node
 from tests.system.kubeserver import KubeServer
@@ -62,8 +62,8 @@ class Cluster:
         self.laptop = administrator
         self.each_second: list[Callable[[], object]] = []
         """What else happens while time passes."""
-        self.armed_during_setup: list[list[str]] = []
-        """The nodes that were armed after each play of the manual."""
+        self.set_up_output = ""
+        """What install.yml has printed."""
 
     def wait(self, what: str, good: Callable[[], object], *, timeout: float = 240) -> None:
         """Let time pass until it is so. A node that has gone down boots what GRUB chooses."""
@@ -91,15 +91,12 @@ class Cluster:
             self.pass_time()
 
     def set_up(self, *, reboots_once: bool) -> None:
-        """Type the commands of the manual, on nodes that were updated since their boot."""
+        """Type the manual's play, on nodes that were updated since their boot, and add kured."""
         for node in self.nodes.values():
             node.rebuild_initrd()
-        for line in commands_of_manual():
-            print(self.type(line.replace("node-1", nodes.address_of(TRYING[0]))))
-            if line.startswith("ansible-playbook"):
-                self.wait("all daemons run", lambda: all(map(Node.state, self.nodes.values())))
-                armed = [n for n, node in self.nodes.items() if node.state()["mode"] == "armed"]
-                self.armed_during_setup.append(armed)
+        self.set_up_output = self.type(command_of_manual("ansible-playbook"))
+        print(self.set_up_output)
+        self.type(command_of_manual("helm upgrade --install kured"))
         self.set_board(soak="0")
         for node in self.nodes.values():
             nodes.hasten(node)
