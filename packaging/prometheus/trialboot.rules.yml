@@ -722,21 +722,6 @@ groups:
             volume and the node that lacks the replica, or says what fails.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrebootwaitsforstorage
 
-      # Nodes at rest read the board once a day. One that has seen a budget ends the alert.
-      - alert: TrialbootNoBudget
-        expr: |
-          min by (cluster) (trialboot_fleet_budget_missing) == 1
-          unless on (cluster) cluster:trialboot_alerts_pause_kured
-        for: 1h
-        labels:
-          severity: warning
-        annotations:
-          summary: "The rollout board has no budget"
-          description: >-
-            Nothing limits how many nodes are at risk from an update at once, so a kernel that fails
-            after some hours can reach most of them. Set the board's budget, for example to 10%.
-          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnobudget
-
       # max_over_time bridges the minutes without an answer after a reboot: the week keeps counting.
       - alert: TrialbootFleetWaits
         expr: |

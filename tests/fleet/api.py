@@ -14,7 +14,6 @@ from trialboot.features.fleet.rules.board.board_format import (
     parse_board,
     serialize_entry,
 )
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.board_poll import (
@@ -34,7 +33,7 @@ class Api:
     is_away: Callable[[], bool]
     has_room: Callable[[str], bool]
     """Whether a broken node may cordon itself, or is cordoned by kured."""
-    board: Board = field(default_factory=lambda: parse_board(SHIPPED, ""))
+    board: Board = field(default_factory=lambda: parse_board({}, ""))
     ready: dict[str, bool] = field(default_factory=dict)
     """Whether each Node is Ready."""
     servers: frozenset[str] = frozenset()

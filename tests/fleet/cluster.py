@@ -23,7 +23,6 @@ from trialboot.core.rollout.board import BoardUpdate
 from trialboot.core.rollout.board_entries import Proven
 from trialboot.core.trial.how_boots_ended import BootEndKind
 from trialboot.features.fleet.rules.board.board_format import parse_board
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -169,7 +168,7 @@ class Rollout(Site):
             self.in_this_boot(host, self._story.crashes_after, crash)
 
     def _set_rules(self, **settings: str) -> None:
-        rules = parse_board({**SHIPPED, "soak": self._story.soak, **settings}, "").rules
+        rules = parse_board({"soak": self._story.soak, **settings}, "").rules
         self.api.board = replace(self.api.board, rules=rules)
         for host in self.hosts:
             if host.is_up:

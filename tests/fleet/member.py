@@ -48,8 +48,7 @@ from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.poll import run_poll
-from trialboot.features.fleet.rules.board.board_without_budget import MAX_DAYS
-from trialboot.features.fleet.rules.board.evidence_on_update import RECENT_DAYS
+from trialboot.features.fleet.rules.board.evidence_on_update import MAX_DAYS, RECENT_DAYS
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.polls import poll_times
 from trialboot.features.fleet.rules.polls.board_poll import build_entry_for_plain_reboot

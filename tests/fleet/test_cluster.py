@@ -10,7 +10,6 @@ from tests.fakes.apiserver import ApiServer
 from tests.fleet.agenda import MINUTE
 from tests.fleet.cluster import Cluster, Rebooter, Rollout, Story, make_keys, play
 from tests.mutation.mutants import mutants_of
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.trials import turn_decision
 
 NODES = 4
@@ -74,7 +73,7 @@ def test_nodes_in_memory_do_what_the_real_workers_do(keys, tmp_path, story):
     story = replace(story, rebooter=Rebooter.PLAY, nodes=2, servers=1, days=0.06)
     in_memory = Rollout(replace(story, has_load=False))
     with ApiServer(keys) as server:
-        server.add_board(SHIPPED)
+        server.add_board()
         wired = Cluster(story, keys, server, tmp_path)
         assert wired.run() == in_memory.run()
     real, simulated = (re.sub(r'"boot":"\w+"', "", one.trace()) for one in (wired, in_memory))
@@ -83,7 +82,7 @@ def test_nodes_in_memory_do_what_the_real_workers_do(keys, tmp_path, story):
 
 def test_only_one_node_tries_update_when_all_reboot_at_once(keys, tmp_path):
     with ApiServer(keys) as server:
-        server.add_board(SHIPPED)
+        server.add_board()
         cluster = Cluster(replace(GOOD, nodes=12), keys, server, tmp_path)
         cluster.rest()
         machines = cluster.machines.values()

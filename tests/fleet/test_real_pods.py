@@ -10,7 +10,7 @@ from tests.fleet.hosts import Update
 from tests.fleet.pods import App
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout, World
-from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.rollout.board import BoardSettings, Budget
 from trialboot.core.rollout.board_entries import Proven
 
 
@@ -103,16 +103,16 @@ def test_law_of_repair_finds_an_application_that_stays_broken():
     assert world.left_broken == "db stays broken on worker-1; other alerts: none"
 
 
-@pytest.mark.parametrize("has_budget", [True, False])
-def test_kernel_that_kills_one_node_each_night_stops_at_twice_the_budget(has_budget):
+@pytest.mark.parametrize("is_limited", [True, False])
+def test_kernel_that_kills_one_node_each_night_stops_at_twice_the_budget(is_limited):
     bug = Bug(after=2 * HOUR)
     world = World(
         Layout(nodes=3, rebooter=Rebooter.TIMER, bug=bug, replaces=True, period=14 * DAY)
     )
-    if not has_budget:
-        world.api.board = replace(world.api.board, rules=BoardSettings())
+    if not is_limited:
+        world.api.board = replace(world.api.board, rules=BoardSettings(budget=Budget(100)))
     world.run_bad_kernels()
-    assert (len(world.lost[1]) == 4, not world.find_broken_law_of_losses()) == (has_budget,) * 2
+    assert (len(world.lost[1]) == 4, not world.find_broken_law_of_losses()) == (is_limited,) * 2
 
 
 def test_node_that_never_rebooted_has_seen_the_crashes_of_its_applications():

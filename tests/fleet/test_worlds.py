@@ -9,7 +9,7 @@ from tests.fleet.faults import Fault
 from tests.fleet.hosts import Update
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.worlds import Bug, Layout, World
-from trialboot.core.rollout.board import BoardSettings
+from trialboot.core.rollout.board import BoardSettings, Budget
 
 KURED, TIMER = Rebooter.KURED, Rebooter.TIMER
 HANGS, BREAKS = (Bug(each, only_in_zone=True) for each in (Fault.KILLS, Fault.APPS_CRASH))
@@ -22,9 +22,9 @@ def after_bad_kernels(layout, kind=World):
     return world
 
 
-def test_law_of_the_bound_finds_a_board_without_a_budget():
+def test_law_of_the_bound_finds_a_budget_that_is_too_large():
     world = World(replace(LATE_ZONE, rebooter=TIMER, zone_lag=4 * DAY, period=6 * DAY))
-    world.api.board = replace(world.api.board, rules=BoardSettings())
+    world.api.board = replace(world.api.board, rules=BoardSettings(budget=Budget(1000)))
     assert [law.partition(":")[0] for law in world.find_broken_laws()] == ["bound"]
 
 

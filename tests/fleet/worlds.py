@@ -76,8 +76,6 @@ class Layout:
     period: float = WEEK
     accident: str = ""
     """What the good kernel's first trial meets."""
-    has_keys: bool = True
-    """The board has `budget` and `servers_wait`."""
     has_storage: bool = False
     """Longhorn runs on all hosts."""
     seed: int = 1
@@ -123,8 +121,6 @@ class World(Site):
     def __init__(self, layout: Layout) -> None:
         super().__init__(layout.seed)
         self.layout = layout
-        if not layout.has_keys:
-            self.api.board = replace(self.api.board, rules=BoardSettings())
         self.hit: list[Host] = []
         """The host of each boot that has shown the bug."""
         self.most_exposed = self.most_broken = self.most_servers_dead = self.most_resets = 0
@@ -328,9 +324,7 @@ class World(Site):
         is_told_apart = not bug.only_in_zone or layout.is_zone_a_kind
         if most <= 2 * layout.budget:
             return []
-        if not layout.has_keys:
-            self.excuses.add("a board without its keys lost more than twice the budget")
-        elif bug.chance < 1 or not is_told_apart:
+        if bug.chance < 1 or not is_told_apart:
             self.excuses.add("a hang that spares some nodes took more than twice the budget")
         elif most <= allowed:
             self.excuses.add("a hang after 20 hours took more than twice the budget")
@@ -355,9 +349,7 @@ class World(Site):
             self.excuses.add("a fault after the soak broke more nodes than the budget")
         elif self.most_broken > layout.budget:
             laws.append(f"bound: {self.most_broken} broken at once, of {layout.budget} allowed")
-        if self.most_servers_dead > 1 and not layout.has_keys:
-            self.excuses.add("a board without its keys lost the quorum")
-        elif self.most_servers_dead > 1 and bug.is_late and (bug.chance < 1 or bug.only_in_zone):
+        if self.most_servers_dead > 1 and bug.is_late and (bug.chance < 1 or bug.only_in_zone):
             self.excuses.add("a late hang that spares some nodes lost the quorum")
         elif self.most_servers_dead > 1:
             laws.append(f"quorum: {self.most_servers_dead} servers hang at once")

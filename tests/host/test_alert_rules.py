@@ -437,12 +437,7 @@ def test_cordon_that_has_a_purpose_is_not_reported_as_left(tmp_path: Path, kept:
     check(tmp_path, rows, 139, {'ALERTS{alertname="TrialbootCordonLeft"}': ""})
 
 
-def test_board_without_a_budget_is_reported_once_per_cluster(tmp_path: Path) -> None:
-    story = [(80, STATES["no-budget"])]
-    play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=59, then=["TrialbootNoBudget"])
-
-
-@pytest.mark.parametrize("name", ["no-budget", "small-boot", "failing-applications"])
+@pytest.mark.parametrize("name", ["small-boot", "failing-applications"])
 def test_advice_pauses_no_kured(tmp_path: Path, pausing: str, name: str) -> None:
     check(tmp_path, [*series("worker-7", [(80, STATES[name])], 1), OLD_KURED], 75, {pausing: ""})
 
@@ -488,7 +483,7 @@ def test_no_alert_pauses_a_needed_reboot_with_the_values_of_any_release(
 
 
 def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
-    others = {"TrialbootNotBack", "TrialbootNoBudget", "TrialbootReleaseFails"}
+    others = {"TrialbootNotBack", "TrialbootReleaseFails"}
     others |= {"TrialbootOneKernel", "TrialbootNotTried", "TrialbootRebootsPaused"}
     others |= {
         "TrialbootRebootsHeld",
@@ -499,7 +494,8 @@ def test_every_rule_has_a_test_a_severity_and_a_runbook_entry() -> None:
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}
     assert set(rules()) == {*TROUBLES, *others}
     headings = re.findall(r"(?m)^### (\w+)$", RUNBOOK.read_text(encoding="utf-8"))
-    assert sorted(headings) == sorted(rules())
+    cited_by_older_rules = "TrialbootNoBudget"
+    assert sorted(headings) == sorted([*rules(), cited_by_older_rules])
     for alert, rule in rules().items():
         assert rule["labels"]["severity"] in {"critical", "warning"}
         assert rule["annotations"]["runbook_url"] == f"{INSTALLED}#{alert.lower()}"

@@ -108,7 +108,7 @@ class Pages(BaseHTTPRequestHandler):
 
 def targets(address: str) -> list[dict[str, Any]]:
     # These have clusters of their own, because their alerts look at all nodes of a cluster.
-    own = {"behind": "c", "no-budget": "d", "old-kured": "e"}
+    own = {"behind": "c", "old-kured": "e"}
     rows = [(name, own.get(name, "a"), f"zone-{len(name) % 2}") for name in NODES]
     rows += [(name, "b", "zone-0") for name in UNIFORM]
     return [
@@ -292,7 +292,6 @@ WITHOUT_KERNEL = {
     "TrialbootUpgradeSkipped",
     "TrialbootRebootWaitsForStorage",
     "TrialbootGone",
-    "TrialbootNoBudget",
     "TrialbootRebootsHeld",
 }
 

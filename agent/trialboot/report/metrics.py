@@ -421,11 +421,6 @@ METRICS: Final = (
         lambda state: state["skipped_upgrade"] is not None,
     ),
     Metric(
-        "trialboot_fleet_budget_missing",
-        "1 if the rollout board had no budget at the last poll",
-        lambda state: fleet["lacks_budget"] if (fleet := _answered_fleet(state)) else None,
-    ),
-    Metric(
         "trialboot_reboot_offer_expiry_timestamp_seconds",
         "In a large cluster: from when kured's sentinel says no until the next poll",
         _offer_expiry,

@@ -227,11 +227,10 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
     "unprotected": protected(ProtectionLevel.NONE),
     "stopped": waits_for_fleet(BoardAnswer.FAILED),
     "silent": waits_for_fleet(BoardAnswer.WAIT, trying_since="2026-01-01T10:59:00Z"),
-    "no-budget": node(
+    "large-cluster": node(
         asked=LastBoardAnswer(
             at=NOON,
             permission=Permission(answer=BoardAnswer.GO, why="w"),
-            lacks_budget=True,
             spacing=600,
         )
     ),

@@ -3,7 +3,8 @@
 `interfaces.json` was written by `interfaces.py` at the commits of the releases 0.1.0 (cad2b0d),
 0.2.0 (2d4cdc1), 0.3.0 (5eb7a6a), 0.4.0 (f932b250), 0.5.0 (ef50121f), 0.6.0 (8e04f22d),
 0.7.0 (8b15449b), 0.8.0 (770540ae), 0.9.0 (8c3faa94), 0.10.0 (87c180a8) and 0.11.0 (b1c99ec3).
-Nothing is ever taken out of it; what a later release adds is added when that release is made.
+A line leaves it only with an upgrade step, and that of a record only with a tested migration.
+What a later release adds is added when that release is made.
 """
 
 import importlib.util

@@ -41,8 +41,6 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     WatchdogFacts,
 )
 from trialboot.features.fleet.board_client import read_board, supports_admission_policies
-from trialboot.features.fleet.rules.board.board_format import format_patch_command
-from trialboot.features.fleet.rules.board.board_settings import find_missing_settings
 from trialboot.features.install import install_system_files
 from trialboot.features.install.python_environment import current_python_environment
 from trialboot.features.load_test import load_test, stored_load_test
@@ -357,10 +355,8 @@ def _read_board_status(host: Host, api: ApiClient) -> BoardStatus | Unknown:
         # Without the manifest, nodes also lack the right to read the board.
         is_missing = isinstance(error, RefusedError) and not isinstance(membership, Unknown)
         return BoardStatus(seen=False) if is_missing else Unknown(str(error))
-    missing = find_missing_settings(board.rules)
     return BoardStatus(
         seen=True,
         has_policies=None if isinstance(policies, Unknown) else policies,
         mistakes=board.unread,
-        missing_settings=format_patch_command(missing) if missing else "",
     )

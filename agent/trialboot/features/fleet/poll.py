@@ -123,7 +123,6 @@ def run_poll(
         was_missed=was_missed,
         news=collect_board_news(this.node, settled.reports, failures, board.nodes.gone),
         has_given_up=bool(this.why_no_more_reboots),
-        lacks_budget=settled.rules.budget is None,
         spacing=decide_poll_spacing(settled, this, now, nodes=nodes, received=received),
     )
     return FinishedPoll(replace(results[-1], asked=asked), board, settled)

@@ -33,7 +33,6 @@ def render_fleet_screen(state: StateJson, age: str, lock: str = "") -> list[Bloc
     rows = (
         ("update" if is_armed else "tried last", change),
         ("next boot", _describe_next_boot(state) if is_armed else ""),
-        ("budget", "none: nothing limits how many nodes are at risk" * fleet["lacks_budget"]),
         ("FleetLock", lock),
         ("asked", f"{age} ago"),
     )

@@ -33,7 +33,6 @@ from trialboot.features.doctor.rules.facts_and_rows import (
     DoctorFacts,
     KnownGoodFacts,
 )
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.host import records
 from trialboot.records import fleet_records, next_and_past_boot_records, trial_records
 from trialboot.workers import snapshot
@@ -209,7 +208,7 @@ def test_board_is_not_read_if_disabled_or_fleetlock_is_used_or_config_is_invalid
 
 def test_board_is_detected_as_soon_as_configmap_exists(node: Debian, server: ApiServer) -> None:
     assert look(node).board == BoardStatus(seen=False)
-    server.add_board(SHIPPED)
+    server.add_board()
     assert look(node).board == BoardStatus(seen=True, has_policies=True)
     assert server.writes == []
     assert not node.host.exists(daemon_paths.STATE)
@@ -219,7 +218,7 @@ def test_deleted_board_is_reported_missing_despite_stored_membership(
     node: Debian, server: ApiServer
 ) -> None:
     records.save(node.host, fleet_records.MEMBERSHIP, BoardMembership(seen=True))
-    server.add_board(SHIPPED)
+    server.add_board()
     server.cluster.board = None
     assert look(node).board == BoardStatus(seen=False)
 
@@ -247,7 +246,7 @@ def test_unreachable_api_server_is_not_reported_as_missing_board(
 def test_node_that_runs_longhorn_is_warned_if_it_may_not_read_it(
     node: Debian, server: ApiServer
 ) -> None:
-    server.add_board(SHIPPED)
+    server.add_board()
     server.cluster.longhorn.set_node("node-a")
     server.cluster.longhorn.may_be_read = False
     assert look(node).longhorn is None
@@ -279,7 +278,7 @@ def test_arm_command_reports_board_and_triggers_daemon_poll(
 ) -> None:
     shell = Shell(protected(tmp_path))
     kubelet.install(tmp_path, keys, server.url)
-    server.add_board(SHIPPED)
+    server.add_board()
     assert shell.run("arm") == 0
     assert "fleet: the nodes take turns on the rollout board" in shell.err
     assert shell.asked == ["Reload", "LookAtBoard"]

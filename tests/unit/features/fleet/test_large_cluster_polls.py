@@ -20,8 +20,8 @@ from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.workers import fleet
 
 
-def old_entries(count, said=BoardReportKind.SOUND):
-    text = serialize_entry(replace(entry(said), at="2020-01-01T00:00:00Z"))
+def old_entries(count, said=BoardReportKind.SOUND, **more):
+    text = serialize_entry(replace(entry(said), at="2020-01-01T00:00:00Z", **more))
     return {f"node.{said}-{number}": text for number in range(count)}
 
 
@@ -63,7 +63,7 @@ def test_polls_remove_the_successes_of_deleted_nodes(tmp_path, keys, server):
 
 def test_older_policy_is_asked_once_and_fails_no_poll(tmp_path, keys, server):
     host = armed_host(tmp_path, keys, server)
-    server.change_board(old_entries(1))
+    server.change_board(old_entries(1, days=2))
     server.fail_next(422, method="PATCH")
     fleet.work(host)
     fleet.work(host)
@@ -71,7 +71,7 @@ def test_older_policy_is_asked_once_and_fails_no_poll(tmp_path, keys, server):
     assert read_last_fleet_answer(host).permission.is_granted
 
 
-def test_poll_result_reports_poll_spacing_and_missing_budget(tmp_path, keys, server):
+def test_poll_result_reports_poll_spacing(tmp_path, keys, server):
     host = armed_host(tmp_path, keys, server)
     server.change_board(old_entries(100) | {"gate": "closed"})
     for number in range(100):
@@ -79,7 +79,6 @@ def test_poll_result_reports_poll_spacing_and_missing_budget(tmp_path, keys, ser
     fleet.work(host)
     asked = read_last_fleet_answer(host)
     assert asked.spacing > 0
-    assert asked.lacks_budget
 
 
 @pytest.mark.usefixtures("compared")

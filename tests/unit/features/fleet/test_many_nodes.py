@@ -89,7 +89,7 @@ def test_concurrent_nodes_claim_exactly_the_available_turns_using_few_requests(
         f"node.old-{n}": serialize_entry(entry(BoardReportKind.SOUND, f"old-{n}"))
         for n in range(8)
     }
-    server.add_board(proofs)
+    server.add_board(proofs | {"budget": "40"})
     assert sum(at_once(server, tmp_path, 40, ask_for_a_place).values()) == 8
     assert len(server.log) < 5 * 40, "and not all again for each write"
 

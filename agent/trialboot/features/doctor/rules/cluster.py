@@ -48,9 +48,6 @@ def _check_rollout_board(board: BoardStatus | Unknown) -> DoctorRow:
 
 
 def _recommend_for_working_board(board: BoardStatus) -> DoctorRow:
-    if board.missing_settings:
-        text = "the board lacks a limit on the nodes at risk: set it once all nodes run 0.6.0"
-        return warning(text, board.missing_settings)
     if board.has_policies is False:
         text = "any node could write for others: Kubernetes before 1.30 has no admission policies"
         return note(text, f"after an upgrade to 1.30, {_INSTALL_BOARD}")

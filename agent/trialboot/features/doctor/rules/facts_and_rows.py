@@ -145,8 +145,6 @@ class BoardStatus:
     """Whether the API server can keep a node from writing for others; None if not known."""
     mistakes: tuple[str, ...] = ()
     """As `Board.unread`."""
-    missing_settings: str = ""
-    """The command that adds the settings which a new board has; empty if this one has them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

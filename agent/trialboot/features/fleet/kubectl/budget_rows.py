@@ -5,8 +5,6 @@ from typing import Final
 
 from trialboot.core.rollout.board import Board
 from trialboot.core.timestamp import Timestamp
-from trialboot.features.fleet.rules.board.board_format import format_patch_command
-from trialboot.features.fleet.rules.board.board_settings import find_missing_settings
 from trialboot.features.fleet.rules.overview.budget_usage import (
     KEEP_UP_DAYS,
     count_nodes_long_without_turn,
@@ -15,14 +13,7 @@ from trialboot.features.fleet.rules.overview.budget_usage import (
 )
 from trialboot.features.fleet.rules.overview.rollout_overview import NodeRolloutStatus
 from trialboot.features.fleet.rules.turns.budget import budget_size, describe_nodes_at_risk
-from trialboot.report.layout.screen_layout import (
-    Block,
-    Cell,
-    Headline,
-    SuggestedCommand,
-    TextColor,
-    warning_text,
-)
+from trialboot.report.layout.screen_layout import Cell, warning_text
 
 _MAX_NAMES: Final = 6
 
@@ -47,16 +38,3 @@ def render_budget_rows(
         remedy = "reboot more often, or in a longer window with kured, or raise «budget»"
         text = f"{late} nodes have had no turn in {KEEP_UP_DAYS} days: {remedy}"
         yield warning_text("too slow"), text
-
-
-def warn_of_missing_budget(board: Board | None) -> Iterator[Block]:
-    """Yield a second headline for a board without a budget."""
-    if board and board.rules.budget is None:
-        yield Headline(TextColor.WARNING, "NO BUDGET", "nothing limits how many nodes are at risk")
-
-
-def recommend_settings(board: Board) -> Block:
-    """Return the command that gives an older board the settings of a new one; or nothing."""
-    missing = find_missing_settings(board.rules)
-    label = "Once all nodes run 0.6.0 or newer:"
-    return SuggestedCommand(format_patch_command(missing), label) if missing else ""

@@ -13,11 +13,7 @@ from trialboot.core.rollout.board import ENOUGH, Board, BoardSettings
 from trialboot.core.rollout.board_entries import Rejected
 from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
 from trialboot.features.fleet.format_board_reports import format_change, render_board_error_rows
-from trialboot.features.fleet.kubectl.budget_rows import (
-    recommend_settings,
-    render_budget_rows,
-    warn_of_missing_budget,
-)
+from trialboot.features.fleet.kubectl.budget_rows import render_budget_rows
 from trialboot.features.fleet.kubectl.loss_rows import advise_on_harmless_losses
 from trialboot.features.fleet.kubectl.package_rows import render_package_failures
 from trialboot.features.fleet.kubectl.second_trial_rows import advise_on_inconclusive_trials
@@ -88,7 +84,6 @@ def render_status_screen(
     has_older = any(_runs_older_trialboot(each) for each in found)
     return [
         headline,
-        *warn_of_missing_budget(board),
         "",
         *_render_node_table(found, now, all_nodes=all_nodes),
         "",
@@ -105,7 +100,7 @@ def render_status_screen(
         *advise_on_cni_upgrade(found, board),
         dimmed_text(_OLDER) if has_older else "",
         "",
-        SuggestedCommand(command) if command else recommend_settings(board) if board else "",
+        SuggestedCommand(command) if command else "",
     ]
 
 

@@ -401,7 +401,6 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (board(mistakes=("soak: a", "gate: b")), Severity.NOTE, "board: soak: a; gate: b → "),
         (board(), Severity.FINE, "take turns"),
         (board(has_policies=True), Severity.FINE, "take turns"),
-        (board(missing_settings="kubectl"), Severity.NOTE, "lacks a limit"),
         (board(has_policies=False), Severity.NOTE, "any node could"),
         (board(trouble="no right"), Severity.NOTE, "here: no right"),
     ],

@@ -17,7 +17,6 @@ from tests.unit.features.fleet.rules.clusters import (
 )
 from tests.unit.features.fleet.rules.package_polls import PROOF
 from trialboot.core.rollout.board_entries import Undecided
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.packages.package_reports import digest_version
 
@@ -28,7 +27,7 @@ def ask(line, *entries, first=None, **settings):
     """Return the answer of the plugin in one line, for a cluster of w1 and w2."""
     laptop = Laptop("steady")
     laptop.nodes = [first or node("w1", STEADY), node("w2", STEADY)]
-    laptop.board = data(*entries, **SHIPPED | settings)
+    laptop.board = data(*entries, **settings)
     assert laptop.type(line) == 0
     return " ".join(laptop.text.split())
 

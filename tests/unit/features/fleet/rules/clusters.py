@@ -18,7 +18,6 @@ from trialboot.core.rollout.board_entries import (
 from trialboot.core.rollout.packages.waiting_packages import WaitCause, WaitingPackage
 from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.board.board_format import entry_key, serialize_entry
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.overview.node_summary import (
     RETRY_ANNOTATION,
@@ -151,7 +150,6 @@ SAMPLES = {
                 earlier=(report("w1", BoardReportKind.SOUND, 0, f"kernel {OLD}"),),
             ),
             report("w2", BoardReportKind.SOUND, 20),
-            **SHIPPED,
         ),
     ),
     "nobody_has_rebooted": Sample(
@@ -166,10 +164,8 @@ SAMPLES = {
         data(report("w1", BoardReportKind.NEXT, 40, is_offer=True)),
     ),
     "without_a_board": Sample([TRYING, *WAITERS], None),
-    "first_trial": Sample(
-        [TRYING, *WAITERS], data(report("w1", BoardReportKind.TRYING, 58), **SHIPPED)
-    ),
-    "soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), **SHIPPED)),
+    "first_trial": Sample([TRYING, *WAITERS], data(report("w1", BoardReportKind.TRYING, 58))),
+    "soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42))),
     "silent": Sample([node("w1", BLESSED, ready=False), *WAITERS], data(soaking("w1", 10))),
     "stalled": Sample(
         [node("w1", BLESSED), *WAITERS],
@@ -177,10 +173,9 @@ SAMPLES = {
             replace(
                 soaking("w1", 10, "0 of nvidia.com/gpu are allocatable, 1 before"), relapsed=True
             ),
-            **SHIPPED,
         ),
     ),
-    "bad_soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 29, DEAD), **SHIPPED)),
+    "bad_soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 29, DEAD))),
     "blocked_drain": Sample(
         [
             node(
@@ -199,7 +194,6 @@ SAMPLES = {
         ],
         data(
             replace(FAILURE, why=DEAD, inconclusive_count=1, retries=True, is_unhealthy=True),
-            **SHIPPED,
         ),
     ),
     "budget_of_zero": Sample(WAITERS, data(budget="0", servers_wait="1d")),
@@ -209,12 +203,10 @@ SAMPLES = {
             node("w1", replace(RECOVERED, failure="no peer answers", in_doubt=True)),
             node("w2", replace(ARMED, behind_since="2025-12-20T00:00:00Z", behind_reason="fleet")),
         ],
-        data(
-            replace(FAILURE, why="no peer answers", inconclusive_count=1, retries=True), **SHIPPED
-        ),
+        data(replace(FAILURE, why="no peer answers", inconclusive_count=1, retries=True)),
     ),
     "unmatched": Sample(WAITERS, data(first="w2, canary-*", recall="6.12.90")),
-    "failed": Sample([node("w1", RECOVERED), *WAITERS], data(FAILURE, **SHIPPED)),
+    "failed": Sample([node("w1", RECOVERED), *WAITERS], data(FAILURE)),
     "failed_with_an_open_gate": Sample(
         [node("w1", RECOVERED), *WAITERS], data(FAILURE, gate="open")
     ),
@@ -226,9 +218,7 @@ SAMPLES = {
         data(FAILURE),
     ),
     "worse": Sample([node("w1", STEADY, "NetworkWorse", "no change to blame: no route")], {}),
-    "paused": Sample(
-        [node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), gate="closed", **SHIPPED)
-    ),
+    "paused": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), gate="closed")),
     "mistakes": Sample(WAITERS, {"Gate": "closed", "soak": "1 hour", "node.w9": "{"}),
     "recalled": Sample(
         [
@@ -241,7 +231,6 @@ SAMPLES = {
             report("w1", BoardReportKind.SOUND, 5),
             report("w3", BoardReportKind.SOUND, 10),
             recall=NEW,
-            **SHIPPED,
         ),
     ),
     "older_releases": Sample(
@@ -260,27 +249,26 @@ SAMPLES = {
         data(
             report("w1", BoardReportKind.TRYING, 58),
             *(report(n, BoardReportKind.SOUND, 5) for n in ("w4", "w5")),
-            **SHIPPED,
         ),
     ),
     "upgrading": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, untested=True))],
-        data(upgrading("w1"), **SHIPPED),
+        data(upgrading("w1")),
     ),
     "checking": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, checking=True)), node("w3", STEADY)],
-        data(Rebooting(node="w1", at=at(58), update=REBOOT), **SHIPPED),
+        data(Rebooting(node="w1", at=at(58), update=REBOOT)),
     ),
     "checks_fail_so_far": Sample(
         [
             node("w1", replace(STEADY, checking=True, failing="no pod on another node answers")),
             node("w2", replace(ARMED, checking=True)),
         ],
-        data(**SHIPPED),
+        data(),
     ),
     "upgrade_not_back": Sample(
         [node("w1", STEADY, ready=False), node("w2", STEADY, "NetworkWorse", "no GPU")],
-        data(upgrading("w1"), upgrading("w2"), **SHIPPED),
+        data(upgrading("w1"), upgrading("w2")),
     ),
     "package_stopped": Sample(
         [
@@ -288,7 +276,7 @@ SAMPLES = {
             node("w2", NOT_BOOTED),
             node("w3", LEAVES_OUT),
         ],
-        data(PACKAGE_FAILURE, **SHIPPED),
+        data(PACKAGE_FAILURE),
     ),
     "package_stopped_beside_storage": Sample(
         [
@@ -296,11 +284,11 @@ SAMPLES = {
             node("w2", replace(LEAVES_OUT, rest_waits="volume pvc-1 needs this node's replica")),
             node("w3", LEAVES_OUT),
         ],
-        data(PACKAGE_FAILURE, **SHIPPED),
+        data(PACKAGE_FAILURE),
     ),
     "package_among_several": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, planned=digest_version(SYSTEMD)))],
-        data(replace(TWO_SUSPECTS, is_unhealthy=True), **SHIPPED),
+        data(replace(TWO_SUSPECTS, is_unhealthy=True)),
     ),
     "package_breaks_first_node": Sample(
         [node("w1", STEADY, "NetworkWorse", cordoned=True), node("w2", STEADY)],
@@ -310,19 +298,17 @@ SAMPLES = {
                 Broken(node="w1", at=at(40), update=REBOOT, why=PACKAGE_FAILURE.why),
                 replace(TWO_SUSPECTS, is_unhealthy=True),
             ),
-            **SHIPPED,
         ),
     ),
     "package_loss_of_working_node": Sample(
         [node("w1", STEADY), node("w2", LEAVES_OUT)],
-        data(replace(PACKAGE_FAILURE, is_unhealthy=True, is_in_service=True), **SHIPPED),
+        data(replace(PACKAGE_FAILURE, is_unhealthy=True, is_in_service=True)),
     ),
     "package_fails_beside_a_stop": Sample(
         [node("w1", STEADY), node("w2", STEADY), node("w3", LEAVES_OUT)],
         data(
             PACKAGE_FAILURE,
             replace(PACKAGE_FAILURE, node="w2", suspects=("runc@1.3.2-1",), is_unhealthy=True),
-            **SHIPPED,
         ),
     ),
     "package_breaks_application": Sample(
@@ -335,7 +321,6 @@ SAMPLES = {
                 is_in_service=True,
                 applications=True,
             ),
-            **SHIPPED,
         ),
     ),
     "package_with_newer_version": Sample(
@@ -343,11 +328,11 @@ SAMPLES = {
             node("w1", STEADY),
             node("w2", replace(STEADY, waiting=(waiting(TZDATA),), newer="systemd@257.9-1")),
         ],
-        data(TWO_SUSPECTS, **SHIPPED),
+        data(TWO_SUSPECTS),
     ),
     "package_freed": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, waiting=(waiting(SYSTEMD, "freed"),)))],
-        data(**SHIPPED),
+        data(),
     ),
     "package_failed_twice": Sample(
         [
@@ -356,18 +341,16 @@ SAMPLES = {
         ],
         data(
             *(replace(PACKAGE_FAILURE, node=x, inconclusive_count=1) for x in ("w1", "w2")),
-            **SHIPPED,
         ),
     ),
     "package_inconclusive": Sample(
         [node("w1", STEADY), node("w2", replace(STEADY, unbooted=digest_version(SYSTEMD)))],
         data(
             replace(PACKAGE_FAILURE, inconclusive_count=1, suspects=(SYSTEMD, "tzdata@2027a-1")),
-            **SHIPPED,
         ),
     ),
     "budget_too_small": Sample(
         [node("w1", BLESSED), *(node(f"w{n}", replace(ARMED, since=LONG_AGO)) for n in (2, 3, 4))],
-        data(report("w1", BoardReportKind.SOUND, 0, at=LONG_AGO), **SHIPPED),
+        data(report("w1", BoardReportKind.SOUND, 0, at=LONG_AGO)),
     ),
 }

@@ -1,6 +1,6 @@
 """Entries and boards for the tests of the fleet, with times as minutes of one day."""
 
-from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate
+from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate, Budget
 from trialboot.core.rollout.board_entries import Entry, StoredEntry
 from trialboot.core.status_enums import BoardReportKind
 
@@ -32,6 +32,10 @@ def says(
     """Give what a node says; of the new kernel if no parts are named."""
     candidate = BoardUpdate(parts=parts or NEW.parts, node_group=node_group)
     return make_entry(node=node, kind=said, at=at(minute), update=candidate)
+
+
+ROOMY = BoardSettings(budget=Budget(100), servers_wait=0)
+"""For tests of other rules than the budget and the servers' wait."""
 
 
 def board(*entries: Entry, rules: BoardSettings | None = None) -> Board:

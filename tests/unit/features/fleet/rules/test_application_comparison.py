@@ -34,7 +34,6 @@ from trialboot.features.fleet.rules.board.board_format import (
     parse_board,
     serialize_entry,
 )
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.own_node_facts import find_watched_update
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
@@ -60,7 +59,7 @@ NEXT = replace(NEW, parts=("kernel 3",))
 
 
 def shipped(*entries):
-    return parse_board(SHIPPED | {entry_key(e.node): serialize_entry(e) for e in entries}, "1")
+    return parse_board({entry_key(e.node): serialize_entry(e) for e in entries}, "1")
 
 
 def poll(this, *entries, now=NOW):

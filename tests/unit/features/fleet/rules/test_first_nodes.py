@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.features.fleet.rules.nodes import waiting_node
-from tests.unit.features.fleet.rules.samples import NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import NEW, ROOMY, at, board, says
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind
@@ -46,7 +46,8 @@ def test_control_plane_waits_for_worker_with_same_change() -> None:
 def test_control_plane_gets_permission_if_no_similar_worker_offers_to_go_first(
     entries: tuple[Entry, ...],
 ) -> None:
-    assert decide_entry_and_permission(board(*entries), MASTER, now=at(60)).permission.is_granted
+    found = board(*entries, rules=ROOMY)
+    assert decide_entry_and_permission(found, MASTER, now=at(60)).permission.is_granted
 
 
 def test_offer_to_go_first_is_made_once_and_blocks_no_other_worker() -> None:

@@ -39,7 +39,7 @@ def test_spacing_spares_small_clusters_and_ends_within_a_day(nodes, received, pa
     [
         (board(says("me", BoardReportKind.NEXT)), waiting_node()),
         (board(replace(PASSED, idle=True)), waiting_node()),
-        (board(replace(PASSED, is_unhealthy=True)), waiting_node()),
+        (board(replace(PASSED, days=1, is_unhealthy=True)), waiting_node()),
         (board(rules=BoardSettings(first=("me",))), waiting_node()),
         (board(rules=BoardSettings(gate=Gate.OPEN)), waiting_node()),
         (board(), waiting_node(is_control_plane=True)),
@@ -54,15 +54,16 @@ def test_node_that_somebody_waits_for_is_not_spaced(found, this):
 @pytest.mark.parametrize(
     ("entry", "is_obsolete"),
     [
-        (PASSED, True),
+        (replace(PASSED, days=1), True),
+        (PASSED, False),
         (says("me", BoardReportKind.NEXT), True),
         (says("me", BoardReportKind.SOUND, 0, "return to 1"), True),
         (says("living", BoardReportKind.SOUND), False),
-        (says("me", BoardReportKind.SOUND, 1), False),
+        (replace(says("me", BoardReportKind.SOUND, 1), days=1), False),
         (says("me", BoardReportKind.TRYING), False),
-        (replace(PASSED, is_unhealthy=True), False),
-        (replace(PASSED, inconclusive_at=at(0)), False),
-        (replace(PASSED, earlier=(says("me", BoardReportKind.WORSE),)), False),
+        (replace(PASSED, days=1, is_unhealthy=True), False),
+        (replace(PASSED, days=1, inconclusive_at=at(0)), False),
+        (replace(PASSED, days=1, earlier=(says("me", BoardReportKind.WORSE),)), False),
     ],
 )
 def test_only_old_harmless_entries_of_deleted_nodes_are_obsolete(entry, is_obsolete):

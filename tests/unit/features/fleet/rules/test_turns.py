@@ -6,7 +6,16 @@ import pytest
 
 from tests.unit.features.fleet.rules.nodes import BLESSED, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, altered, at, board, says
+from tests.unit.features.fleet.rules.samples import (
+    FIRMWARE,
+    KERNEL,
+    NEW,
+    ROOMY,
+    altered,
+    at,
+    board,
+    says,
+)
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.rollout.board_entries import Trying
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
@@ -42,8 +51,16 @@ def twice(report):
 
 
 CASES = {
-    "sixteen proofs let all go": ([*PROVEN, *trying(20)], {}, GO),
-    "eight nodes with two proofs each do not": ([*map(twice, PROVEN[:8]), *trying(8)], {}, WAIT),
+    "sixteen proofs let all go that fit the budget": (
+        [*PROVEN, *trying(20)],
+        {"rules": ROOMY},
+        GO,
+    ),
+    "eight nodes with two proofs each do not": (
+        [*map(twice, PROVEN[:8]), *trying(8)],
+        {"rules": ROOMY},
+        WAIT,
+    ),
     "a node holds one turn": (
         [*PROVEN[:2], twice(says("t", BoardReportKind.TRYING, 590))],
         {},

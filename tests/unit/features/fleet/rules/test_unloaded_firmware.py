@@ -29,8 +29,8 @@ def count_allowed_turns(found, wanted):
     return granted
 
 
-@pytest.mark.parametrize("rules", [BoardSettings(), BoardSettings(budget=Budget(5))])
-def test_one_node_loads_the_file_first(rules):
+def test_one_node_loads_the_file_first():
+    rules = BoardSettings(budget=Budget(5))
     found = board(*successes(OLDER), rules=rules)
     assert count_allowed_turns(found, LOADS) == 1
     assert count_allowed_turns(found, BoardUpdate(parts=(KERNEL,), node_group="ice")) == 5

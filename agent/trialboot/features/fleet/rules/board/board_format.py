@@ -277,9 +277,3 @@ def replace_unprintable(text: str) -> str:
     if text.isprintable():
         return text
     return "".join(letter if letter.isprintable() else "?" for letter in text)
-
-
-def format_patch_command(settings: Mapping[str, str]) -> str:
-    """Return the command that writes settings on the board."""
-    patch = _to_compact_json({"data": settings})
-    return f"kubectl -n {NAMESPACE} patch configmap {BOARD_NAME} -p '{patch}'"

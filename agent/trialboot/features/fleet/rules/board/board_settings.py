@@ -12,12 +12,9 @@ from trialboot.core.rollout.board import BoardSettings, Budget, Gate
 from trialboot.core.update.part import Part, PartKind
 from trialboot.core.update.recall_matching import matches_recall
 
-SHIPPED_BUDGET: Final = Budget(10, is_percent=True)
-SHIPPED: Final = {"budget": str(SHIPPED_BUDGET), "servers_wait": "1d"}
-"""The settings of a new board. They are no defaults, because released plays would time out."""
-
-_DEFAULT: Final = BoardSettings()
-_SETTING_KEYS: Final = ("gate", "soak", "failures", "first", "recall", *SHIPPED)
+DEFAULT_BUDGET: Final = Budget(10, is_percent=True)
+_DEFAULT: Final = BoardSettings(budget=DEFAULT_BUDGET, servers_wait=86400.0)
+_SETTING_KEYS: Final = ("gate", "soak", "failures", "first", "recall", "budget", "servers_wait")
 _SOAK_OF_ONE_UNIT: Final = re.compile(r"([0-9]{1,6}) ?([smhd])")
 """The form of releases up to 0.3.0, which allows a space and more digits."""
 _CAREFUL_SOAK: Final = 86400.0
@@ -59,8 +56,12 @@ def parse_board_settings(data: Mapping[str, str]) -> tuple[BoardSettings, dict[s
     gate = _parse_gate_setting(data.get("gate", Gate.ASKS))
     soak = _parse_duration_setting(data["soak"]) if "soak" in data else _DEFAULT.soak
     failures = _parse_failure_limit(data["failures"]) if "failures" in data else _DEFAULT.failures
-    budget = _parse_budget(data["budget"]) if "budget" in data else None
-    wait = _parse_duration_setting(data["servers_wait"]) if "servers_wait" in data else None
+    budget = _parse_budget(data["budget"]) if "budget" in data else _DEFAULT.budget
+    wait = (
+        _parse_duration_setting(data["servers_wait"])
+        if "servers_wait" in data
+        else _DEFAULT.servers_wait
+    )
     recall = [*map(_parse_recall_item, split_recall_setting(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
     strange = {key: _describe_unknown_setting(key) for key in data if key not in _SETTING_KEYS}
@@ -98,11 +99,6 @@ def parse_board_settings(data: Mapping[str, str]) -> tuple[BoardSettings, dict[s
     for name in intended.values():
         rules = _with_careful_limit(rules, name)
     return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
-
-
-def find_missing_settings(rules: BoardSettings) -> dict[str, str]:
-    """Return the settings of a new board that this one lacks."""
-    return {key: text for key, text in SHIPPED.items() if getattr(rules, key) is None}
 
 
 def split_recall_setting(setting: str) -> list[str]:

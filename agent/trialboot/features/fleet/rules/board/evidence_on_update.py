@@ -33,6 +33,8 @@ from trialboot.features.fleet.rules.board.reported_suspects import (
 DAY: Final = 86400.0
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
+MAX_DAYS: Final = 6
+"""The most days on an update that a node reports."""
 RECENT_DAYS: Final = 2
 """The days that a node must report on an update before its silence is no longer blamed on it."""
 

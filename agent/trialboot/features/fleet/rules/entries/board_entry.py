@@ -32,7 +32,6 @@ from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
 from trialboot.core.update.pre_checks import pre_check_failure_for_change
-from trialboot.features.fleet.rules.board.board_without_budget import is_budget_unlimited
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     RECENT_DAYS,
     count_days_with_update,
@@ -174,7 +173,7 @@ def _drop_redundant_reports(
                 yield entry
         elif before and not _says_more(entry, before):
             yield replace(entry, at=before.at, why=before.why)
-        elif before or not _is_redundant_report(board, entry, now):
+        elif before or not _is_redundant_report(board, entry):
             yield entry
 
 
@@ -218,7 +217,7 @@ def _pending_reboot_request(own: Iterable[Entry], trial: Trial, now: Timestamp) 
     return call if lasts else None
 
 
-def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
+def _is_redundant_report(board: Board, entry: Entry) -> bool:
     """Return whether enough other nodes have reported the same, or nobody has to wait for it."""
     if isinstance(entry, Failed):
         failures = (e for e in board.reports_by_others(entry.node) if isinstance(e, Failed))
@@ -229,11 +228,9 @@ def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
         )
         is_settled = not (entry.is_unhealthy or entry.retries)
         return is_settled and count_distinct_nodes(same) >= max(ENOUGH, board.rules.failures)
-    evidence = gather_evidence(board, entry.node, entry.update, now)
     if isinstance(entry, Trying) and (entry.why or entry.inconclusive_at):
         return False
-    is_open = board.rules.gate is Gate.OPEN and entry.kind is BoardReportKind.TRYING
-    return is_open or is_budget_unlimited(board.rules, evidence)
+    return board.rules.gate is Gate.OPEN and entry.kind is BoardReportKind.TRYING
 
 
 # --- the report of a rehearsal ------------------------------------------------------------------

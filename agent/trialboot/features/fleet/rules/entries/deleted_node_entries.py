@@ -32,7 +32,7 @@ def find_obsolete_entries(board: Board, now: Timestamp) -> list[str]:
 
 def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
     """Return whether the limit for a young update needs an entry. A full board stops all."""
-    if board.rules.budget is None or board.size > CROWDED:
+    if board.size > CROWDED:
         return False
     successes = [each for each in entry.all_reports if isinstance(each, Proven)]
     last = max(successes, key=lambda each: each.at, default=None)

@@ -105,7 +105,7 @@ def _must_await_verdict(facts: PackageFacts) -> bool:
 def must_reserve_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
     """Return whether a reboot needs a place for its new packages. A trial has one of its own."""
     versions = _list_versions_at_stake(board, this)
-    is_plain = bool(versions and board.rules.budget) and not _awaits_trial(board, this, now)
+    is_plain = bool(versions) and not _awaits_trial(board, this, now)
     return is_plain or bool(_find_failures_of_boot(board, versions))
 
 

@@ -17,8 +17,7 @@ from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial, is_known_good
 from trialboot.core.verdict import is_sound_but_for_mere_loss
 from trialboot.features.fleet.rules.board.board_format import boot_id_on_board
-from trialboot.features.fleet.rules.board.board_without_budget import MAX_DAYS
-from trialboot.features.fleet.rules.board.evidence_on_update import DAY, RECENT_DAYS
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY, MAX_DAYS, RECENT_DAYS
 
 WATCH_LASTS: Final = 15 * DAY
 """Seconds for which a success can be taken back. They cover two weekly reboot windows."""
@@ -215,9 +214,7 @@ def recheck_success(
     report = replace(report, is_unhealthy=is_unhealthy, why=seen.risk)
     if report.idle and not seen.out_of_service:
         report = replace(report, rechecked=not seen.do_all_fail)
-    # Without a budget the days widen a rollout, so only those under load count there.
-    has_worked = board.rules.budget or not seen.missing_work or report.idle
-    is_well = is_sound and has_worked and not seen.out_of_service
+    is_well = is_sound and not seen.out_of_service
     return replace(report, days=days) if is_well else report
 
 

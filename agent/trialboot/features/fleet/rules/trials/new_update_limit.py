@@ -11,9 +11,9 @@ from trialboot.core.rollout.board import Board, BoardUpdate, Permission
 from trialboot.core.rollout.board_entries import Entry, Passed, Trying
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import Timestamp, seconds_between
-from trialboot.features.fleet.rules.board.board_without_budget import MAX_DAYS
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     DAY,
+    MAX_DAYS,
     count_days_with_update,
     count_distinct_nodes,
     find_kernel_part,

@@ -27,10 +27,6 @@ from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
-from trialboot.features.fleet.rules.board.board_without_budget import (
-    count_allowed_turns,
-    is_budget_unlimited,
-)
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     ReportsOnUpdate,
     awaits_rollback_for_applications,
@@ -99,14 +95,13 @@ class _Question:
     def turn_wait(self) -> TurnWait:
         others = self.board.reports_by_others(self.node) if self.requests_reboot else ()
         first = (each.node for each in others if _has_requested_reboot_first(self, each))
-        has_budget = self.board.rules.budget is not None
         return ask_for_turn(
             self.board,
             self.node,
             self.now,
-            update=self.update if has_budget else None,
+            update=self.update,
             is_server=self.control_plane,
-            also_at_risk=dict.fromkeys(first if has_budget else (), AtRiskReason.REQUESTED),
+            also_at_risk=dict.fromkeys(first, AtRiskReason.REQUESTED),
         )
 
     @property
@@ -147,9 +142,6 @@ def decide_permission(
 
 def _grant(question: _Question, *, reserved: bool) -> Permission:
     evidence, why = question.evidence, "this node tries it first"
-    if is_budget_unlimited(question.board.rules, evidence):
-        why = f"passed on {evidence.loaded} nodes of this group"
-        return Permission(answer=BoardAnswer.GO, why=why)
     if reserved:
         why = "this node has reserved its turn"
     elif evidence.successes:
@@ -237,8 +229,7 @@ def _hold_for_silent_and_unhealthy_nodes(question: _Question) -> Iterator[Permis
     for each in others:
         if is_node_report_overdue(question.board, each, question.now):
             yield _wait_for_node(question, each)
-    cures = find_rollbacks_of_broken_nodes(question.board, question.node, question.now)
-    if cures and question.board.rules.budget:
+    if cures := find_rollbacks_of_broken_nodes(question.board, question.node, question.now):
         yield BoardWaitReason.REQUESTED.answer(cures[0].node)
     if node := find_node_whose_volumes_hold_drains(question.board, question.now):
         yield BoardWaitReason.VOLUMES.answer(node)
@@ -276,11 +267,7 @@ def _wait_for_node(question: _Question, other: Entry) -> Permission:
 
 
 def _wait_for_second_trial(question: _Question) -> Iterator[Permission]:
-    failures = question.open_inconclusive_failures
-    is_outweighed = (
-        is_budget_unlimited(question.board.rules, question.evidence) and len(failures) == 1
-    )
-    for each in () if is_outweighed or question.is_second_trial else failures:
+    for each in () if question.is_second_trial else question.open_inconclusive_failures:
         if will_same_node_retry(each, question.now):
             yield BoardWaitReason.SECOND_TRIAL.answer(each.node, each.why)
         is_recent = each.at and abs(seconds_between(each.at, question.now)) < SECOND_TRIAL_PAUSE
@@ -293,8 +280,6 @@ def _wait_for_second_trial(question: _Question) -> Iterator[Permission]:
 
 def _start_singly(question: _Question) -> Iterator[Permission]:
     board, evidence, update = question.board, question.evidence, question.update
-    if is_budget_unlimited(board.rules, evidence):
-        return
     yield from _finish_own_soak(question)
     times = (question.since, *(each.at for each in evidence.successes))
     if question.late and max(seconds_between(at, question.now) for at in times) < question.late:
@@ -309,7 +294,7 @@ def _start_singly(question: _Question) -> Iterator[Permission]:
         alike = [each for each in trying if not proofs or is_same_node_group(each, update)]
         if alike and all(each.update.node_group != update.node_group for each in proofs):
             yield _wait_for_node(question, alike[0])
-        turns = count_distinct_nodes(proofs) if board.rules.budget else count_allowed_turns(proofs)
+        turns = count_distinct_nodes(proofs)
         if evidence.loaded < ENOUGH and count_distinct_nodes(trying) >= max(1, turns):
             yield _wait_for_node(question, trying[0])
     is_chosen = question.is_second_trial or is_named_as_canary(board.rules, question.node)
@@ -364,10 +349,9 @@ def _keep_budget(question: _Question) -> Iterator[Permission]:
     if why := question.turn_wait.budget:
         is_queued = not find_broken_nodes(question.board, question.now)
         yield Permission(answer=BoardAnswer.WAIT, why=why, is_queued=is_queued)
-    if question.board.rules.budget:
-        yield from limit_nodes_on_new_update(
-            question.board, question.node, question.update, question.now
-        )
+    yield from limit_nodes_on_new_update(
+        question.board, question.node, question.update, question.now
+    )
 
 
 # --- 7. a majority of the control plane goes last -----------------------------------------------

@@ -94,8 +94,8 @@ def test_node_on_trial_reports_trying_even_if_candidate_files_changed() -> None:
     assert say(flat_replace(trials.TRYING, candidate=trials.OTHER), TRYING) == TRYING
 
 
-def test_trial_is_not_posted_to_board_if_gate_is_open_or_change_is_proven() -> None:
-    assert say(trials.TRYING, *others(BoardReportKind.SOUND), minute=60) is None
+def test_trial_is_posted_to_board_unless_gate_is_open() -> None:
+    assert say(trials.TRYING, *others(BoardReportKind.SOUND), minute=60) == TRYING
     assert say(trials.TRYING, rules=BoardSettings(gate=Gate.OPEN)) is None
     assert say(trials.TRYING, TRYING, rules=BoardSettings(gate=Gate.OPEN)) == TRYING
     assert say(trials.TRYING, rules=BoardSettings(gate=Gate.CLOSED)) == TRYING

@@ -56,11 +56,13 @@ from trialboot.features.fleet.rules.board.board_format import (
 )
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
-from trialboot.features.fleet.rules.packages.package_turns import find_upgrade_stops
+from trialboot.features.fleet.rules.packages.package_turns import (
+    find_upgrade_stops,
+    must_reserve_for_packages,
+)
 from trialboot.features.fleet.rules.polls.board_poll import must_list_nodes
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_shutdown,
-    must_reserve_turn,
 )
 from trialboot.features.fleet.rules.polls.poll_times import (
     RARELY,
@@ -246,21 +248,16 @@ def test_trial_keeps_the_nodes_reports_on_packages():
         (fleet(), WAITING, False),
         (fleet(Failed(node="c", at=at(0), update=NEW)), WAITING, True),
         (fleet(failed("a", 1)), WAITING, True),
-        (fleet(rules=BoardSettings()), HEALTHY, False),
     ],
 )
 def test_which_reboots_with_new_packages_are_reserved(on, trial, must):
-    assert (
-        must_reserve_turn(on, this(HAS, trial), None, was_missed=False, is_armed=True, now=NOW)
-        is must
-    )
+    assert must_reserve_for_packages(on, this(HAS, trial), NOW) is must
 
 
-def test_trials_and_boards_without_a_budget_keep_their_pace():
+def test_trial_needs_no_second_place_for_its_packages():
     busy = [Rebooting(node=name, at=NOW, update=REBOOT, boot="b") for name in "ab"]
     assert wait(fleet(*busy), HAS, WAITING) is None
     assert wait(fleet(*busy, Failed(node="c", at=at(0), update=NEW)), HAS, WAITING)
-    assert wait(fleet(*busy, rules=BoardSettings()), HAS) is None
 
 
 @pytest.mark.parametrize(

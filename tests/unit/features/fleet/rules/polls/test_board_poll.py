@@ -20,7 +20,7 @@ from tests.unit.features.fleet.rules.own_entries import (
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.armed_update import find_fleet_refusal
-from trialboot.core.rollout.board import Board, BoardSettings, LastBoardAnswer, Permission
+from trialboot.core.rollout.board import Board, BoardSettings, Gate, LastBoardAnswer, Permission
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
@@ -120,8 +120,8 @@ def test_node_without_permission_does_not_request_reboot() -> None:
     assert (finding.entry, finding.requests_reboot) == (NEXT, False)
 
 
-def test_reboot_for_widely_proven_change_is_requested_without_board_entry() -> None:
-    finding = look(CALLING, *others(BoardReportKind.SOUND))
+def test_reboot_under_an_open_gate_is_requested_without_board_entry() -> None:
+    finding = look(CALLING, rules=BoardSettings(gate=Gate.OPEN))
     assert (finding.entry, finding.requests_reboot) == (None, True)
 
 

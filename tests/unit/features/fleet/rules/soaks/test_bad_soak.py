@@ -15,7 +15,6 @@ from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
 from trialboot.core.trial.state import without_previous_known_good
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.features.fleet.rules.board.board_format import boot_id_on_board, parse_board
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.polls.board_poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import decide_poll
@@ -96,7 +95,7 @@ def test_broken_node_goes_back_before_healthy_ones_reboot_and_after_other_broken
     _, healthy = turn("a", RECALLED)
     permission, broken = turn("b", leave(STALLED), healthy)
     assert permission.is_granted
-    shipped = board(broken, rules=parse_board(SHIPPED, "").rules)
+    shipped = board(broken, rules=parse_board({}, "").rules)
     answers = (
         turn("a", RECALLED, healthy, broken)[0],
         turn("c", leave(STALLED), healthy, broken)[0],

@@ -228,19 +228,10 @@ def test_trouble_takes_a_success_back_and_holds_all_until_it_ends(entry: Entry) 
     assert poll(back, 80) == replace(CONFIRMED, at=at(50), since=entry.at)
 
 
-def test_board_without_budget_keeps_the_released_pace() -> None:
-    now = "2026-01-03T01:00:00Z"
-    trying = [replace(says(str(n), BoardReportKind.TRYING), at=now) for n in range(9)]
-    aged = replace(CONFIRMED, days=2)
-    assert watch(CONFIRMED, WELL, now) == aged
-    for seen, trial in ((EMPTY, BLESSED), (WELL, NOT_SURE)):
-        assert watch(CONFIRMED, seen, now, trial) == CONFIRMED
-    boards = (board(aged, *trying[1:]), board(aged, *trying), board(CONFIRMED, trying[0]))
-    assert [decide_permission(b, "x", NEW, now=now).is_granted for b in boards] == [
-        True,
-        False,
-        False,
-    ]
+def test_success_counts_its_days_while_the_node_is_sound() -> None:
+    now, aged = "2026-01-03T01:00:00Z", replace(CONFIRMED, days=2)
+    assert watch(CONFIRMED, WELL, now) == watch(CONFIRMED, EMPTY, now) == aged
+    assert watch(CONFIRMED, WELL, now, NOT_SURE) == CONFIRMED
 
 
 def test_days_count_from_the_last_reset_also_after_the_watch() -> None:

@@ -8,7 +8,15 @@ import pytest
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.core.trial.samples import target
 from tests.unit.core.update.snapshots import BEFORE
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, altered, at, board, says
+from tests.unit.features.fleet.rules.samples import (
+    FIRMWARE,
+    KERNEL,
+    ROOMY,
+    altered,
+    at,
+    board,
+    says,
+)
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import BoardSettings, BoardUpdate, NodeObjectFacts
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
@@ -194,7 +202,8 @@ def test_worker_with_other_hardware_still_goes_before_the_control_plane():
     asks = {"node_group": "ice.xeon", "control_plane": True}
     assert answer(board(worker), KERNEL, **asks) is BoardAnswer.WAIT
     assert (
-        answer(board(worker, *proofs(1, node_group="ice.epyc")), KERNEL, **asks) is BoardAnswer.GO
+        answer(board(worker, *proofs(1, node_group="ice.epyc"), rules=ROOMY), KERNEL, **asks)
+        is BoardAnswer.GO
     )
 
 

@@ -36,7 +36,6 @@ ROWS = {
     "and hangs now": ([*passed("abc"), *OLD], {"down": "z"}, WAIT),
     "or was reset since": ([*passed("abc"), replace(OLD[0], since=at(500))], {}, WAIT),
     "a larger budget": (passed("abcd"), {"budget": Budget(3)}, GO),
-    "no budget": (passed("abcd"), {"budget": None}, GO),
     "a shorter soak": (passed("abcd"), {"soak": 600.0}, GO),
     "they are of several groups": ([*passed("ab"), *passed("cd", update=GPU)], {}, WAIT),
     "it has lasted in another group only": (
@@ -90,10 +89,9 @@ def test_next_kernel_starts_anew_although_it_shares_the_firmware():
     assert decide_permission(cluster(dead, gone="abcd"), "x", wanted, now=NOW).is_granted
 
 
-def test_crowded_board_and_one_without_a_budget_keep_no_such_success():
+def test_crowded_board_keeps_no_such_success():
     found = cluster(DEAD[:1], gone="a")
-    for each in (replace(found, size=CROWDED + 1), replace(found, rules=BoardSettings())):
-        assert find_obsolete_entries(each, NOW) == ["a"]
+    assert find_obsolete_entries(replace(found, size=CROWDED + 1), NOW) == ["a"]
 
 
 def test_node_that_has_rolled_back_does_not_count():

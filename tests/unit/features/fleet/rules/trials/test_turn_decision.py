@@ -8,6 +8,7 @@ from tests.unit.features.fleet.rules.samples import (
     FIRMWARE,
     KERNEL,
     NEW,
+    ROOMY,
     altered,
     at,
     board,
@@ -105,8 +106,8 @@ def test_success_permits_next_node_only_after_soak_time() -> None:
 
 def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
     trying = [says(f"trying-{n}", BoardReportKind.TRYING, 590) for n in range(3)]
-    assert answer(*proofs(4), *trying).is_granted
-    assert answer(*proofs(3), *trying) == wait("trying-0 tries it first")
+    assert answer(*proofs(4), *trying, rules=ROOMY).is_granted
+    assert answer(*proofs(3), *trying, rules=ROOMY) == wait("trying-0 tries it first")
 
 
 def test_each_node_group_starts_with_a_single_node() -> None:
@@ -130,7 +131,9 @@ def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
 
 def test_first_node_of_node_group_gets_turn_even_if_its_change_has_extra_part() -> None:
     busy = [says(f"busy-{n}", BoardReportKind.TRYING, 590, node_group="mlx5") for n in range(3)]
-    assert answer(*proofs(4, node_group="mlx5"), *busy, candidate=BOTH).must_report_turn
+    assert answer(
+        *proofs(4, node_group="mlx5"), *busy, rules=ROOMY, candidate=BOTH
+    ).must_report_turn
 
 
 def test_entries_for_unrelated_changes_are_ignored() -> None:
@@ -236,7 +239,9 @@ def test_handwritten_note_without_node_group_can_block_but_not_fully_prove_a_cha
 
 
 def late(*entries: Entry, since: str = "") -> Permission:
-    return decide_permission(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
+    return decide_permission(
+        board(*entries, rules=ROOMY), "me", NEW, now=at(600), late=3600.0, since=since
+    )
 
 
 def test_node_configured_to_go_late_waits_until_a_success_is_old_enough() -> None:
@@ -244,9 +249,7 @@ def test_node_configured_to_go_late_waits_until_a_success_is_old_enough() -> Non
     assert late() == follows
     assert late(*proofs(ENOUGH, 541)) == follows
     assert late(*proofs(1, 540, node_group="mlx5")).must_report_turn
-    assert late(*proofs(ENOUGH, 540)) == Permission(
-        answer=BoardAnswer.GO, why="passed on 16 nodes of this group"
-    )
+    assert late(*proofs(ENOUGH, 540)) == turn("passed on 16: this node is next")
 
 
 def test_node_configured_to_go_late_stops_waiting_for_others_after_its_delay() -> None:

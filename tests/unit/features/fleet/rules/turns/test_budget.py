@@ -8,7 +8,7 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, this_node, waiting_no
 from tests.unit.features.fleet.rules.own_entries import SOUND, others
 from tests.unit.features.fleet.rules.samples import NEW, at, board
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.rollout.board import BoardSettings, NodeObjectFacts
+from trialboot.core.rollout.board import NodeObjectFacts
 from trialboot.core.rollout.board_entries import (
     Failed,
     Passed,
@@ -22,11 +22,9 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.board.board_format import (
     entry_key,
-    format_patch_command,
     parse_board,
     serialize_entry,
 )
-from trialboot.features.fleet.rules.board.board_settings import SHIPPED, find_missing_settings
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY, list_reports_on_parts
 from trialboot.features.fleet.rules.entries.board_entry import CROWDED, build_own_entry
 from trialboot.features.fleet.rules.overview.parse_node_objects import parse_node_table
@@ -55,7 +53,7 @@ def cluster(*entries, down="", gone="", servers="", count=12, **settings):
     facts = NodeObjectFacts(
         down=frozenset(down), gone=frozenset(gone), servers=frozenset(servers), count=count
     )
-    return replace(parse_board(SHIPPED | settings | data, "1"), nodes=facts)
+    return replace(parse_board(settings | data, "1"), nodes=facts)
 
 
 def ask(found, **how):
@@ -84,11 +82,13 @@ def test_invalid_budget_is_reported_and_counts_as_one(text):
     assert (budget_size(found), len(found.unread)) == (1, 1)
 
 
-def test_missing_settings_are_recommended_and_invalid_wait_is_a_day():
+def test_board_without_settings_has_the_default_limits():
+    assert parse_board({}, "").rules == cluster(budget="10%", servers_wait="1d").rules
+
+
+def test_servers_wait_can_be_switched_off_but_not_by_a_mistake():
+    assert cluster(servers_wait="0").rules.servers_wait == 0
     assert cluster(servers_wait="soon").rules.servers_wait == DAY
-    assert find_missing_settings(cluster(servers_wait="0").rules) == {}
-    command = format_patch_command(find_missing_settings(BoardSettings()))
-    assert command.endswith("""-p '{"data":{"budget":"10%","servers_wait":"1d"}}'""")
 
 
 DOWN, GONE = {"down": "a"}, {"gone": "a"}

@@ -10,7 +10,7 @@ from tests.unit.features.fleet.rules.answers import GO
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node, waiting_node
 from tests.unit.features.fleet.rules.own_entries import others
 from tests.unit.features.fleet.rules.package_polls import upgrading
-from tests.unit.features.fleet.rules.samples import at, board, says
+from tests.unit.features.fleet.rules.samples import ROOMY, at, board, says
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.rollout.board import (
     Board,
@@ -55,7 +55,11 @@ BUSY = "the control plane node me is being rebooted, or not sound yet"
 @pytest.mark.parametrize("first", GOING.values(), ids=GOING)
 @pytest.mark.parametrize(
     "start",
-    [board(), board(*others(BoardReportKind.SOUND)), board(rules=BoardSettings(gate=Gate.OPEN))],
+    [
+        board(),
+        board(*others(BoardReportKind.SOUND), rules=ROOMY),
+        board(rules=BoardSettings(gate=Gate.OPEN)),
+    ],
 )
 def test_second_server_gets_no_yes_and_no_flag(first: OwnNodeFacts, start: Board) -> None:
     entry = decide_entry_and_permission(start, first, now=at(100)).entry
