@@ -29,6 +29,8 @@ WINDOW: Final = 5 * HOUR
 _OPERATOR_COMES: Final = 4 * HOUR
 _GAP: Final = 3.0
 """Seconds for which kured's lock is free between a failed drain and the same node's next."""
+_YES_TO_SHUTDOWN: Final = MINUTE
+"""From a yes to the question in the shutdown, which first waits for the kubelet's lock."""
 
 
 class Rebooter(TextEnum):
@@ -92,7 +94,7 @@ def _outdated(site: Site) -> Iterator[Host]:
 
 def _reboot_if_allowed(site: Site, host: Host, wait: float = 0.0) -> None:
     if host.is_at_rest and host.node.may_reboot(reserve=True):
-        site.reboot_at_rest(host)
+        site.in_this_boot(host, _YES_TO_SHUTDOWN, partial(site.reboot_at_rest, host))
     elif wait > 0:
         again = partial(_reboot_if_allowed, site, host, wait - 5 * MINUTE)
         site.in_this_boot(host, 5 * MINUTE, again)
@@ -337,7 +339,13 @@ class Kured:
         command = self._values.get("rebootCommand", "")
         asks = "kured reserve" in command
         if host.is_at_rest and (not asks or host.node.answers_kured(command)):
-            self._site.reboot_at_rest(host)
+            site = self._site
+            site.in_this_boot(host, _YES_TO_SHUTDOWN, partial(site.reboot_at_rest, host))
+            site.agenda.after(_YES_TO_SHUTDOWN, partial(self._start_anew, host))
+        else:
+            self._start_anew(host)
+
+    def _start_anew(self, host: Host) -> None:
         self._rebooted.add(host)
         self._resume(host)
 

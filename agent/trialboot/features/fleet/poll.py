@@ -24,9 +24,12 @@ from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     is_soak_new,
     must_read_pods_for_soak,
     must_request_reboot,
-    must_reserve_turn,
 )
 from trialboot.features.fleet.rules.polls.poll_spacing import decide_poll_spacing
+from trialboot.features.fleet.rules.polls.reboot_reservations import (
+    must_reserve_turn,
+    without_unused_reservation,
+)
 from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
@@ -100,9 +103,10 @@ def run_poll(
     was_missed = has_reboot_skipped_update(this.trial, now, access.read_uptime())
     if must_request_reboot(this, held, was_missed=was_missed):
         this = replace(this, needs_reboot_request=not access.is_reboot_requested_by_others())
-    must_reserve = must_reserve_turn(
-        board, this, held, was_missed=was_missed, is_armed=access.is_armed(), now=now
+    this = without_unused_reservation(
+        board, this, was_missed=was_missed, clock=access.read_clock(), now=now
     )
+    must_reserve = must_reserve_turn(board, this, is_armed=access.is_armed(), now=now)
     renews, results = must_reserve and access.consume_reservation_request(), []
 
     def decide(current: Board) -> Entry | None:  # it runs again if another node writes first

@@ -77,6 +77,9 @@ class Node:
 
     def shut_down_without_api_server(self, minute: int) -> BoardAnswer:
         self.server.refuse_connections()
+        return self.shut_down(minute)
+
+    def shut_down(self, minute: int) -> BoardAnswer:
         ask_worker.work(self.at(minute))
         asked = records.load(self.at(minute), fleet_records.PERMISSION, LastBoardAnswer)
         assert isinstance(asked, LastBoardAnswer)
@@ -91,11 +94,16 @@ def soaking(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
 
 
 @pytest.fixture
-def control_plane(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
+def worker(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
     node = Node(tmp_path / "root", keys, server)
     node.has(WAITING, BoardMembership(seen=True))
-    server.nodes["node-a"]["metadata"]["labels"] = {"node-role.kubernetes.io/control-plane": ""}
     return node
+
+
+@pytest.fixture
+def control_plane(worker: Node, server: ApiServer) -> Node:
+    server.nodes["node-a"]["metadata"]["labels"] = {"node-role.kubernetes.io/control-plane": ""}
+    return worker
 
 
 def why_unconfirmed(entry: Entry | None) -> str | None:
@@ -191,6 +199,48 @@ def test_shutdown_uses_reservation_if_api_server_is_down(
     assert entry.kind is BoardReportKind.TRYING
     assert control_plane.poll(10) == entry
     assert control_plane.shut_down_without_api_server(minute) is answer
+
+
+def fill_budget(node: Node) -> None:
+    other = says("other", BoardReportKind.TRYING, 0, "kernel 1")
+    entry = serialize_entry(replace(other, at=node.at(0).timestamp()))
+    node.server.change_board({"budget": "1", "node.other": entry})
+
+
+def is_trying(entry: Entry | None) -> bool:
+    return entry is not None and entry.is_under_way
+
+
+def test_yes_to_a_worker_holds_although_the_budget_fills_up(worker: Node) -> None:
+    assert not is_trying(worker.poll(0))
+    assert is_trying(reserve(worker, 0))
+    fill_budget(worker)
+    assert worker.shut_down(1) is BoardAnswer.GO
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"gate": "closed"}, {"node.other": serialize_entry(says("other", BoardReportKind.WORSE))}],
+)
+def test_yes_to_a_worker_ends_with_a_pause_or_a_failure(
+    worker: Node, change: dict[str, str]
+) -> None:
+    reserve(worker, 0)
+    worker.server.change_board(change)
+    assert worker.shut_down(1) in {BoardAnswer.WAIT, BoardAnswer.FAILED}
+
+
+def test_worker_gives_an_unused_turn_back_and_its_shutdown_asks_again(worker: Node) -> None:
+    reserve(worker, 0)
+    assert [is_trying(worker.poll(minute)) for minute in (2, 3)] == [True, False]
+    fill_budget(worker)
+    assert worker.shut_down(4) is BoardAnswer.WAIT
+
+
+def test_worker_reserves_nothing_on_the_board_while_the_gate_is_open(worker: Node) -> None:
+    worker.server.change_board({"gate": "open"})
+    assert reserve(worker, 0) is None
+    assert read_last_fleet_answer(worker.at(0)).reserved_at
 
 
 def test_reservation_ends_when_operator_closes_the_gate_on_the_board(control_plane: Node) -> None:

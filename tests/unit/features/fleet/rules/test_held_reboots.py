@@ -24,7 +24,6 @@ from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
-    must_reserve_turn,
 )
 from trialboot.features.fleet.rules.polls.poll_times import (
     SOON,
@@ -76,11 +75,6 @@ def test_hold_ends_a_reservation():
     this = node(WAITING, reserved=at(0), is_control_plane=True, volumes=DEGRADED)
     found = poll(FREE, this, renews=False)
     assert (found.entry, found.asked.reserved_at) == (None, "")
-
-
-def test_node_that_has_reserved_its_trial_must_renew_that():
-    held = poll(FREE, node(WAITING)).reservation
-    assert must_reserve_turn(FREE, node(WAITING), held, was_missed=False, is_armed=True, now=at(1))
 
 
 def test_hold_does_not_hide_that_the_update_has_failed():

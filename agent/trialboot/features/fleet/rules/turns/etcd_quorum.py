@@ -5,7 +5,6 @@ of its own, and gives it back itself. To the others, only the deletion of its No
 """
 
 from dataclasses import replace
-from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
@@ -23,10 +22,10 @@ from trialboot.core.verdict import (
 )
 from trialboot.features.fleet.rules.board.board_format import boot_id_on_board
 from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
-from trialboot.features.fleet.rules.turns.turn_reservation import RESERVATION_LASTS
-
-UNUSED_SERVER_TURN_LASTS: Final = 180.0
-"""Seconds for which an uncordoned node that has no update to try keeps the turn after a yes."""
+from trialboot.features.fleet.rules.turns.turn_reservation import (
+    RESERVATION_LASTS,
+    UNUSED_TURN_LASTS,
+)
 
 
 def is_control_plane_turn(report: Entry) -> bool:
@@ -82,7 +81,7 @@ def keep_control_plane_turn(
     if held is None or (trial.running is None and trial.judged is None):
         return held and replace(held, is_in_service=False)
     if is_same_boot:
-        lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_SERVER_TURN_LASTS
+        lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
         return held if seconds_between(held.at, now) < lasts else None
     if is_sound_but_for_mere_loss(trial.judged) or held.at <= trial.forgiven_at:
         return None

@@ -1,8 +1,8 @@
 """Decides when a node takes its turn before it goes down, and when it stops asking for reboots.
 
-A node normally asks during its shutdown. One that carries the API server, or the way to it, gets
-no answer then. It reserves its turn beforehand, and the shutdown relies on that. So does any node
-whose last reboot did not try the update, on a board or with a FleetLock server.
+A yes of `may-reboot` reserves the turn, and the shutdown relies on that. Any other reboot asks
+during its shutdown, where a node that carries the API server, or the way to it, gets no answer.
+A FleetLock slot is reserved only after a reboot that did not try the update.
 """
 
 from dataclasses import dataclass, replace
@@ -21,6 +21,8 @@ from trialboot.core.trial.state_types import BootSetWithEntry
 
 RESERVATION_LASTS: Final = 3600.0
 """Seconds from `may-reboot` to the shutdown, which include a drain."""
+UNUSED_TURN_LASTS: Final = 180.0
+"""Seconds after a yes at which an uncordoned node gives back a turn that it can do without."""
 RESERVED: Final = Permission(
     answer=BoardAnswer.GO,
     why="this node reserved its turn before it went down",
@@ -32,7 +34,7 @@ MAX_MISSED: Final = 2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TurnReservation:
-    """A node's turn for an update. Its presence also means that the shutdown needs one."""
+    """A node's turn for an update."""
 
     STORED_AS: ClassVar[str] = "Reservation"
     fingerprint: Fingerprint

@@ -16,7 +16,6 @@ from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_shutdown_without_board,
     must_read_pods_for_soak,
     must_request_reboot,
-    must_reserve_turn,
 )
 from trialboot.features.fleet.rules.polls.poll_times import (
     LocalFleetState,
@@ -53,26 +52,9 @@ def test_soaking_node_observes_its_work_and_others_wait_for_it():
     assert not must_read_pods_for_soak(board(), waiting_node(), at(5))
 
 
-def test_missed_candidate_needs_a_request_and_a_reservation():
+def test_missed_candidate_needs_a_request():
     for missed in (False, True):
         assert must_request_reboot(waiting_node(), None, was_missed=missed) is missed
-        assert (
-            must_reserve_turn(
-                board(), waiting_node(), None, was_missed=missed, is_armed=True, now=at(1)
-            )
-            is missed
-        )
-
-
-def test_server_without_a_change_reserves_only_if_armed():
-    server = this_node(BLESSED, is_control_plane=True)
-    for is_armed in (False, True):
-        assert (
-            must_reserve_turn(
-                board(), server, None, was_missed=False, is_armed=is_armed, now=at(1)
-            )
-            is is_armed
-        )
 
 
 def test_shutdown_writes_its_trial_only_with_permission():

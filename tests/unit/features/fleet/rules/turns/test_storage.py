@@ -35,8 +35,8 @@ from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
-    must_reserve_turn,
 )
+from trialboot.features.fleet.rules.polls.reboot_reservations import must_reserve_turn
 from trialboot.features.fleet.rules.turns.storage import UPGRADE_LASTS
 
 EMPTY = replace(board(), rules=BoardSettings(budget=Budget(2)))
@@ -144,15 +144,11 @@ def test_node_that_is_up_with_a_fault_does_not_count_as_leaving():
     assert not poll(RECALLED, WHOLE, on=EMPTY.with_entry("b", faulty)).asked.storage_waits
 
 
-@pytest.mark.parametrize("trial", [HEALTHY, WAITING])
-def test_only_a_worker_with_replicas_reserves_each_reboot(trial):
-    this = OwnNodeFacts(node="a", trial=trial, last_turn=None)
+def test_only_a_worker_with_replicas_reserves_each_reboot():
+    this = OwnNodeFacts(node="a", trial=HEALTHY, last_turn=None)
     for volumes, must in (((WHOLE,), True), ((), False), (Unknown("no right"), False)):
         found = replace(this, volumes=volumes)
-        assert (
-            must_reserve_turn(EMPTY, found, None, was_missed=False, is_armed=True, now=at(1))
-            is must
-        )
+        assert must_reserve_turn(EMPTY, found, is_armed=True, now=at(1)) is must
 
 
 @pytest.mark.parametrize("trial", [WAITING, RECALLED])
