@@ -462,6 +462,7 @@ groups:
         for: 6h
         labels:
           severity: warning
+          reason: hold  # promtool takes two rules with the same name and labels for a mistake
         annotations:
           summary: "A package run or a drill does not end on {{ $labels.instance }}"
           description: >-
@@ -508,9 +509,10 @@ groups:
             should. If a new kernel breaks an untried part, that may go unnoticed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnottried
 
-  # These rules read hours or days of samples, so they are evaluated less often.
+  # These rules read hours or days of samples, so they are evaluated less often. No group may
+  # take five minutes: a query such as the dashboard's finds a firing alert only for so long.
   - name: trialboot-gone
-    interval: 5m
+    interval: 4m
     rules:
       # Large servers take more than ten minutes to start.
       - alert: TrialbootNotBack
@@ -557,7 +559,7 @@ groups:
   # For nodes that ask the rollout board before they try a change. All waiting nodes report the same,
   # so the first two alerts fire per cluster, not per node.
   - name: trialboot-fleet
-    interval: 5m
+    interval: 4m
     rules:
       - alert: TrialbootFleetStopped
         expr: |
@@ -742,7 +744,7 @@ groups:
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
 
   - name: trialboot-protection
-    interval: 15m
+    interval: 4m
     rules:
       - alert: TrialbootProtectionLowered
         expr: |

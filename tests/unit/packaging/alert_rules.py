@@ -16,10 +16,15 @@ RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
 GATE: Final = ROOT / "packaging/prometheus/reboot-gate.yml"
 
 
+def groups(*files: Path) -> list[dict[str, Any]]:
+    """Return the groups of rules in these files."""
+    texts = (path.read_text(encoding="utf-8") for path in files)
+    return [group for text in texts for group in yaml.safe_load(text)["groups"]]
+
+
 def rules() -> dict[str, dict[str, Any]]:
     """Return the alerts that are meant for people, by name."""
-    files = [yaml.safe_load(path.read_text(encoding="utf-8")) for path in (*RULES, GATE)]
-    found = [rule for file in files for group in file["groups"] for rule in group["rules"]]
+    found = [rule for group in groups(*RULES, GATE) for rule in group["rules"]]
     return {rule["alert"]: rule for rule in found if rule.get("alert", "").startswith("Trialboot")}
 
 
@@ -50,6 +55,12 @@ def assert_alert_counts(
             for minute, count in firing.items()
         ],
     }
-    test = {"rule_files": [*map(str, RULES)], "evaluation_interval": "5m", "tests": [case]}
+    test = {
+        "rule_files": [*map(str, RULES)],
+        "evaluation_interval": "5m",
+        # In another order, a rule would look for a record that is five minutes old, and gone.
+        "group_eval_order": [group["name"] for group in groups(*RULES)],
+        "tests": [case],
+    }
     (folder / "test.yml").write_text(yaml.safe_dump(test))
     promtool("test", "rules", str(folder / "test.yml"))

@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from tests.unit.packaging.alert_rules import ROOT, RULES, promtool, rules
+from tests.unit.packaging.alert_rules import GATE, ROOT, RULES, groups, promtool, rules
 
 DASHBOARD = json.loads((ROOT / "packaging/grafana/trialboot.json").read_text(encoding="utf-8"))
 QUERY = DASHBOARD["panels"][0]["targets"][0]["expr"]
@@ -57,6 +57,25 @@ def test_each_alert_for_people_is_listed_and_no_gate_of_kured(tmp_path):
     names = (*rules(), "RebootGateNodeNotReady")
     firing = {f'ALERTS{{alertname="{x}",alertstate="firing",{NODE}}}': "1x12" for x in names}
     assert_rows(tmp_path, HEALTHY | firing, [*rules()])
+
+
+@pytest.mark.parametrize("group", groups(*RULES, GATE), ids=lambda group: group["name"])
+def test_alert_stays_listed_until_its_group_is_evaluated_again(tmp_path, group):
+    """That evaluation may be half a minute late. Prometheus's own interval is a minute."""
+    series = f'ALERTS{{alertname="TrialbootGone",alertstate="firing",{NODE}}}'
+    query = QUERY.replace("$cluster", ".*").replace("$instance", ".*")
+    check = {
+        "expr": f"count(({query}) and on (alertname) {series})",
+        "eval_time": f"{group.get('interval', '1m')}30s",
+        "exp_samples": [{"labels": "{}", "value": 1}],
+    }
+    case = {"input_series": [{"series": series, "values": "1"}], "promql_expr_test": [check]}
+    (tmp_path / "test.yml").write_text(yaml.safe_dump({"tests": [case | {"interval": "1m"}]}))
+    promtool("test", "rules", str(tmp_path / "test.yml"))
+
+
+def test_promtool_finds_no_fault_in_the_rules():
+    promtool("check", "rules", "--lint-fatal", *map(str, (*RULES, GATE)))
 
 
 def test_choice_of_a_node_hides_other_nodes_but_not_the_clusters_alerts(tmp_path):
