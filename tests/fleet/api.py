@@ -34,6 +34,8 @@ class Api:
     has_room: Callable[[str], bool]
     """Whether a broken node may cordon itself, or is cordoned by kured."""
     board: Board = field(default_factory=lambda: parse_board({}, ""))
+    runs_on_servers: bool = True
+    """A server has stopped its own API server when its shutdown asks."""
     ready: dict[str, bool] = field(default_factory=dict)
     """Whether each Node is Ready."""
     servers: frozenset[str] = frozenset()

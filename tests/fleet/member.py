@@ -48,7 +48,7 @@ from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.poll import run_poll
-from trialboot.features.fleet.rules.board.evidence_on_update import MAX_DAYS, RECENT_DAYS
+from trialboot.features.fleet.rules.board.evidence_on_update import RECENT_DAYS
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.polls import poll_times
 from trialboot.features.fleet.rules.polls.board_poll import build_entry_for_plain_reboot
@@ -380,17 +380,19 @@ class Member(Node):
             for one in reports
         )
         api.counting.pop(self, None)
-        if isinstance(last, Proven) and last.days < (
-            RECENT_DAYS if api.board.rules.budget else MAX_DAYS
-        ):
+        if isinstance(last, Proven) and last.days < RECENT_DAYS:
             age = seconds_between(max(last.at, last.since), self._agenda.timestamp())
             api.counting[self] = self._agenda.seconds + DAY - age % DAY + RARELY
 
+    @property
+    def _lacks_api_at_shutdown(self) -> bool:
+        return (self._is_server and self._api.runs_on_servers) or self._api.is_away()
+
     def _ask_at_shutdown(self) -> LastBoardAnswer | None:
-        """Ask as trialboot-ask.service does. A server has stopped its own API server by then."""
+        """Ask as trialboot-ask.service does."""
         asked, trial = self._ask_for_trial(), self.trial
         is_plain = not asked or asked.permission.answer in {BoardAnswer.WAIT, BoardAnswer.FAILED}
-        is_heard = self._membership.seen and not (self._is_server or self._api.is_away())
+        is_heard = self._membership.seen and not self._lacks_api_at_shutdown
         if is_plain and is_heard and trial.phase in AT_REST:
             board, now = self._api.board, self._agenda.timestamp()
             self._api.write(self.name, build_entry_for_plain_reboot(board, self.name, trial, now))
@@ -403,7 +405,7 @@ class Member(Node):
             return None
         self._api.count_days_with_update(self._agenda.seconds)
         claim = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, update=known.wanted, at=now)
-        if self._is_server or self._api.is_away():
+        if self._lacks_api_at_shutdown:
             permission, self._reservation = decide_shutdown_without_board(
                 known, armed, _AWAY.why, now, is_unreached=True
             )

@@ -72,6 +72,7 @@ def test_no_node_tries_update_while_api_server_is_down():
 def test_nodes_in_memory_do_what_the_real_workers_do(keys, tmp_path, story):
     story = replace(story, rebooter=Rebooter.PLAY, nodes=2, servers=1, days=0.06)
     in_memory = Rollout(replace(story, has_load=False))
+    in_memory.api.runs_on_servers = False  # the fake API server outlives each shutdown
     with ApiServer(keys) as server:
         server.add_board()
         wired = Cluster(story, keys, server, tmp_path)
