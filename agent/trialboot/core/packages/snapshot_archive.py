@@ -14,6 +14,7 @@ from typing import Final
 
 from trialboot.core.packages.apt_answers import ListedVersion, PackageIndex
 from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.packages.version_order import is_older_version
 from trialboot.core.timestamp import Timestamp, add_seconds, to_timestamp
 
 SOURCES_FILE: Final = "/etc/apt/sources.list.d/trialboot-snapshot.list"
@@ -22,6 +23,10 @@ REMOVE_SNAPSHOTS: Final = f"rm -f {SOURCES_FILE} {_PIN_FILE}"
 UPDATE_LISTS: Final = "apt-get update"
 _DAY: Final = 86400.0
 _WORD: Final = re.compile(r"[a-z][a-z\d-]*")
+_OF_OTHER_ARCHIVE: Final = re.compile(r"(?i)[+~.\d](?:esm|fips|ppa|cloud)[.\d]")
+"""How Ubuntu Pro, PPAs and Ubuntu's cloud archive mark their versions."""
+_UBUNTU_PRO: Final = ("UbuntuESM", "UbuntuFIPS")
+"""The beginnings of its origins."""
 _LOGGED: Final = re.compile(r"(?m)^(\S+ \S+) (?:install|upgrade) ([^\s:]+):\S+ (\S+) (\S+)$")
 
 
@@ -61,7 +66,7 @@ class ArchiveSnapshot:
     distribution: str
     at: Timestamp
     sources: tuple[tuple[str, str, str], ...]
-    """The address, the suite and the component of each line for apt."""
+    """The address, the suite and the components of each line for apt."""
 
     @property
     def lines(self) -> list[str]:
@@ -81,15 +86,19 @@ def list_snapshots(
 ) -> list[ArchiveSnapshot]:
     """Return the snapshots that may have a package's previous version, one for each time.
 
-    There is none unless the package comes from Debian or Ubuntu itself. Ubuntu's ESM, PPAs and
-    all other archives have an origin of their own.
+    There is none unless that version came from Debian or Ubuntu itself, wherever the new one is
+    from. Ubuntu's ESM, PPAs and all other archives have an origin of their own.
     """
     live = [x for x in listed if not _is_snapshot(x.index)] or listed
-    homes = [x.index for x in live if x.version == row.after] or [x.index for x in live]
-    home = next((x for x in homes if x.origin in _ARCHIVES), None)
-    if not (home and _WORD.fullmatch(home.suite) and _WORD.fullmatch(home.component)):
+    home = _find_home_of_version(row.before, live)
+    if not (home and _is_plain(home)):
         return []
     archive, release = _ARCHIVES[home.origin], home.suite.partition("-")[0]
+    if home.suite == release and "" not in archive.pockets:
+        return []  # that suite never changes, so an older version is of an earlier release
+    # An update can move a package, as from universe to main.
+    siblings = (x.index for x in live if x.index.origin == home.origin and _is_plain(x.index))
+    components = " ".join(sorted({x.component for x in siblings}))
     followed = {x.suite for x in indexes if x.origin == home.origin}
     suites = dict.fromkeys(
         (home.suite, *(release + x for x in archive.pockets if release + x in followed))
@@ -98,10 +107,31 @@ def list_snapshots(
         ArchiveSnapshot(
             distribution=home.origin,
             at=at,
-            sources=tuple((_build_address(archive, x, at), x, home.component) for x in suites),
+            sources=tuple((_build_address(archive, x, at), x, components) for x in suites),
         )
         for at in dict.fromkeys(Timestamp(max(each, archive.begins)) for each in times)
     ]
+
+
+def _find_home_of_version(version: str, listed: Sequence[ListedVersion]) -> PackageIndex | None:
+    """Return the distribution's index that has dropped a version; None if it was another's.
+
+    apt does not remember where a version came from. The archive that had it lists a successor, so
+    the nearest later version tells. Ubuntu Pro only adds to Ubuntu's versions.
+    """
+    if _OF_OTHER_ARCHIVE.search(version):
+        return None
+    later = [
+        x
+        for x in listed
+        if is_older_version(version, x.version) and not x.index.origin.startswith(_UBUNTU_PRO)
+    ]
+    nearest = (x for x in later if not any(is_older_version(y.version, x.version) for y in later))
+    return next((x.index for x in nearest if x.index.origin in _ARCHIVES), None)
+
+
+def _is_plain(index: PackageIndex) -> bool:
+    return bool(_WORD.fullmatch(index.suite) and _WORD.fullmatch(index.component))
 
 
 def _build_address(archive: _Archive, suite: str, at: Timestamp) -> str:

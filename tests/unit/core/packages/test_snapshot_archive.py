@@ -59,6 +59,40 @@ def test_package_of_any_other_archive_has_no_snapshot(home):
     assert snapshots(home, index("jammy"), versions="20") == []
 
 
+UPDATES, ESM = index("jammy-updates"), index("jammy-infra-security", "UbuntuESM")
+PPA = index("jammy", "LP-PPA-someone")
+
+
+@pytest.mark.parametrize(
+    ("before", "listed", "suites"),
+    [
+        ("1-1ubuntu0.1", {"1-1ubuntu0.2+esm1": ESM, "1-1ubuntu0.2": UPDATES}, ["jammy-updates"]),
+        ("1-1ubuntu0.1", {"1-1ubuntu0.1+esm1": ESM, "1-1ubuntu0.2": UPDATES}, ["jammy-updates"]),
+        ("1-1ubuntu0.1", {"2-1": PPA, "1-1ubuntu0.2": UPDATES}, ["jammy-updates"]),
+        ("1-1ubuntu0.2+esm1", {"1-1ubuntu0.2+esm2": ESM, "1-1ubuntu0.2": UPDATES}, []),
+        ("1-1ubuntu0.1+esm1", {"1-1ubuntu0.2": UPDATES}, []),
+        ("1-1~ppa1", {"1-1ubuntu0.2": UPDATES}, []),
+        ("1-1", {"1-2": PPA, "2-1ubuntu0.1": UPDATES}, []),
+        ("1-1", {"2-1ubuntu0.1": UPDATES, "2-1": index("jammy")}, []),
+        (
+            "2-1~bpo22.04.1",
+            {"3-1": PPA, "2-2~bpo22.04.1": index("jammy-backports"), "1-1ubuntu0.2": UPDATES},
+            ["jammy-backports", "jammy-updates"],
+        ),
+    ],
+)
+def test_archive_is_chosen_by_where_the_previous_version_can_be(before, listed, suites):
+    versions = [ListedVersion(version=x, index=y) for x, y in listed.items()]
+    changed = row("runc", before, after=next(iter(listed)))
+    found = list_snapshots(changed, versions, [*listed.values()], [AT])
+    assert [suite for each in found for _, suite, _ in each.sources] == suites
+
+
+def test_package_that_has_moved_is_looked_for_in_both_components():
+    (found,) = snapshots(index("jammy-updates", component="main"), index("jammy"), versions="20")
+    assert found.lines == [f"deb [check-valid-until=no] {UBUNTU}/ jammy-updates main universe"]
+
+
 def test_installed_version_that_is_no_longer_listed_is_placed_by_its_successor():
     assert snapshots(index("jammy-updates"), versions="3")
     assert snapshots() == []
