@@ -9,6 +9,7 @@ import os
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from json import detect_encoding
 from math import inf
 from pathlib import PurePosixPath
 from typing import Final, TypeAlias
@@ -128,6 +129,11 @@ def _find_kubeconfig_in_known_paths(host: Host) -> str:
 
 
 def _explain_missing_credential(folders: KubeletFolders) -> str:
+    if folders.unread:
+        return (
+            f"no kubelet credential found, and {'; '.join(folders.unread)}. That may hide a "
+            "data-dir: correct the file, or set «node.kubeconfig»"
+        )
     if folders.unusable:
         return (
             f"no kubelet credential found in the data-dir {', '.join(folders.unusable)}: it is "
@@ -233,7 +239,7 @@ def _read_kubeconfig_text(host: Host, path: PurePosixPath) -> str:
     try:
         with host.path(str(path)).open("rb") as file:
             raw = file.read(_MAX_BYTES + 1)
-        text = raw.decode()
+        text = raw.decode(detect_encoding(raw))
     except (OSError, UnicodeDecodeError) as error:
         raise ClusterError(f"{path} cannot be read: {error}") from error
     if len(raw) > _MAX_BYTES:

@@ -64,6 +64,18 @@ def test_kubeletconfiguration_file_is_not_mistaken_for_kubeconfig(bare: Host) ->
         read_credential(bare, path)
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("ending", ["", "---\r\n", "...\r\n", "---\r\nkind: [Other"])
+def test_kubeconfig_is_read_as_the_kubelet_reads_it(
+    host: Host, encoding: str, ending: str
+) -> None:
+    path = PurePosixPath(kubelet.KUBECONFIG)
+    clean = read_credential(host, path).kubeconfig
+    text = f"---\r\n{host.read_text(str(path))}\r\n{ending}"
+    host.path(str(path)).write_bytes(text.encode(encoding))
+    assert read_credential(host, path).kubeconfig == clean
+
+
 def test_corrupt_kubeconfig_is_reported_and_not_skipped(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER)
     bare.path(kubelet.KUBECONFIG).write_text("a: [")

@@ -53,6 +53,7 @@ def test_kubeconfig_of_the_kubelets_service_is_the_last_resort(tmp_path: Path) -
     ("settings", "advice"),
     [
         ("data-dir: /home/k3s", "data-dir /home/k3s: .* MOVED FOLDERS"),
+        ("data-dir: [", "config.yaml is not YAML: line .* may hide a data-dir"),
         ("", "set «node.kubeconfig»"),
     ],
 )

@@ -6,9 +6,9 @@ kubelet nor the system bus may run. k3s also erases its options from /proc.
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from json import detect_encoding
 from typing import Final
 
 from trialboot.core.formats.environment_file import parse_environment_file
@@ -44,6 +44,8 @@ class KubeletFolders:
     """The file that a plain kubelet's service names."""
     unusable: tuple[str, ...] = ()
     """The `data-dir` folders that are configured, but empty, or hidden from this process."""
+    unread: tuple[str, ...] = ()
+    """Why a configuration file was not read, for each that may have moved a folder."""
 
 
 USUAL_FOLDERS: Final = KubeletFolders()
@@ -55,7 +57,8 @@ def read_kubelet_folders(host: Host) -> KubeletFolders:
     A folder is not in use while a new setting waits for a restart.
     """
     units = _list_units(host)
-    k3s, rke2 = (list(_read_rancher_options(host, units, x)) for x in ("k3s", "rke2"))
+    unread: list[str] = []
+    k3s, rke2 = (list(_read_rancher_options(host, units, x, unread)) for x in ("k3s", "rke2"))
     plain = parse_plain_kubelet_options(_read_command(host, units, "kubelet.service")[0])
     data = {_make_absolute(one.data_dir) for one in (*k3s, *rke2) if one.data_dir}
     roots = (one.root_dir for one in (*k3s, *rke2, plain))
@@ -65,6 +68,7 @@ def read_kubelet_folders(host: Host) -> KubeletFolders:
         root=_find_in_use(host, roots, "pods") or USUAL_FOLDERS.root,
         kubeconfig=plain.kubeconfig and _make_absolute(plain.kubeconfig),
         unusable=tuple(sorted(x for x in data if not _find_in_use(host, [x], "agent"))),
+        unread=tuple(dict.fromkeys(unread)),
     )
 
 
@@ -81,7 +85,7 @@ def _make_absolute(path: str) -> str:
 
 
 def _read_rancher_options(
-    host: Host, units: Mapping[str, str], program: str
+    host: Host, units: Mapping[str, str], program: str, unread: list[str]
 ) -> Iterator[KubeletOptions]:
     """Yield the options of each service of `k3s` or `rke2`; without one, those of its files.
 
@@ -92,21 +96,37 @@ def _read_rancher_options(
     nodes = {name: command for name, command in commands.items() if starts_node(command[0])}
     enabled = [nodes[name] for name in _list_names(host, _ENABLED) if name in nodes]
     for words, environment in enabled or nodes.values() or [([], {})]:
-        files = _read_config_files(host, find_config_file(program, words, environment))
+        files = _read_config_files(host, find_config_file(program, words, environment), unread)
         yield parse_rancher_options(program, words, environment, files)
 
 
-def _read_config_files(host: Host, path: str) -> Iterator[Mapping[object, object]]:
-    """Yield the keys of a configuration file and its drop-ins, if any of them moves a folder."""
-    names = (x for x in _list_names(host, f"{path}.d") if x.lower().endswith((".yaml", ".yml")))
-    texts = [_read_text(host, x) for x in (path, *(f"{path}.d/{name}" for name in names))]
-    if not any("data-dir" in text or "root-dir" in text for text in texts):
-        return
-    from trialboot.host.kubernetes.yaml_tables import parse_yaml_table  # noqa: PLC0415  PyYAML is heavy
+def _read_config_files(
+    host: Host, path: str, unread: list[str]
+) -> Iterator[Mapping[object, object]]:
+    """Yield each key of a configuration file and its drop-ins, if any of them moves a folder.
 
-    for text in texts:
-        with suppress(ValueError):  # it is empty, or k3s does not start with it either
-            yield parse_yaml_table(text)
+    Why a file cannot be read is added to `unread`.
+    """
+    names = (x for x in _list_names(host, f"{path}.d") if x.lower().endswith((".yaml", ".yml")))
+    texts = {}
+    for file in (path, *(f"{path}.d/{name}" for name in names)):
+        try:
+            raw = read_with_size_limit(host.path(_make_absolute(file)), _MAX_BYTES)
+        except (FileNotFoundError, ValueError):  # noqa: PERF203  there are few files
+            continue
+        except OSError as error:
+            unread.append(f"{file} cannot be read: {error.strerror}")
+        else:
+            texts[file] = raw.decode(detect_encoding(raw), errors="replace")
+    if not any("data-dir" in text or "root-dir" in text for text in texts.values()):
+        return
+    from trialboot.host.kubernetes.yaml_tables import parse_yaml_pairs  # noqa: PLC0415  PyYAML is heavy
+
+    for file, text in texts.items():
+        try:
+            yield from ({key: value} for key, value in parse_yaml_pairs(text))
+        except ValueError as error:  # noqa: PERF203  likewise
+            unread.append(f"{file} {error}")
 
 
 def _list_units(host: Host) -> dict[str, str]:

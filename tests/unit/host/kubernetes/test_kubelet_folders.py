@@ -93,7 +93,42 @@ def test_setting_that_waits_for_a_restart_changes_no_folder(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize(
-    "text", ["", "data-dir: [", "- data-dir", "data-dir: {a: b}", 'kubelet-arg: "root-dir=/\\0"']
+    "text", ["", "data-dir: {a: b}", 'kubelet-arg: "root-dir=/\\0"', f"---\n---\n{SETTINGS}"]
 )
 def test_useless_file_leaves_the_usual_folders(tmp_path: Path, text: str) -> None:
     assert read(tmp_path, {CONFIG: text}) == USUAL_FOLDERS
+
+
+SAVED = {
+    "closing marker": f"---\n{SETTINGS}---\n".encode(),
+    "end marker": f"%YAML 1.1\n---\n{SETTINGS}...\nnotes".encode(),
+    "second document": f"{SETTINGS}---\ndata-dir: /old\n".encode(),
+    "garbage in a second document": f"{SETTINGS}---\n\t[ '@".encode() + b"\xff",
+    "windows": f"---\n{SETTINGS}---\n".replace("\n", "\r\n").encode("utf-8-sig"),
+    "powershell": SETTINGS.replace("\n", "\r\n").encode("utf-16"),
+    "values that go takes": f"a: 2024-13-45\nb: =\nc: !x y\ne: !x [!x {{}}]\n{SETTINGS}".encode(),
+    "merge key": b"a: &a {data-dir: /mnt/data}\n<<: *a\nkubelet-arg: root-dir=/mnt/kubelet",
+    "appended twice": f"{SETTINGS}kubelet-arg+: [v=2]\n".replace("arg:", "arg+:").encode(),
+}
+
+
+@pytest.mark.parametrize("path", [CONFIG, f"{CONFIG}.d/disk.yaml"])
+@pytest.mark.parametrize("form", SAVED)
+def test_file_is_read_as_k3s_reads_it(tmp_path: Path, path: str, form: str) -> None:
+    write(tmp_path, path, SAVED[form])
+    assert read(tmp_path, {}) == MOVED
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        ("\tdata-dir: /mnt/data", "is not YAML: line 1 has a tab; write plain spaces"),
+        ("- data-dir", "is not a table of keys"),
+        ("#" * 300_000, "cannot be read: File too large"),
+    ],
+    ids=["tab", "list", "large"],
+)
+def test_file_that_is_not_read_is_named_with_the_cause(
+    tmp_path: Path, text: str, why: str
+) -> None:
+    assert read(tmp_path, {CONFIG: text}) == replace(USUAL_FOLDERS, unread=(f"{CONFIG} {why}",))
