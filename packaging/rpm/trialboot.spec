@@ -329,6 +329,7 @@ if [ "$1" -eq 0 ]; then
         /etc/systemd/system/dnf-automatic.service.d/50-trialboot-take-turns.conf \
         /etc/systemd/system/dnf-automatic-install.service.d/50-trialboot-take-turns.conf \
         /etc/systemd/system/dnf5-automatic.service.d/50-trialboot-take-turns.conf \
+        /etc/systemd/system/trialboot-metrics.socket.d/50-trialboot-cluster.conf \
         /etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf; do
         [ -f "$setting" ] || continue
         read -r first < "$setting" || continue

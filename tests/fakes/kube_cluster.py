@@ -217,6 +217,10 @@ class Cluster:
         """Report the id of a boot, as the kubelet does once it has started."""
         self._keep_node(name, {"status": {"nodeInfo": {"bootID": boot}}}, "kubelet")
 
+    def report_addresses(self, name: str, addresses: list[Body]) -> None:
+        """Report a Node's addresses, as the kubelet does."""
+        self._keep_node(name, {"status": {"addresses": addresses}}, "kubelet")
+
     def set_dns(self, address: str, *backends: str) -> None:
         """Create the Service of the cluster's DNS anew, with these ready endpoints."""
         metadata = {"name": "kube-dns", "labels": {"k8s-app": "kube-dns"}}
@@ -293,8 +297,11 @@ class Cluster:
         if name := asked.path.removeprefix("/api/v1/nodes").lstrip("/"):
             return self._get_node(name, asked)
         if asked.accept == _TABLE:
-            columns = [{"name": "Name"}, {"name": "Status"}]
-            rows = [{"cells": [name, _status_column(one)]} for name, one in self.nodes.items()]
+            columns = [{"name": x} for x in ("Name", "Status", "Internal-IP", "External-IP")]
+            rows = [
+                {"cells": [name, _status_column(one), *_address_columns(one)]}
+                for name, one in self.nodes.items()
+            ]
             return Success(200, {"kind": "Table", "columnDefinitions": columns, "rows": rows})
         label = asked.query["labelSelector"]
         found = [one for one in self.nodes.values() if label in one["metadata"].get("labels", {})]
@@ -472,6 +479,14 @@ def _refuse_stale(old: Body, patch: Body) -> None:
 def _forbidden(status: int, why: str, **more: Any) -> Refused:
     text = f'configmaps "{BOARD}" is forbidden: {why}'
     return failure(status, text, name=BOARD, kind="configmaps", **more)
+
+
+def _address_columns(node: Body) -> list[str]:
+    addresses = node["status"].get("addresses", ())
+    return [
+        next((one["address"] for one in addresses if one["type"] == kind), "<none>")
+        for kind in ("InternalIP", "ExternalIP")
+    ]
 
 
 def _status_column(node: Body) -> str:

@@ -13,6 +13,7 @@ from tests.fakes.kube_answers import Asked, Body, Refused, Success
 from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, SYSTEM, Cluster, Pods
 from tests.fakes.kube_evictions import DisruptionBudget
 from tests.system.kubeserver import KubeServer
+from trialboot.cluster.node_table import parse_node_addresses
 from trialboot.core.kubernetes.disruption_budgets import parse_budgets
 from trialboot.features.fleet.rules.overview.parse_node_objects import parse_node_table
 
@@ -147,6 +148,11 @@ class TwinCluster(Cluster):
     def report_boot(self, name: str, boot: str) -> None:
         super().report_boot(name, boot)
         patch = {"status": {"nodeInfo": {"bootID": boot}}}
+        self._real.do("PATCH", f"{_NODES}/{name}/status", patch, "kubelet")
+
+    def report_addresses(self, name: str, addresses: list[Body]) -> None:
+        super().report_addresses(name, addresses)
+        patch = {"status": {"addresses": addresses}}
         self._real.do("PATCH", f"{_NODES}/{name}/status", patch, "kubelet")
 
     def set_dns(self, address: str, *backends: str) -> None:
@@ -286,7 +292,7 @@ def _service(service: Body) -> Any:
 
 _READ: Final[Mapping[str | None, Callable[[Body], Any]]] = {
     "Node": _node,
-    "Table": parse_node_table,
+    "Table": lambda table: (parse_node_table(table), parse_node_addresses(table)),
     "ConfigMap": lambda board: board.get("data"),
     "Event": lambda event: {key: event[key] for key in event if key != "metadata"},
     "PodList": lambda pods: [*map(_pod, pods["items"]), "continue" in pods["metadata"]],

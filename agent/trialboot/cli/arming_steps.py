@@ -41,6 +41,7 @@ _EFFECTS: Final[Mapping[DoctorSetting, str]] = {
     DoctorSetting.WATCHDOG: "the hardware watchdog resets a host that hangs for a minute",
     DoctorSetting.WATCHDOG_IN_INITRD: "each new initrd starts that watchdog",
     DoctorSetting.UPGRADES: "automatic upgrades take turns, if there is a rollout board",
+    DoctorSetting.CLUSTER_METRICS: "the cluster's nodes and pods can read the metrics",
 }
 
 
@@ -55,7 +56,7 @@ def default_settings_undone_on_error(
         for setting in missing:
             try:
                 is_changed = write_default_setting(host, setting)
-            except TrialbootError as error:  # noqa: PERF203  there are four settings
+            except TrialbootError as error:  # noqa: PERF203  there are five settings
                 if setting is DoctorSetting.PANIC and needs_panic:
                     way = f"«{ACCEPT_RISKS.command}» arms this host anyway"
                     raise LoaderError(f"not armed: {error}; {way}") from error

@@ -5,7 +5,6 @@ armed host does not get it back by itself.
 """
 
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Final
 
 from trialboot.cli.terminal import print_message_to_stderr
@@ -17,28 +16,25 @@ from trialboot.core.protection.protection_assessment import (
     obstacles_to_reboot_after_panic,
     runtime_watchdog_obstacles,
 )
+from trialboot.features.doctor import metrics_socket
 from trialboot.features.doctor.default_settings import (
     remove_default_setting,
     write_default_setting,
 )
-from trialboot.features.doctor.read_host_settings import read_metrics_socket_status
 from trialboot.features.doctor.read_networkd import read_networkd
-from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
-from trialboot.features.doctor.rules.facts_and_rows import MetricsSocket
 from trialboot.features.doctor.rules.networkd import (
     check_setting_keeps_gateways,
     check_setting_suffices,
 )
 from trialboot.features.doctor.rules.watchdogs_and_units import initrd_rebuild_command
 from trialboot.host.host import Host
-from trialboot.host.systemd import is_booted_with_systemd
 from trialboot.loaders import panic_and_watchdog_settings
 from trialboot.loaders.menu_files import read_menu
 from trialboot.readers.boot_time_settings import find_systemd_conf_that_sets, read_networkd_conf
 from trialboot.records.skipped_upgrade_records import forget_skipped_upgrade
 from trialboot.records.waiting_package_records import LEFT_OUT
 from trialboot.writers import doctor_setting_files
-from trialboot.writers.doctor_setting_files import DROP_INS, list_drop_in_paths
+from trialboot.writers.doctor_setting_files import DROP_INS, drop_in_exists, list_drop_in_paths
 
 _DRACUT: Final = "/usr/bin/dracut"
 _LOST_ROOT: Final = (
@@ -54,10 +50,15 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
         "update: armed, the next boot is a trial"
     ),
     DoctorSetting.METRICS: "in force now",
+    DoctorSetting.CLUSTER_METRICS: "in force now",
     DoctorSetting.NETWORKD: "in force from networkd's next start on; it need not be restarted now",
     DoctorSetting.UPGRADES: "in force from the next automatic upgrade on",
 }
 """When setting or removing each setting takes effect."""
+_ALREADY: Final[Mapping[DoctorSetting, str]] = {
+    DoctorSetting.UPGRADES: "automatic upgrades take turns",
+    DoctorSetting.CLUSTER_METRICS: "metrics are served only to the cluster",
+}
 
 
 def apply_setting(host: Host, setting: DoctorSetting) -> int:
@@ -83,10 +84,10 @@ def _write_setting(host: Host, setting: DoctorSetting) -> str:
             _enable_initrd_watchdog(host)
         case DoctorSetting.NETWORKD:
             _keep_foreign_routes(host)
-        case DoctorSetting.UPGRADES:
-            return "" if write_default_setting(host, setting) else "automatic upgrades take turns"
+        case DoctorSetting.UPGRADES | DoctorSetting.CLUSTER_METRICS:
+            return "" if write_default_setting(host, setting) else _ALREADY[setting]
         case DoctorSetting.METRICS:
-            if not _expose_metrics(host):
+            if not metrics_socket.serve_everybody(host):
                 return "metrics are served on all addresses"
             print_message_to_stderr(
                 "anybody who reaches port 9477 can read the metrics, with the kernel's version"
@@ -95,17 +96,29 @@ def _write_setting(host: Host, setting: DoctorSetting) -> str:
 
 
 def remove_setting(host: Host, setting: DoctorSetting) -> int:
-    """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays."""
-    doctor_setting_files.store_opt_out(host, setting, is_out=True)
+    """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays.
+
+    Without `metrics`, a host serves only itself: not even its cluster.
+    """
+    lasting = DoctorSetting.CLUSTER_METRICS if setting is DoctorSetting.METRICS else setting
+    doctor_setting_files.store_opt_out(host, lasting, is_out=True)
     if setting is DoctorSetting.WATCHDOG:  # only systemd can take it over from an initrd
         doctor_setting_files.remove_drop_in(host, DoctorSetting.WATCHDOG_IN_INITRD)
-    if doctor_setting_files.drop_in_exists(host, setting):
-        _remove_setting(host, setting)
+    written = [x for x in sorted({setting, lasting}) if drop_in_exists(host, x)]
+    for each in reversed(written):  # the cluster's filter goes last
+        _remove_setting(host, each)
+    if written:
         print_message_to_stderr(f"removed; {_describe_when_setting_takes_effect(host, setting)}")
     else:
         path = list_drop_in_paths(host, setting)[0]
         print_message_to_stderr(f"{path} is not there: nothing to remove")
-    if setting in DEFAULT_SETTINGS:
+    if setting is DoctorSetting.METRICS:
+        print_message_to_stderr(
+            f"the cluster cannot read the metrics either, until «trialboot doctor --set {lasting}»"
+            if not metrics_socket.find_other_choice_of_clients(host)
+            else "your own settings of the socket stay"
+        )
+    elif setting in DEFAULT_SETTINGS:
         print_message_to_stderr(f"it stays unset until «trialboot doctor --set {setting}»")
     return 0
 
@@ -113,11 +126,11 @@ def remove_setting(host: Host, setting: DoctorSetting) -> int:
 def _remove_setting(host: Host, setting: DoctorSetting) -> None:
     if setting in DEFAULT_SETTINGS:
         remove_default_setting(host, setting)
+    elif setting is DoctorSetting.METRICS:
+        metrics_socket.stop_serving(host, setting)
     else:
         doctor_setting_files.remove_drop_in(host, setting)
     try:
-        if setting is DoctorSetting.METRICS:
-            _restart_metrics_socket(host)
         if setting is DoctorSetting.UPGRADES:
             forget_skipped_upgrade(host)
             LEFT_OUT.remove(host)
@@ -184,29 +197,3 @@ def _keep_foreign_routes(host: Host) -> None:
         print_message_to_stderr(f"warning: {gap.found}")
         if gap.remedy:
             print_message_to_stderr(f"→ {gap.remedy}")
-
-
-def _expose_metrics(host: Host) -> bool:
-    """Serve the metrics on all addresses; return False if our file does that already."""
-    was_set = doctor_setting_files.drop_in_exists(host, DoctorSetting.METRICS)
-    is_changed = doctor_setting_files.write_drop_in(host, DoctorSetting.METRICS)
-    socket = read_metrics_socket_status(host)
-    if not is_changed and (not isinstance(socket, MetricsSocket) or socket.is_active):
-        return False
-    try:
-        _restart_metrics_socket(host)
-    except HostError:
-        if not was_set:
-            doctor_setting_files.remove_drop_in(host, DoctorSetting.METRICS)
-            with suppress(HostError):
-                _restart_metrics_socket(host)
-        raise
-    return True
-
-
-def _restart_metrics_socket(host: Host) -> None:
-    if is_booted_with_systemd(host):
-        host.run(("systemctl", "daemon-reload"))
-        # A socket does not start while its service runs.
-        host.run(("systemctl", "stop", "trialboot-metrics.service", METRICS_SOCKET))
-        host.run(("systemctl", "start", METRICS_SOCKET))

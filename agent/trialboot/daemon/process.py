@@ -18,11 +18,12 @@ from trialboot.core.trial.state import Decision
 from trialboot.daemon import journal_logging
 from trialboot.daemon.action_retries import TRY_AGAIN
 from trialboot.daemon.board_news import BoardNewsTracker
-from trialboot.daemon.board_polling import FleetPollScheduler
+from trialboot.daemon.board_polling import FLEET, FleetPollScheduler
 from trialboot.daemon.bus import Bus, BusMethodCallbacks, DaemonBusMethods
 from trialboot.daemon.current_config import CurrentConfig
 from trialboot.daemon.event_loop import DueTime, Loop
 from trialboot.daemon.history import HistoryRecorder
+from trialboot.daemon.metrics_clients import METRICS_SOCKET, MetricsClients
 from trialboot.daemon.notifications import NotificationScheduler
 from trialboot.daemon.operator_requests import RequestHandler
 from trialboot.daemon.package_results import PackageResultTracker
@@ -33,7 +34,7 @@ from trialboot.daemon.shutdown_catch_up import ShutdownCatchUp
 from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
 from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.daemon.trial_runner import TrialRunner
-from trialboot.daemon.verdict_handler import VerdictHandler
+from trialboot.daemon.verdict_handler import VERIFY, VerdictHandler
 from trialboot.features.history.history_file import (
     read_changes_of_failed_update,
     read_foreseen_settings,
@@ -82,7 +83,7 @@ class Daemon:
     _waits: object = None
 
     def __init__(self, host: Host, bus: Bus) -> None:
-        self._host, self._bus = host, bus
+        self._host, self._bus, self._clients = host, bus, MetricsClients(host)
         self._failed_firmware = load_fleet_firmware_failures(host)
         self._behind = PendingUpdateTracker(host)
         self._loop = Loop()
@@ -131,11 +132,12 @@ class Daemon:
     def run(self) -> None:
         """Run until SIGTERM, and until the boot loader is written: do what is due, then sleep."""
         self._subscribe_to_events()
+        self._clients.publish()
         self._read_settings()
         self._news.follow_poll()
         mode, scheduler = self._runner.mode, self._scheduler
         journal_logging.log(
-            f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}"
+            f"mode {mode}{': no boot will be changed' if mode is Mode.OBSERVE else ''}"
         )
         self._publisher.write_state_file()
         journal_logging.notify_systemd("READY=1")
@@ -155,7 +157,7 @@ class Daemon:
             PROTECT,
             DueTime(self._host),
             must_wait=self._has_urgent_work,
-            is_needed=lambda: self._runner.mode is Mode.ARMED,
+            is_needed=lambda: self._runner.mode is Mode.ARMED or self._clients.may_be_served,
             may_be_masked=True,
         )
 
@@ -202,6 +204,8 @@ class Daemon:
     def _on_job_ended(self, job: str, unit: str, result: str) -> None:
         self._scheduler.record_job_result(job, result)
         self._verifications.request_after_job(unit, self._settings.config.verify.units)
+        if unit in {VERIFY, FLEET, METRICS_SOCKET} and self._clients.publish():
+            self._protect.due.mark()
 
     def _store_shutdown_request_time(self) -> None:
         """Store when a shutdown was ordered: from then on no pod is scheduled to this node."""

@@ -34,6 +34,9 @@ _HASHED: Final = (
 )
 """Files that are compared by their hash, and folders of such files."""
 
+_SOCKET_CHOICES: Final = ("Listen", "IPAddress", "BindToDevice", "FileDescriptorName")
+_SHIPPED_ADDRESS: Final = "ListenStream=127.0.0.1:9477"
+
 _LOADS_NOTHING: Final = re.compile(r"(?:\S*/)?(?:false|true)")
 _SWAPPED: Final = str.maketrans("./", "/.")
 
@@ -85,6 +88,29 @@ def find_systemd_conf_that_sets(host: Host, key: str) -> str:
             ),
             "",
         )
+
+
+def list_files_that_choose_metrics_clients(host: Host) -> tuple[str, ...]:
+    """Return the files that change where the metrics socket listens, or whom it admits.
+
+    These are drop-ins, also of «systemctl set-property», and edited copies of the unit. Raises
+    `HostError`.
+    """
+    unit = "trialboot-metrics.socket"
+    with reraise_oserror_as(HostError):
+        files = (
+            *_list_drop_ins(host, f"systemd/system.control/{unit}.d", _FOLDERS),
+            *_list_drop_ins(host, f"systemd/system/{unit}.d", _FOLDERS),
+        )
+        choices = {x: _read_socket_choices(host, x) for x in files}
+        copy = f"/etc/systemd/system/{unit}"
+        choices[copy] = _read_socket_choices(host, copy) - {_SHIPPED_ADDRESS}
+    return tuple(path for path, lines in choices.items() if lines)
+
+
+def _read_socket_choices(host: Host, path: str) -> set[str]:
+    lines = _non_comment_lines(_read_regular_file_or_empty(host, path), "#;")
+    return {line for line in lines if line.startswith(_SOCKET_CHOICES)}
 
 
 def read_networkd_conf(host: Host) -> dict[str, str]:

@@ -22,6 +22,12 @@ PRUNING_REFUSED: Final = Record(f"{RUN}/pruning-refused.json", str)
 """When the admission policy last refused that, as those up to 0.6.0 do."""
 
 
+def has_seen_board(host: Host) -> bool:
+    """Return whether this node is known to have found a rollout board in its cluster."""
+    membership = MEMBERSHIP.load(host)
+    return isinstance(membership, BoardMembership) and membership.seen
+
+
 def load_fleet_membership(host: Host) -> BoardMembership:
     """Return what this node remembers of its fleet.
 

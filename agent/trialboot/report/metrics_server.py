@@ -7,6 +7,7 @@ import selectors
 import socket
 import time
 from collections.abc import Callable
+from ipaddress import ip_address, ip_network
 
 MAX_REQUEST = 8192
 MAX_CLIENTS = 16
@@ -68,8 +69,32 @@ class _Client:
         return selectors.EVENT_WRITE if self._response else 0
 
 
-def serve_metrics_forever(listener: socket.socket, page: Callable[[], bytes]) -> None:
-    """Answer scrapes, forever. No client waits for another one, and each has five seconds."""
+def is_listed_client(address: str, read_networks: Callable[[], bytes]) -> bool:
+    """Return whether a client is on loopback or in one of the networks, which have a line each.
+
+    Without the list it is not. Looking up each network that could hold the client costs less than
+    parsing those of a large cluster.
+    """
+    client = ip_address(address.removeprefix("::ffff:") if "." in address else address)
+    if client.is_loopback:
+        return True
+    try:
+        listed = set(read_networks().split())
+    except OSError:
+        return False
+    own = ip_network(client.packed)
+    return any(str(own.supernet(bits)).encode() in listed for bits in range(own.prefixlen))
+
+
+def serve_metrics_forever(
+    listener: socket.socket,
+    page: Callable[[], bytes],
+    admits: Callable[[str], bool] | None = None,
+) -> None:
+    """Answer scrapes, forever. No client waits for another one, and each has five seconds.
+
+    A client whose address `admits` refuses is disconnected at once, and crowds out nobody.
+    """
     listener.setblocking(False)
     clients: list[_Client] = []  # the oldest first
     with selectors.DefaultSelector() as selector:
@@ -85,7 +110,7 @@ def serve_metrics_forever(listener: socket.socket, page: Callable[[], bytes]) ->
             for key, _ in selector.select(patience):
                 client: _Client | None = key.data
                 if client is None:
-                    _accept_client(listener, selector, clients)
+                    _accept_client(listener, selector, clients, admits)
                 elif event := client.read_or_write_once(page):
                     selector.modify(client.connection, event, client)
                 else:
@@ -95,12 +120,18 @@ def serve_metrics_forever(listener: socket.socket, page: Callable[[], bytes]) ->
 
 
 def _accept_client(
-    listener: socket.socket, selector: selectors.BaseSelector, clients: list[_Client]
+    listener: socket.socket,
+    selector: selectors.BaseSelector,
+    clients: list[_Client],
+    admits: Callable[[str], bool] | None,
 ) -> None:
     try:
-        connection, _ = listener.accept()
+        connection, peer = listener.accept()
     except OSError:
         return  # the client has already gone away
+    if admits and not admits(peer[0]):
+        connection.close()
+        return
     connection.setblocking(False)
     clients.append(_Client(connection))
     selector.register(connection, selectors.EVENT_READ, clients[-1])

@@ -1,13 +1,17 @@
 """Runs before the package is downgraded: leaves a boot loader that is safe without the record."""
 
 import sys
+from contextlib import suppress
 
+from trialboot.core.errors import HostError
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.trial.execution.known_good_pinning import decision_if_known_good_is_default
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.records import trial_records
 from trialboot.workers import service
 from trialboot.workers.restore_host import prepare_boot_loader_for_downgrade
+from trialboot.writers.doctor_setting_files import remove_drop_in
 
 _WARNING = (
     "WARNING: the older release may not be able to read this node's record.",
@@ -17,7 +21,12 @@ _WARNING = (
 
 
 def work(host: Host) -> None:
-    """Prepare the boot loader of an armed host, and warn of what the older release may do."""
+    """Prepare the boot loader of an armed host, and warn of what the older release may do.
+
+    The metrics socket is closed again: an older server would answer more than the cluster.
+    """
+    with suppress(HostError):
+        remove_drop_in(host, DoctorSetting.CLUSTER_METRICS)
     if decision := decision_if_known_good_is_default(trial_records.read_decision(host)):
         prepare_boot_loader_for_downgrade(host, decision)
         for line in _WARNING:

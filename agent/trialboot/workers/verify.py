@@ -29,6 +29,7 @@ from trialboot.report.state.verification_progress import (
     write_verification_progress,
 )
 from trialboot.verification import baseline_store, verification
+from trialboot.verification.cluster_networks import learn_cluster_networks
 from trialboot.verification.judge_samples import (
     BootExpectations,
     SampleWithoutVerdict,
@@ -110,8 +111,10 @@ def _store_what_was_learned(
     """Store the baseline and the pings' answers, unless a package run has begun meanwhile.
 
     A sound verdict may then have only noted what a package has just removed. The same holds if
-    this verification is the first to see an upgrade of k3s.
+    this verification is the first to see an upgrade of k3s. The cluster's networks are always
+    stored.
     """
+    service.save_if_possible(lambda: learn_cluster_networks(host, observation))
     if record_node_versions(host, observation, began) and not expectations.on_trial:
         return
     is_lenient = (

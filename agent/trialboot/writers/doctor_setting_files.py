@@ -11,6 +11,7 @@ from typing import Final
 from trialboot.core.daemon_paths import APT_CONFIG, PANIC_SETTING, UPGRADE_STOPS
 from trialboot.core.errors import HostError
 from trialboot.core.formats.kernel_command_line import OUR_PANIC
+from trialboot.core.kubernetes.address_lists import PRIVATE_NETWORKS
 from trialboot.core.protection.doctor_setting import DEFAULT_SETTINGS, DoctorSetting
 from trialboot.host.files import remove_durably, write_durably
 from trialboot.host.host import Host
@@ -68,6 +69,15 @@ case " $GRUB_CMDLINE_LINUX $GRUB_CMDLINE_LINUX_DEFAULT" in
 *) GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX {OUR_PANIC}" ;;
 esac
 """
+_SERVE_CLUSTER: Final = f"""\
+[Socket]
+ListenStream=
+ListenStream=9477
+# On a socket with this name, the server answers only /run/trialboot/metrics-clients.
+FileDescriptorName=cluster
+IPAddressDeny=any
+IPAddressAllow=localhost {" ".join(PRIVATE_NETWORKS)}
+"""
 
 DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
     DoctorSetting.PANIC: DropIn(PANIC_SETTING, _ADD_PANIC),
@@ -83,6 +93,9 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
     DoctorSetting.METRICS: DropIn(
         "/etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf",
         "[Socket]\nListenStream=\nListenStream=9477\n",
+    ),
+    DoctorSetting.CLUSTER_METRICS: DropIn(
+        "/etc/systemd/system/trialboot-metrics.socket.d/50-trialboot-cluster.conf", _SERVE_CLUSTER
     ),
     DoctorSetting.NETWORKD: DropIn(
         "/etc/systemd/networkd.conf.d/50-trialboot-keep-routes.conf",
@@ -109,11 +122,12 @@ def list_drop_in_paths(host: Host, setting: DoctorSetting) -> tuple[str, ...]:
     return drop_in.paths_with_dnf if has_dnf and drop_in.paths_with_dnf else (drop_in.path,)
 
 
-def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
+def write_drop_in(host: Host, setting: DoctorSetting, more_lines: str = "") -> bool:
     """Write the files of a setting; return whether that changed one. Raises `HostError`."""
     header = f"{MARK}; «trialboot doctor --unset {setting}» removes it.\n"
     drop_in, paths = DROP_INS[setting], list_drop_in_paths(host, setting)
     content = header + (drop_in.lines_without_dnf if drop_in.path in paths else "") + drop_in.lines
+    content += more_lines
     found = _read_own_files(host, setting)
     outdated = [x for x in paths if found.get(x) != content]
     for path in outdated:

@@ -21,7 +21,10 @@ def test_completion_files_match_argument_parser() -> None:
     [
         (["ho"], "hold"),
         (["next", "--e"], "--exit-code"),
-        (["doctor", "--set", ""], "panic watchdog watchdog-in-initrd metrics networkd upgrades"),
+        (
+            ["doctor", "--set", ""],
+            "panic watchdog watchdog-in-initrd metrics cluster-metrics networkd upgrades",
+        ),
         (["hold", "--until", "2d", "--y"], "--yes"),
         (["drill", "p"], "panic"),
         (["report", "--output", str(BASH)[:-3]], str(BASH)),

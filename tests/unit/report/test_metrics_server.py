@@ -15,6 +15,7 @@ from trialboot.report.metrics_server import (
     MAX_REQUEST,
     PATIENCE,
     handle_http_request,
+    is_listed_client,
     serve_metrics_forever,
 )
 
@@ -94,11 +95,13 @@ Port = tuple[str, int]
 
 
 @contextmanager
-def served(read_page: Callable[[], bytes]) -> Iterator[Port]:
+def served(
+    read_page: Callable[[], bytes], admits: Callable[[str], bool] | None = None
+) -> Iterator[Port]:
     """Serve in a child, as systemd does: serving never ends by itself."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         child = multiprocessing.get_context("fork").Process(
-            target=serve_metrics_forever, args=(listener, read_page), daemon=True
+            target=serve_metrics_forever, args=(listener, read_page, admits), daemon=True
         )
         child.start()
         yield listener.getsockname()
@@ -129,6 +132,30 @@ def read_all(connection: socket.socket) -> bytes:
 def test_consecutive_scrapes_are_all_answered(port: Port) -> None:
     for _ in range(3):
         assert ask(port, b"GET /metrics HTTP/1.1\r\n", b"Host: a\r\n\r\n").endswith(PAGE)
+
+
+def test_refused_client_is_disconnected_without_a_word() -> None:
+    with served(page, lambda address: address == "127.0.0.1") as port:
+        with socket.create_connection(port, PATIENCE / 2, ("127.0.0.2", 0)) as refused:
+            assert read_all(refused) == b""
+        assert ask(port, b"GET /metrics HTTP/1.1\r\n\r\n").endswith(PAGE)
+
+
+@pytest.mark.parametrize(
+    ("address", "is_listed"),
+    [
+        *((x, True) for x in ("10.42.1.7", "::ffff:10.42.1.7", "10.0.0.3", "fd42::7", "::1")),
+        *((x, False) for x in ("10.0.0.30", "::ffff:10.0.0.4", "::a00:3", "fe80::1%eth0")),
+    ],
+)
+def test_only_listed_networks_and_loopback_are_admitted(address: str, *, is_listed: bool) -> None:
+    networks = b"10.42.1.0/24\n10.0.0.3/32\nfd42::/64\n0.0.0.0/0\n\xff\n"
+    assert is_listed_client(address, lambda: networks) == is_listed
+
+
+def test_only_loopback_is_admitted_without_the_list() -> None:
+    assert is_listed_client("::ffff:127.0.0.1", no_page)
+    assert not is_listed_client("10.42.1.7", no_page)
 
 
 def test_clients_that_hang_up_do_not_affect_next_scrape(port: Port) -> None:

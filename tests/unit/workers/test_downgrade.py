@@ -12,12 +12,14 @@ from trialboot.core.basic_host_facts import EntryId
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import BootStoreError
 from trialboot.core.menus.menu import KNOWN_GOOD
+from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.state import Decision, Trial, desired_loader_state
 from trialboot.core.trial.state_types import Probation
 from trialboot.loaders.grub import Grub
 from trialboot.records import trial_records
 from trialboot.workers import downgrade
+from trialboot.writers.doctor_setting_files import drop_in_exists, write_drop_in
 
 
 @pytest.fixture
@@ -85,6 +87,12 @@ def test_guard_stays_if_the_known_good_cannot_become_the_default(node: ArmedNode
     with pytest.raises(BootStoreError):
         downgrade.work(node.host)
     assert node.boots() == SIMPLE
+
+
+def test_older_release_does_not_inherit_the_open_metrics_socket(node: ArmedNode) -> None:
+    write_drop_in(node.host, DoctorSetting.CLUSTER_METRICS)
+    downgrade.work(node.host)
+    assert not drop_in_exists(node.host, DoctorSetting.CLUSTER_METRICS)
 
 
 def test_downgrade_of_an_observing_host_changes_and_prints_nothing(

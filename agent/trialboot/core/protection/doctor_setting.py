@@ -12,6 +12,7 @@ class DoctorSetting(TextEnum):
     WATCHDOG = "watchdog"
     WATCHDOG_IN_INITRD = "watchdog-in-initrd"
     METRICS = "metrics"
+    CLUSTER_METRICS = "cluster-metrics"
     NETWORKD = "networkd"
     UPGRADES = "upgrades"
 
@@ -21,5 +22,6 @@ DEFAULT_SETTINGS: Final = (
     DoctorSetting.WATCHDOG,
     DoctorSetting.WATCHDOG_IN_INITRD,
     DoctorSetting.UPGRADES,
+    DoctorSetting.CLUSTER_METRICS,
 )
 """What an armed host gets, unless its operator has opted out."""

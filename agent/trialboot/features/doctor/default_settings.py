@@ -3,12 +3,15 @@
 from contextlib import suppress
 from typing import Final
 
+from trialboot.cluster.kubelet_credential import has_kubelet_ever_run
+from trialboot.config import read_config_ignoring_errors
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import PANIC_SETTING
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.formats.kernel_command_line import OUR_PANIC
 from trialboot.core.menus.menu import resolve_wanted_entry
 from trialboot.core.protection.doctor_setting import DEFAULT_SETTINGS, DoctorSetting
+from trialboot.features.doctor import metrics_socket
 from trialboot.features.doctor.read_watchdog import read_watchdog_claim
 from trialboot.features.doctor.rules.default_settings import DefaultSettingFacts
 from trialboot.host.files import reraise_oserror_as
@@ -36,7 +39,15 @@ def read_default_setting_facts(host: Host) -> DefaultSettingFacts:
             watchdogs=panic_and_watchdog_settings.read_watchdog_identities(host),
             watchdog_seconds=seconds,
             watchdog_claim=read_watchdog_claim(host, seconds),
+            is_node=_is_node(host),
+            metrics_claim=metrics_socket.find_other_choice_of_clients(host),
         )
+
+
+def _is_node(host: Host) -> bool:
+    """Return whether this host is a node, and may ask its cluster who else belongs to it."""
+    config = read_config_ignoring_errors(host).node
+    return config.enabled and (bool(config.kubeconfig) or has_kubelet_ever_run(host))
 
 
 def write_default_setting(host: Host, setting: DoctorSetting) -> bool:
@@ -44,6 +55,8 @@ def write_default_setting(host: Host, setting: DoctorSetting) -> bool:
 
     Raises `HostError` or `LoaderError`; a new setting is then removed again.
     """
+    if setting is DoctorSetting.CLUSTER_METRICS:
+        return metrics_socket.serve_cluster(host)
     was_set = doctor_setting_files.drop_in_exists(host, setting)
     is_changed = doctor_setting_files.write_drop_in(host, setting)
     try:
@@ -67,6 +80,9 @@ def _take_back(host: Host, setting: DoctorSetting) -> None:
 
 def remove_default_setting(host: Host, setting: DoctorSetting) -> None:
     """Remove a setting that is there. Raises `HostError` or `LoaderError`; then it stays."""
+    if setting is DoctorSetting.CLUSTER_METRICS:
+        metrics_socket.stop_serving(host, setting)
+        return
     is_panic = setting is DoctorSetting.PANIC
     is_marked = is_panic and OUR_PANIC in host.read_text(PANIC_SETTING)
     doctor_setting_files.remove_drop_in(host, setting)

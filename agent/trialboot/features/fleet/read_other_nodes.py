@@ -4,7 +4,8 @@ import http.client
 from dataclasses import replace
 from urllib.parse import quote
 
-from trialboot.cluster.api import AS_TABLE, ApiClient, raise_for_status
+from trialboot.cluster.api import ApiClient, raise_for_status
+from trialboot.cluster.node_table import read_node_table
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.formats.json_tables import dicts_or_empty
@@ -58,15 +59,10 @@ def would_enough_nodes_stay_in_service(api: ApiClient, node: str) -> bool:
 
 
 def _list_nodes(api: ApiClient, *, in_service: bool = False) -> dict[str, bool] | None:
-    """Return `parse_node_table` for all Nodes; None without the right to list them.
-
-    This is the table of «kubectl get nodes», from the server's cache: a row is a small fraction
-    of a Node.
-    """
-    answer = api.request("GET", f"/api/v1/nodes?{AS_TABLE}&resourceVersion=0")
-    if answer.status == http.client.FORBIDDEN:
+    """Return `parse_node_table` for all Nodes; None without the right to list them."""
+    if (table := read_node_table(api)) is None:
         return None
-    ready = parse_node_table(raise_for_status(answer).body, in_service=in_service)
+    ready = parse_node_table(table, in_service=in_service)
     if isinstance(ready, Unknown):
         raise ClusterAwayError(ready.why)
     return ready

@@ -40,6 +40,7 @@ def said(machine: Machine) -> str:
 
 
 def test_arm_writes_each_default_setting_and_lists_it_once(machine: Machine) -> None:
+    machine.write("/var/lib/kubelet/pods/a", "")
     assert machine.run("arm") == 0
     assert (written(machine), machine.menu(), machine.runtime) == (ALL, WITH_OURS, 60_000_000)
     assert all(f"set {setting}: " in said(machine) for setting in DEFAULT_SETTINGS)

@@ -20,6 +20,8 @@ _CLUSTER_BITS: Final = 8
 """Only the 256 blocks around a node's own are taken for pod networks of the same cluster."""
 _WIREGUARD_BLOCKS: Final = {"flannel-wg": 24, "flannel-wg-v6": 64}
 """flannel's WireGuard devices, and the usual prefix length of a node's block."""
+POD_NETWORK_LINKS: Final = _POD_BRIDGES.union(_CNI_LINKS, _WIREGUARD_BLOCKS)
+"""The links of a node that lead only to pods."""
 _NEAR_BLOCKS: Final = 16
 _MTU: Final = "mtu "
 

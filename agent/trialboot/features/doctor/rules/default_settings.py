@@ -26,6 +26,9 @@ class DefaultSettingFacts:
     """RuntimeWatchdogSec of systemd; 0 is off."""
     watchdog_claim: str
     """Who else uses the watchdog, or has decided on its use; empty if it is free."""
+    is_node: bool = False
+    metrics_claim: str = ""
+    """The file that says who can read the metrics; empty if nobody has decided that."""
 
 
 def list_missing_default_settings(host: DefaultSettingFacts) -> tuple[DoctorSetting, ...]:
@@ -48,6 +51,9 @@ def list_missing_default_settings(host: DefaultSettingFacts) -> tuple[DoctorSett
         and DoctorSetting.WATCHDOG not in host.opted_out
         and (starts_watchdog or (has_hardware and is_fed)),
         DoctorSetting.UPGRADES: DoctorSetting.UPGRADES in unwritten,
+        DoctorSetting.CLUSTER_METRICS: DoctorSetting.CLUSTER_METRICS in unwritten
+        and host.is_node
+        and not host.metrics_claim,
     }
     return tuple(setting for setting in DEFAULT_SETTINGS if is_missing[setting])
 

@@ -11,7 +11,7 @@ from trialboot.features.doctor.rules.default_settings import (
     list_missing_default_settings,
 )
 
-PANIC, WATCHDOG, EARLY, UPGRADES = DEFAULT_SETTINGS
+PANIC, WATCHDOG, EARLY, UPGRADES, METRICS = DEFAULT_SETTINGS
 NEW_SERVER = DefaultSettingFacts(
     written=frozenset(),
     opted_out=frozenset(),
@@ -19,6 +19,7 @@ NEW_SERVER = DefaultSettingFacts(
     watchdogs=("iTCO_wdt",),
     watchdog_seconds=0.0,
     watchdog_claim="",
+    is_node=True,
 )
 
 
@@ -40,6 +41,9 @@ NEW_SERVER = DefaultSettingFacts(
         ({"watchdog_seconds": 30.0}, (WATCHDOG,)),
         ({"watchdog_seconds": 30.0, "watchdogs": ()}, (WATCHDOG, EARLY)),
         ({"watchdog_claim": "sbd needs it"}, (WATCHDOG, EARLY)),
+        ({"is_node": False}, (METRICS,)),
+        ({"written": {METRICS}}, (METRICS,)),
+        ({"metrics_claim": "allow.conf"}, (METRICS,)),
     ],
 )
 def test_host_gets_what_it_lacks_and_nobody_else_has_decided(other, left_out) -> None:
