@@ -66,3 +66,32 @@ def _ask_again() -> tuple[Gateway, ...]:
 def test_initially_unreachable_gateway_is_probed_again(inside: Inside) -> None:
     """As behind a switch whose port opens half a minute after the link is up."""
     assert [one.answers for one in inside(_ask_again)] == [True, True]
+
+
+_REMEMBERED = """
+ip -6 route delete default
+ip neighbour replace 10.0.0.1 dev eth0 nud stale \
+    lladdr "$(ip -n gateway -brief link show lan0 | grep -Eo '(..:){5}..')"
+sysctl -q net.ipv4.neigh.eth0.delay_first_probe_time=0
+"""
+_CANNOT_SEND = "tc qdisc replace dev eth0 root pfifo limit 0\n"
+
+
+def _ask_remembered_gateway(fault: str) -> list[tuple[str, ...]]:
+    def unanswered() -> tuple[str, ...]:
+        return read_network(Host(), Unknown("not asked")).unanswered_links
+
+    sh(_NODE + _ANSWERS + fault + _REMEMBERED)
+    before = unanswered()
+    trigger_gateway_mac_resolution(read_network(Host(), Unknown("not asked")))
+    until = time.monotonic() + 3
+    while time.monotonic() < until and unanswered():
+        time.sleep(0.05)
+    return [before, unanswered()]
+
+
+@pytest.mark.parametrize(("fault", "after"), [("", ()), (_CANNOT_SEND, ("eth0",))])
+def test_remembered_gateway_answers_only_a_card_that_can_send(
+    inside: Inside, fault: str, after: tuple[str, ...]
+) -> None:
+    assert inside(lambda: _ask_remembered_gateway(fault)) == [("eth0",), after]

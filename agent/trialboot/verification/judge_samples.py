@@ -18,13 +18,24 @@ from trialboot.core.checks.compare_with_baseline import (
     check_basic_network_health,
     compare_with_baseline,
 )
+from trialboot.core.checks.dead_ends import (
+    find_mute_uplinks,
+    find_stuck_checks,
+    has_reached_dead_end,
+    may_boot_be_slow,
+    without_remembered_gateways,
+)
 from trialboot.core.checks.failed_earlier_in_boot import BrokenItem
 from trialboot.core.checks.failed_work import (
     judge_if_work_fails,
     list_failed_network_work,
     mark_broken_network_as_clear,
 )
-from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
+from trialboot.core.checks.kernel_errors import (
+    BootKernelErrors,
+    add_log_errors_to_verdict,
+    list_lost_devices,
+)
 from trialboot.core.checks.known_losses import is_mere_loss
 from trialboot.core.checks.network.agent_pods import (
     has_cni_just_started,
@@ -148,6 +159,8 @@ class SampleReadings:
     """All that was read for one sample."""
 
     STORED_AS: ClassVar[str] = "Reading"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"firmware_errors"})
+
     at: float
     seen: NodeSample
     server: ApiServerContact | Unknown | None = None
@@ -167,6 +180,8 @@ class SampleReadings:
     starting: tuple[StartingAgent, ...] = ()
     server_delay: float = 0.0
     """The seconds for which this verification has waited for the API server."""
+    firmware_errors: tuple[str, ...] | None = None
+    """The kernel's new reports of failed firmware; None until they have been read."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -210,7 +225,8 @@ class SampleJudge:
         """Return all but the slow checks of a reading, and those among them from `features`."""
         expectations, baseline = self._expectations, self._expectations.known_baseline
         self._view = with_causes_of_back_offs(reading.seen.cluster, self._view)
-        seen = replace(reading.seen, cluster=self._view)
+        network = without_remembered_gateways(reading.seen.network, self._samples)
+        seen = replace(reading.seen, cluster=self._view, network=network)
         running = [
             check_units_running(reading.units, reading.unit_refusals),
             check_processes_running(reading.processes),
@@ -265,7 +281,7 @@ class SampleJudge:
             is_up = has_cni_just_started(others, self._view)
             early = list_failed_network_work(checks) if is_up else frozenset()
             sample = replace(sample, early=early, seconds_lost=reading.seconds_lost)
-        self._samples = [*self._samples, sample][-self._most :]
+        self._samples = [*self._samples, self._with_dead_ends(sample, reading.seen)][-self._most :]
         return self._judge(reading)
 
     def is_node_starting(self, reading: SampleReadings) -> bool:
@@ -297,9 +313,49 @@ class SampleJudge:
         has_worked = not expectations.on_trial or CheckName.PROOF in expectations.passed
         return has_worked and (do_agents_run or expectations.follows_package_run)
 
+    def _with_dead_ends(self, sample: SampledChecks, seen: NodeSample) -> SampledChecks:
+        """Return the sample with its dead ends, if a boot or a package run is being judged."""
+        expectations, baseline = self._expectations, self._expectations.known_baseline
+        if baseline is None or not (expectations.on_trial or expectations.follows_package_run):
+            return sample
+        pause = sample.at - self._samples[-1].at if self._samples else 0.0
+        return replace(
+            sample,
+            mute_uplinks=find_mute_uplinks(baseline, expectations.amendments, seen, pause),
+            stuck=find_stuck_checks(sample.checks, baseline, self._view),
+            lost_devices=frozenset(list_lost_devices(sample.checks, baseline, seen)),
+        )
+
+    def _limits_for(self, reading: SampleReadings) -> VerdictTimeLimits:
+        """Return the limits, whose deadline has come if the boot is at a dead end.
+
+        After a power cut, a switch may give a link minutes before it forwards. So a mute uplink
+        counts only where a rollback may help, and the cluster has answered just before the reboot.
+        """
+        expectations, patience = self._expectations, self._patience
+        was_orderly = expectations.answered_before or not expectations.asks_cluster
+        is_over = has_reached_dead_end(
+            self._samples,
+            reading.firmware_errors or (),
+            counts_uplink=expectations.is_candidate and was_orderly,
+        ) and not may_boot_be_slow(
+            self._limits,
+            reading.at,
+            usual=expectations.usual_seconds,
+            server_delay=reading.server_delay,
+            before=expectations.before,
+        )
+        return (
+            replace(patience, deadline=min(patience.deadline, reading.at)) if is_over else patience
+        )
+
     def _judge(self, reading: SampleReadings) -> Verdict | None:
         """Return the verdict, with what the cluster explains of it; None if it is too early."""
-        expectations, samples, patience = self._expectations, self._samples, self._patience
+        expectations, samples, patience = (
+            self._expectations,
+            self._samples,
+            self._limits_for(reading),
+        )
         verdict, baseline = judge_samples(samples, patience), expectations.known_baseline
         is_early = verdict is None and baseline is not None and bool(expectations.doubted)
         if is_early:

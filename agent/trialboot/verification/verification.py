@@ -10,13 +10,14 @@ from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.cluster_checks import mark_pods_and_resources_as_awaited
 from trialboot.core.checks.failed_earlier_in_boot import broken_items_at_last_verdict
-from trialboot.core.checks.kernel_errors import BootKernelErrors
+from trialboot.core.checks.kernel_errors import BootKernelErrors, select_new_firmware_failures
 from trialboot.core.checks.network.crash_loops import (
     StartingAgent,
     track_starting_agents,
     with_termination_messages,
 )
 from trialboot.core.checks.network.running_agents import is_unit_unhealthy
+from trialboot.core.checks.verdict_from_samples import STANDING
 from trialboot.core.checks.wait_for_baseline import has_pod_network
 from trialboot.core.packages.run_times_and_restarts import list_times_of_package_runs
 from trialboot.core.sample.cluster_view import ClusterView
@@ -223,6 +224,7 @@ class _Sampler:
         self._starting: tuple[StartingAgent, ...] = ()
         self._silent_since: float | None = None
         self._server_delay = 0.0
+        self._firmware_errors: tuple[str, ...] | None = None
         # A boot may stay worse for weeks, on all nodes: only its first verdict is urgent.
         is_urgent = not expectations.before or (
             expectations.is_candidate and not expectations.is_observed
@@ -256,7 +258,17 @@ class _Sampler:
         )
         self._starting = track_starting_agents(self._starting, seen, reading.server, at, expected)
         self._measure_server_delay(reading)
-        return replace(reading, starting=self._starting, server_delay=self._server_delay)
+        # Drivers load their firmware early, so one look at the log is enough. Outside a trial an
+        # early verdict would gain nothing, and could cordon a node whose CNI is still starting.
+        if self._expectations.is_candidate and at >= STANDING and self._firmware_errors is None:
+            kernel = read_kernel_evidence(host, baseline)
+            self._firmware_errors = select_new_firmware_failures(kernel)
+        return replace(
+            reading,
+            starting=self._starting,
+            server_delay=self._server_delay,
+            firmware_errors=self._firmware_errors,
+        )
 
     def _measure_server_delay(self, reading: SampleReadings) -> None:
         server = reading.server

@@ -22,6 +22,7 @@ _ORDER = {
     Path(__file__).with_name("test_quiet_nights.py"): -1,
     Path(__file__).with_name("test_innocent_updates.py"): -1,
     Path(__file__).with_name("test_plain_routes.py"): -1,
+    Path(__file__).with_name("test_dead_ends.py"): -1,
     # It adds an agent to the nodes' baselines.
     Path(__file__).with_name("test_cni_upgrade.py"): 1,
 }

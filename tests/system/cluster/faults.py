@@ -107,6 +107,15 @@ UPLINK_DEAD: Final = Fault(
     + _override("kubelet", "ExecStartPost=sleep infinity", "TimeoutStartSec=0"),
     _NO_POD,
 )
+UPLINK_MUTE: Final = Fault(
+    # As with a driver whose queue hangs: the link and the address stay, and not even ARP leaves.
+    "tc qdisc replace dev eth0 root pfifo limit 0",
+    _NO_POD,
+)
+SLOW_SWITCH_PORT: Final = Fault(
+    # No fault of the node: spanning tree or LACP lets nothing through at first.
+    f"{UPLINK_MUTE.script}\nsystemd-run --no-block sh -c 'sleep 90; tc qdisc delete dev eth0 root'"
+)
 DAEMONSET_UNREADY: Final = Fault("iptables -A OUTPUT -p tcp --dport 8080 -j REJECT")
 _WHILE_WATCHED: Final = (
     # No verdict comes first, and then somebody's command waits for one.
@@ -136,10 +145,12 @@ def userspace_with(fault: Fault) -> Toy:
     return Toy("toy-firewall", files={f"{_FOLDER}/userspace": fault.script})
 
 
-def runc_that_starts_no_pod() -> Toy:
+def runc_that_starts_no_pod(*, spares_kube_proxy: bool = True) -> Toy:
     """Make an update of runc that creates no container. The one before it does the other work."""
     program, kept, pattern = "/usr/sbin/runc", f"{TOOLS}/runc", f"{TOOLS}/refused-containers"
     wrapper = (FILES / TOOLS[1:] / "refusing-runc").read_text().replace(program, kept)
+    if not spares_kube_proxy:
+        wrapper = wrapper.replace('sandbox-name":"kube-proxy', "no pod is spared")
     files = {
         program[1:]: wrapper.replace("/run/played/faults/runc", pattern),  # a boot empties /run
         pattern[1:]: ".\n",

@@ -541,6 +541,15 @@ def test_default_gateway_reachability_comes_from_neighbour_state() -> None:
         network_facts.Gateway(link="eth0", address="10.0.2.1", answers=True),
         network_facts.Gateway(link="lo", address="10.0.1.1", answers=False),
     )
+    assert read(netlink).unanswered_links == ("lo",)
+
+
+@pytest.mark.parametrize("state", [0x01, 0x02, 0x04, 0x08, 0x10, 0x20, 0x40, 0x80])
+def test_only_a_confirmed_neighbour_shows_that_a_link_is_answered(state: int) -> None:
+    netlink = FakeNetlink()
+    netlink.answers[ROUTES] = [whole(route({4: 2, 5: ip("10.0.2.1")}))]
+    netlink.answers[NEIGHBOURS] = [whole(neighbour({1: ip("10.0.2.9")}, index=2, state=state))]
+    assert read(netlink).unanswered_links == (() if state == 0x02 else ("eth0",))
 
 
 @pytest.mark.parametrize(

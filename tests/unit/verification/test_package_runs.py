@@ -47,6 +47,14 @@ def test_loss_counts_until_it_is_back(tmp_path):
     assert node.verify(NO_GPU).outcome == "sound", "somebody has removed it"
 
 
+def test_node_that_a_run_leaves_unready_is_judged_after_two_minutes(tmp_path):
+    node = learned(tmp_path, WITH_GPU)
+    run_packages(node)
+    began, unready = node.clock.seconds, replace(WITH_GPU.node.cluster, unready="runtime is down")
+    verdict = node.verify(Moment(replace(WITH_GPU.node, cluster=unready)))
+    assert (does_work_fail(verdict), node.clock.seconds - began) == (True, 120)
+
+
 def test_loss_soon_after_a_sound_verdict_is_still_the_runs(tmp_path):
     node = learned(tmp_path, WITH_GPU)
     run_packages(node)

@@ -23,7 +23,7 @@ from trialboot.core.checks.failed_device_firmware import (
     find_devices_with_failed_firmware,
     with_failed_device_firmware,
 )
-from trialboot.core.checks.firmware_errors_in_log import classify_firmware_fault
+from trialboot.core.checks.firmware_errors_in_log import FirmwareFault, classify_firmware_fault
 from trialboot.core.checks.network.running_agents import find_unreported_refusals
 from trialboot.core.checks.usual_kernel_errors import (
     error_source,
@@ -42,7 +42,7 @@ from trialboot.core.update.suspects import (
     mentions_module,
     mentions_word,
 )
-from trialboot.core.verdict import Verdict, names_of_broken_items
+from trialboot.core.verdict import Check, Verdict, names_of_broken_items
 
 _MAX_OTHERS: Final = 5
 _RESOURCE_VENDORS: Final = {
@@ -87,7 +87,7 @@ def add_log_errors_to_verdict(
         shared = tuple(line for line in kernel.of_failed_trial if line not in own)
         verdict = replace(verdict, shared_errors=shared)
     new = select_new_errors(errors, kernel.usual or ())
-    devices = set(_name_lost_devices(verdict, baseline, seen)) - {""} if baseline else set()
+    devices = list_lost_devices(verdict.checks, baseline, seen) if baseline else set()
     if baseline and is_candidate and kernel.usual is not None:
         present = empty_if_unknown(seen.host.devices)
         dead = list(
@@ -167,9 +167,23 @@ def _select_others(lines: Sequence[str]) -> list[str]:
     return sorted(turns, key=turns.__getitem__)[:_MAX_OTHERS]
 
 
-def _name_lost_devices(verdict: Verdict, baseline: Baseline, seen: NodeSample) -> Iterator[str]:
-    """Yield the names and bus addresses by which the kernel knows the devices that failed."""
-    broken = names_of_broken_items(verdict.checks)
+def select_new_firmware_failures(kernel: BootKernelErrors) -> tuple[str, ...]:
+    """Return the new errors in which a driver says that firmware has failed.
+
+    A file that the kernel's loader did not find is none, because the driver may try another.
+    """
+    if kernel.usual is None:
+        return ()
+    new = select_new_errors(empty_if_unknown(kernel.errors), kernel.usual)
+    return tuple(line for line in new if classify_firmware_fault(line) >= FirmwareFault.FAILED)
+
+
+def list_lost_devices(checks: Sequence[Check], baseline: Baseline, seen: NodeSample) -> set[str]:
+    """Return the names and bus addresses by which the kernel knows the devices that failed."""
+    return set(_name_lost_devices(names_of_broken_items(checks), baseline, seen)) - {""}
+
+
+def _name_lost_devices(broken: set[str], baseline: Baseline, seen: NodeSample) -> Iterator[str]:
     silent = {one.link for one in baseline.gateways if one.subject in broken}
     for link in baseline.links:
         if link.subject in broken or not silent.isdisjoint({link.name, link.master}):

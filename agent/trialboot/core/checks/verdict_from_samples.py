@@ -28,6 +28,8 @@ _LONGEST_ROUND: Final = 15.0
 LONGEST_WORK: Final = 1200.0
 """Seconds after which even visible work gets no more time. trialboot-verify.service is stopped
 after 30 minutes, and needs the rest for a last round of the slow checks."""
+SLOWER_THAN_USUAL: Final = 1.5
+"""How many times as long as the node's last good boot a healthy one may need."""
 _SHORTEST_COMPARISON: Final = 90.0
 """Seconds that the known-good gets at least to lose a fault of the candidate."""
 _DIFFERENCES: Final = frozenset(
@@ -49,6 +51,12 @@ class SampledChecks:
     """The broken subjects that would be clear, if the CNI's agents had not only just started."""
     seconds_lost: float = 0.0
     """For how long after `at` the proof has sent packets in vain."""
+    mute_uplinks: frozenset[str] = frozenset()
+    """The uplinks on which nobody answers. Like the next two, it is for `dead_ends`."""
+    stuck: frozenset[str] = frozenset()
+    """The checks that fail although the kubelet waits for nothing."""
+    lost_devices: frozenset[str] = frozenset()
+    """The kernel's names for the devices that fail a check."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -126,7 +134,7 @@ def judge_fault_shared_with_known_good(
     latest = samples[-1]
     broken = names_of_broken_items(latest.checks)
     is_shared = (
-        latest.at >= max(_SHORTEST_COMPARISON, 1.5 * usual, patience.minimum_settle)
+        latest.at >= max(_SHORTEST_COMPARISON, SLOWER_THAN_USUAL * usual, patience.minimum_settle)
         and not broken.isdisjoint(faults)
         and not _was_busy(samples)
         and _is_true_for_all_recent_samples(
@@ -192,6 +200,19 @@ def _is_true_for_all_recent_samples(
         if samples[-1].at - sample.at >= seconds:
             return True
     return False
+
+
+def list_lasting(
+    samples: Sequence[SampledChecks],
+    seconds: float,
+    select: Callable[[SampledChecks], frozenset[str]],
+) -> set[str]:
+    """Return the names that `select` finds in all samples of the last `seconds`."""
+
+    def has_lasted(name: str) -> bool:
+        return _is_true_for_all_recent_samples(samples, seconds, lambda one: name in select(one))
+
+    return {name for latest in samples[-1:] for name in select(latest) if has_lasted(name)}
 
 
 def _are_samples_passing_and_stable(

@@ -184,6 +184,8 @@ class ProcessCount:
 class Network:
     """The network in one sample. Each part that could not be read is Unknown."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"unanswered_links"})
+
     links: tuple[Link, ...] | Unknown
     addresses: tuple[Address, ...] | Unknown
     routes: tuple[Route, ...] | Unknown
@@ -193,6 +195,9 @@ class Network:
     sysctls: tuple[Sysctl, ...] | Unknown = _NO_SYSCTLS
     tunnels: tuple[Tunnel, ...] | Unknown = ()
     gateways: tuple[Gateway, ...] | Unknown = ()
+    unanswered_links: tuple[str, ...] = ()
+    """The links to a default gateway on which no neighbour has lately confirmed that it hears
+    this host. That is normal for an idle link. It is empty if `gateways` is Unknown."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

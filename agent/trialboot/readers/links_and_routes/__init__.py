@@ -9,7 +9,7 @@ from functools import cache, partial
 from operator import attrgetter
 from typing import Final, TypeAlias, TypeVar
 
-from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.sample.network_facts import (
     MAIN,
     Address,
@@ -43,6 +43,7 @@ _Read: TypeAlias = Callable[[netlink.Netlink, Callable[[float], None]], tuple[_T
 
 # States of a neighbour: linux/neighbour.h
 _PERMANENT: Final = 0x80  # NUD_PERMANENT
+_CONFIRMED: Final = 0x02  # NUD_REACHABLE
 _SILENT: Final = 0x01 | 0x20  # NUD_INCOMPLETE, NUD_FAILED
 _ANSWERED: Final = 0x02 | 0x04 | 0x08 | 0x10  # NUD_REACHABLE, _STALE, _DELAY, _PROBE
 _MAC_ORIGINS: Final = {b"0": "permanent", b"1": "random", b"2": "stolen", b"3": "set"}
@@ -73,11 +74,15 @@ def read_network(
         "routes", routes, names, partial(parse_route, objects=_make_nexthop_lookup(host, exchange))
     )
     gateways = _parse_netlink_dump("neighbours", neighbours, names, _gateway_from_neighbour_entry)
+    unanswered: set[str] = set()
     if isinstance(found, Unknown):
         gateways = found
     elif not isinstance(gateways, Unknown):  # other neighbours were asked, too
         known = _default_gateways(found)
         gateways = tuple(one for one in gateways if (one.link, one.address) in known)
+        confirmed = {one.link for one in empty_if_unknown(neighbours) if one.state & _CONFIRMED}
+        answered = {one.name for one in empty_if_unknown(links) if one.number in confirmed}
+        unanswered = {link for link, _ in known} - answered
     mac_origin = partial(_read_mac_addr_assign_type, os.fsencode(host.path("/sys/class/net")))
     return Network(
         links=_parse_netlink_dump(
@@ -91,6 +96,7 @@ def read_network(
             "forwarding tables", tunnel_ends, names, _tunnel_peer_if_permanent
         ),
         gateways=gateways,
+        unanswered_links=tuple(sorted(unanswered)),
         attachments=attachments,
     )
 
@@ -146,10 +152,15 @@ def trigger_gateway_mac_resolution(
 
     On an idle node nothing may have resolved the gateway, or not since it became reachable: the
     kernel keeps a failed entry until the next attempt. The next sample has the answers.
+    A remembered address is asked for again if nobody else answers on its link.
     """
     if isinstance(network.routes, Unknown) or isinstance(network.gateways, Unknown):
         return
-    known = {(gateway.link, gateway.address) for gateway in network.gateways if gateway.answers}
+    known = {
+        (gateway.link, gateway.address)
+        for gateway in network.gateways
+        if gateway.answers and gateway.link not in network.unanswered_links
+    }
     for link, address in sorted(_default_gateways(network.routes) - known):
         with suppress(OSError):  # the link went away, or we are not root: it is not asked
             rtnetlink.trigger_neighbour_mac_lookup(exchange, socket.if_nametoindex(link), address)

@@ -62,6 +62,7 @@ class Node:
     gateways: tuple[Gateway, ...] | Unknown = (
         Gateway(link="eth0", address="10.0.0.1", answers=True),
     )
+    unanswered_links: tuple[str, ...] = ()
     cni: Cni
     units: tuple[Unit, ...] | Unknown = (
         Unit(name="kubelet.service", state=UnitState.ACTIVE, restarts=0),

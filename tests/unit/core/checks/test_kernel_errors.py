@@ -13,7 +13,11 @@ from trialboot.core.baseline.host_items import DeviceDriver
 from trialboot.core.baseline.network_items import NodeLink
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.check_table import CheckName
-from trialboot.core.checks.kernel_errors import BootKernelErrors, add_log_errors_to_verdict
+from trialboot.core.checks.kernel_errors import (
+    BootKernelErrors,
+    add_log_errors_to_verdict,
+    select_new_firmware_failures,
+)
 from trialboot.core.checks.usual_kernel_errors import MAX_ERRORS, limit_kernel_error_lines
 from trialboot.core.checks.verdict_from_samples import (
     SampledChecks,
@@ -293,3 +297,14 @@ def test_lapsed_refusal_of_a_program_is_the_verifiers() -> None:
         lost, CONTRACT, seen, BootKernelErrors(), is_candidate=True
     )
     assert verdict.refused_by_verifier
+
+
+@pytest.mark.parametrize(
+    ("usual", "new"), [((), (BAD_FILE,)), ((BAD_FILE,), ()), (None, ())], ids=["new", "old", "?"]
+)
+def test_only_a_drivers_new_report_is_a_firmware_failure(
+    usual: tuple[str, ...] | None, new: tuple[str, ...]
+) -> None:
+    lookup = "ice 0000:3b:00.0: Direct firmware load for intel/ice.pkg failed with error -2"
+    kernel = BootKernelErrors(errors=(lookup, "eth1: Link is Down", BAD_FILE), usual=usual)
+    assert select_new_firmware_failures(kernel) == new

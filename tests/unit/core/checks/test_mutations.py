@@ -22,6 +22,7 @@ from tests.unit.core.checks import (
     test_answers,
     test_changed_cni,
     test_crash_loops,
+    test_dead_ends,
     test_failed_earlier_in_boot,
     test_failed_work,
     test_false_alarms,
@@ -61,6 +62,7 @@ from trialboot.core.checks import (
     cluster_checks,
     compare_with_baseline,
     container_starts,
+    dead_ends,
     host_checks,
     new_pods,
     pod_state,
@@ -87,7 +89,7 @@ LAW = (
     network_items, gateway_and_api_server, route_summary, routing, running_agents, sysctls,
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
     preexisting_faults, application_health, replaced_cards, pod_state, new_pods, start_errors,
-    container_starts, line_patterns, service_checks, systemd_services,
+    container_starts, line_patterns, service_checks, systemd_services, dead_ends,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
@@ -98,6 +100,7 @@ Row = Callable[[], None]
 EQUIVALENT: dict[str, str] = {
     "baseline_comparison.build_comparison_context: renames -> True": "the same, only slower",
     "baseline_comparison.rename_links_in_baseline: True -> False": "both have the same length",
+    "dead_ends.find_mute_uplinks: not links -> False": "the same, only slower",
     "replaced_cards._list_routes: '' -> 'mutant'": "any name that all routes share will do",
     "network_summary._find_spare_links: return set() -> return ()": "both are empty",
     (
@@ -152,7 +155,7 @@ TABLES = (
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
     test_failed_work, test_failure_cause, test_new_pods, test_known_losses, test_moved_failures,
-    test_service_checks,
+    test_service_checks, test_dead_ends,
 )  # fmt: skip
 
 
