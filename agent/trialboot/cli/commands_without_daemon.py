@@ -22,7 +22,7 @@ from trialboot.config import Mode, read_config, read_config_ignoring_errors
 from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
 from trialboot.core.checks.accepted_losses import ignore_patterns_for_losses
 from trialboot.core.checks.network.pings import baseline_lines_for_pings
-from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.errors import ConfigError, HostError, TrialbootError
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -98,7 +98,8 @@ def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
         known = None if isinstance(newest, Unknown) else newest
         why = newest.why if isinstance(newest, Unknown) else ""
         pings = [line for _, line in baseline_lines_for_pings(empty_if_unknown(reached or ()))]
-        print_json({"why": why, "contract": to_json_without_type_tags(known), "reach": pings})
+        found = {"why": why, "contract": to_json_without_type_tags(known), "reach": pings}
+        print_json(found | {"ignore": _list_ignored_lines(host)})
     else:
         written = read_amendments_file(host)
         accepted = ignore_patterns_for_losses(
@@ -108,6 +109,14 @@ def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
         for warning in describe_unmatched_patterns(newest, written):
             print_message_to_stderr(warning)
     return UNKNOWN_BASELINE if isinstance(newest, Unknown) else 0
+
+
+def _list_ignored_lines(host: Host) -> list[str] | None:
+    """Return the operator's patterns; None if their file has a mistake, which `config` names."""
+    try:
+        return list(read_amendments_file(host).ignore)
+    except ConfigError:
+        return None
 
 
 def _forget_baseline(host: Host) -> int:

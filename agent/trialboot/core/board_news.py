@@ -24,3 +24,5 @@ class BoardNews:
     broken: tuple[str, ...] = ()
     checking: tuple[str, ...] = ()
     """The nodes that have no result yet of a trial, another reboot, or a turn to upgrade."""
+    rolling_back: tuple[str, ...] = ()
+    """The nodes that have their turn to reboot into their known-good, and are not back yet."""

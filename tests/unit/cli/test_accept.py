@@ -202,6 +202,16 @@ def test_mistake_accepts_nothing(root: Operator, written: str, line: str, words:
     assert words in root.err
 
 
+@pytest.mark.parametrize(
+    ("written", "ignored"),
+    [("", []), ('ignore = ["application: vault/*"]', ["application: vault/*"]), ("ign", None)],
+)
+def test_json_of_the_contract_has_what_is_ignored(root: Operator, written, ignored) -> None:
+    write(root.node.host.root, PATH, written)
+    assert root.run("contract", "--json") == 0
+    assert json.loads(root.out)["ignore"] == ignored
+
+
 @pytest.mark.parametrize("key", ["ignore", "pin"])
 def test_printed_lines_work_and_others_are_reported(root: Operator, key: str) -> None:
     root.run("contract")

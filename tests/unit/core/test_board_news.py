@@ -15,6 +15,8 @@ from trialboot.core.rollout.board_entries import (
     PackagesFailed,
     Proven,
     Rebooting,
+    RollbackFinished,
+    RollbackRequested,
     Trying,
     Upgrading,
 )
@@ -34,6 +36,7 @@ def says(kind: type[Entry], node: str = "w1", **more: object) -> Entry:
         ([says(Broken), says(Rebooting)], BoardNews(broken=("w1",))),
         ([says(Failed, shared=True)], BoardNews(broken=("w1",))),
         ([says(Failed, shared=True, is_in_service=True), says(Failed), says(Proven)], BoardNews()),
+        ([says(RollbackRequested), says(RollbackFinished, "w2")], BoardNews(rolling_back=("w1",))),
         ([says(Broken, "me"), says(Broken, "deleted")], BoardNews()),
         ([Trying(node="unreadable", at="", update=ANY_UPDATE)], BoardNews()),
     ],

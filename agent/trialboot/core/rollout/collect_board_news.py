@@ -9,6 +9,7 @@ from trialboot.core.rollout.board_entries import (
     Failed,
     PackagesFailed,
     Rebooting,
+    RollbackRequested,
     Trying,
     Upgrading,
 )
@@ -38,4 +39,5 @@ def collect_board_news(
         ),
         broken=tuple(sorted(broken)),
         checking=tuple(sorted(checking - broken)),
+        rolling_back=tuple(sorted({x.node for x in others if isinstance(x, RollbackRequested)})),
     )

@@ -57,6 +57,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "waiting_packages": None,
         "wants_reboot": "",
     },
+    "board_news": {"rolling_back": []},
     "brought": {"advice": "", "earlier_runs": 0},
     "cluster": {
         "blocked_drain": None,

@@ -280,6 +280,7 @@ class BoardNewsJson(TypedDict):
     failures: list[FailedVersionsJson]
     broken: list[str]
     checking: list[str]
+    rolling_back: list[str]
 
 
 class DueVerdictJson(TypedDict):

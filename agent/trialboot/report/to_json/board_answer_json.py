@@ -139,4 +139,5 @@ def board_news_to_json(
         "failures": failures[:_MAX_STORED],
         "broken": list(asked.news.broken),
         "checking": list(asked.news.checking),
+        "rolling_back": list(asked.news.rolling_back),
     }
