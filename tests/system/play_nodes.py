@@ -1,5 +1,10 @@
 """Nodes for the plays that are folders, with stand-ins for `trialboot`, apt and the reboot."""
 
+import re
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from tests.fakes.folder import write
@@ -28,6 +33,8 @@ IN_FOLDER = """
 #   now: the exit status of may-reboot without such a hold. With «rebooted», somebody else has
 #     just rebooted the node.
 #   upgrade: the exit status of may-upgrade.
+# In «now», 2 is a known-good that has never booted. The files «more» and «until-reboot» have
+# further keys of the state.
 # The files «upgraded» and «trial» become its life after the upgrade and after a reboot.
 TRIALBOOT = """\
 #!/bin/sh
@@ -36,6 +43,7 @@ take() { head -n 1 "$1"; [ "$(wc -l <"$1")" -le 1 ] || sed -i 1d "$1"; }
 log() { echo "$NODE $1" >>../log; }
 case "$*" in
 --version) cat release 2>/dev/null || echo trialboot 0.10.0 ;;
+contract*) cat contract 2>/dev/null || echo {} ;;
 why) echo "the story of $NODE" ;;
 next*)
   read -r hold phase rest <life
@@ -54,6 +62,7 @@ may-reboot*)
   [ "$code" != 0 ] || code=$(take now)
   [ "$code" != rebooted ] || { echo 0 | tee now >next; rm -f reboot-note; code=0; }
   case "$code $*" in *--no-reserve*) ;; 0*) log reserves ;; esac
+  [ "$code" != 2 ] || { echo '{"reasons": ["no way back"], "holds": {"no_fallback": 1}}'; exit 1; }
   printf '{"reasons": ["answer %s", "and more"]}' "$code"
   exit "$code" ;;
 status*)
@@ -62,9 +71,11 @@ status*)
   echo "$1" >hold
   case "$3 $words" in " "*--watch*) exit 124 ;; esac
   printf '{"boot": "boot-%s", "phase": "%s", "meaning": "it is %s",' "$NODE" "$2" "$2"
+  cat more until-reboot 2>/dev/null
   [ "$3 $4" = "worse " ] && work_fails=true || work_fails=false
   printf ' "running": {"release": "%s"},' "$(cat kernel 2>/dev/null || echo 6.1)"
-  printf ' "fleet": {"waits_until": "TOMORROW"}, "verdict": {"outcome": "%s",' "$3"
+  printf ' "fleet": {"waits_until": "2027-01-09T14:05:00Z"},'
+  printf ' "verdict": {"outcome": "%s",' "$3"
   printf ' "work_fails": %s, "reasons": ["%s"],' $work_fails "$4"
   printf ' "checks": {"%s": "fail"}}}' "$4"
   case "$2 $3 $words" in
@@ -82,23 +93,32 @@ mount --bind boot_id /proc/sys/kernel/random/boot_id
 cp trial life
 grep -q condemned life || echo 6.2 >kernel
 echo 0 | tee now >next
-rm -f reboot-note reboot-required
+rm -f reboot-note reboot-required until-reboot
+[ ! -e after-reboot ] || sh after-reboot
 [ ! -e url-dies ] || mv url-dies url-is-dead
 """
 LS = """\
 #!/bin/sh
 cat FOLDER/$NODE/etcd || exit 2
 """
+UNAME = """\
+#!/bin/sh
+[ "$1" = -n ] || exec /usr/bin/uname "$@"
+echo "$NODE"
+"""
 # The file «packages» lists a node's updates. With «apt-fails», the upgrade says that, and fails.
+# The scripts «after-install», «after-drain» and «after-reboot» play what follows those steps.
 APT_GET = """\
 #!/bin/sh
 cd FOLDER/$NODE
 case "$*" in
+*autoremove) ;;
 *--simulate*) [ ! -e packages ] || sed 's/.*/Inst & [1] (2 Ubuntu [amd64])/' packages ;;
 *dist-upgrade)
   ! cat apt-fails 2>/dev/null || exit 100
   echo "$NODE installs" >>../log
-  rm packages ;;
+  rm packages
+  [ ! -e after-install ] || sh after-install ;;
 esac
 """
 # The real kubectl. The file «interrupt» names a command after which the play is killed.
@@ -107,6 +127,7 @@ KUBECTL = """\
 cd FOLDER
 case "$1" in drain | uncordon) echo "$2 $1" >>log ;; esac
 REAL "$@" || exit
+[ "$1" != drain ] || [ ! -e "$2/after-drain" ] || (cd "$2" && sh after-drain && rm after-drain)
 ! grep -qsx "$1" interrupt || { rm interrupt; kill -INT "$(cat play-pid)"; sleep 60; }
 """
 GOOD = "4 trial\n0 steady sound\n"
@@ -116,6 +137,12 @@ NOT_TRIED = "0 armed\n0 armed sound\n"
 BAD_WITHOUT_TRIAL = "0 steady\n0 steady worse\n"
 DEFAULTS = {"next": "1", "now": "0", "upgrade": "0", "life": "0 steady sound", "trial": GOOD}
 PACKAGES = {"packages": "sed\nrunc"}
+FINE: dict[str, str] = {}
+FAILS, UNCHANGED, SERVER = {"trial": BAD}, {"next": "0"}, {"etcd": "/var/lib/etcd"}
+WENT_BACK = UNCHANGED | {"life": "0 recovered sound"}
+ARMED = UNCHANGED | {"life": "0 armed sound"}
+GIVES_UP = {"until-reboot": '"wants_reboot": "it has failed its soak",'}
+COMES_BACK = {"trial": "0 recovered sound"}
 
 
 class Folders:
@@ -124,10 +151,10 @@ class Folders:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.names: list[str] = []
-        self.variables: dict[str, object] = {}
+        self.variables: dict[str, object] = {"drain": False}
         self.write_program("connections/test.py", CONNECTION + IN_FOLDER + MAY_BE_AWAY)
         programs = {"trialboot": TRIALBOOT, "reboot-node": REBOOT, "ls": LS, "apt-get": APT_GET}
-        for name, text in programs.items():
+        for name, text in (programs | {"uname": UNAME}).items():
             self.write_program(f"bin/{name}", text)
 
     def write_program(self, name: str, text: str) -> None:
@@ -154,6 +181,7 @@ class Folders:
             "reboot_note": f"{own}/reboot-note",
             "url_note": f"{own}/url-note",
             "faults_note": f"{own}/faults-note",
+            "applications_note": f"{own}/applications-note",
             "upgrade_log": f"{own}/upgrade.log",
         }
         words = play(self.names, "upgrade.yml", **shared | self.variables | variables)
@@ -165,7 +193,8 @@ class Folders:
             "-",
         )
         done = run(self.folder, *FENCE, *start, *words, *options)
-        assert done.returncode == code, done.stdout + done.stderr
+        print(done.stdout, done.stderr)
+        assert done.returncode == code
         return done.stdout
 
     def log(self) -> list[str]:
@@ -173,3 +202,23 @@ class Folders:
 
     def who(self, deed: str) -> list[str]:
         return [line.split()[0] for line in self.log() if line.endswith(f" {deed}")]
+
+
+def result_of(output: str, name: str) -> str:
+    """Return the last cell of a node's row in the table."""
+    return re.findall(rf"(?m)^{name}  +[-\d].*  (.*)", output)[-1]
+
+
+@contextmanager
+def served_urls(folder: Path) -> Iterator[str]:
+    """Serve a URL for each node. It answers like an ingress controller, unless it is dead."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            if not (folder / self.path[1:] / "url-is-dead").exists():
+                self.send_error(404)
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}/{{{{ inventory_hostname }}}}"
+        server.shutdown()

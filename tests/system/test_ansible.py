@@ -2,13 +2,10 @@
 
 import json
 import platform
-import shlex
-import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -17,17 +14,25 @@ from tests.fakes.folder import write
 from tests.system.ansible import EXAMPLES, FENCE, connect, play, run
 from tests.system.cluster_node import CONFIGURATION, furnished, running
 from tests.system.conftest import Lend
-from tests.system.kubeserver import KubeServer, kube_server
 from tests.system.packages import Installed
 from tests.system.play_nodes import (
+    ARMED,
     BAD,
     BAD_TWICE,
     BAD_WITHOUT_TRIAL,
-    KUBECTL,
+    COMES_BACK,
+    FAILS,
+    FINE,
+    GIVES_UP,
     NOT_TRIED,
     PACKAGES,
+    SERVER,
     TRIALBOOT,
+    UNCHANGED,
+    WENT_BACK,
     Folders,
+    result_of,
+    served_urls,
 )
 from tests.system.switch import Switch
 from tests.system.toys import KERNELS
@@ -159,7 +164,7 @@ def test_playbooks_fail_if_they_match_no_node(tmp_path, example, hosts, options)
 def test_playbooks_change_nothing_if_a_node_does_not_answer(folders, example):
     folders.add(a=PACKAGES, b={"away-after": ""})
     write(folders.folder, "log", "")
-    done = run(folders.folder, *FENCE, *play(folders.names, example))
+    done = run(folders.folder, *FENCE, *play(folders.names, example, drain=False))
     assert done.returncode == 2
     assert "stopped at b, because it cannot run a command there: No route to host" in done.stdout
     assert done.stdout.count("PLAY [") == 2
@@ -188,10 +193,6 @@ def test_upgrade_playbook_changes_nothing_if_a_release_is_too_old(folders):
     assert folders.log() == []
 
 
-FINE: dict[str, str] = {}
-FAILS, UNCHANGED, SERVER = {"trial": BAD}, {"next": "0"}, {"etcd": "/var/lib/etcd"}
-WENT_BACK = UNCHANGED | {"life": "0 recovered sound"}
-ARMED = UNCHANGED | {"life": "0 armed sound"}
 PLAYS = {
     "a node that goes back waits for its turn": ([{"now": "3", "life": WENT_BACK["life"]}], 2, []),
     "servers follow the workers": ([SERVER, FINE], 0, [1, 0]),
@@ -229,9 +230,9 @@ PLAYS = {
     "a failure elsewhere ends that wait": ([ARMED | {"now": "3\n5\n0"}, FINE], 2, []),
     "a node that must not reboot stops the play": ([UNCHANGED | {"now": "1"}, FINE], 2, []),
     "a server that waits for a day lets the next go first": (
-        [SERVER | ARMED | {"now": "7\n7\n7\n0"}, SERVER],
+        [SERVER | ARMED | {"now": "7"}, SERVER],
         0,
-        [1, 0],
+        [1],
     ),
 }
 """The nodes in their order, how the play ends, and which of them were rebooted."""
@@ -244,11 +245,83 @@ def test_upgrade_playbook_continues_only_while_nodes_succeed(folders, nodes, cod
     assert folders.who("reboots") == folders.who("reserves") == [f"node{each}" for each in who]
 
 
-def test_upgrade_playbook_can_end_instead_of_waiting_for_the_servers(folders):
+def test_upgrade_playbook_ends_instead_of_waiting_for_the_servers(folders):
     folders.add(a=SERVER | PACKAGES, b=SERVER | PACKAGES | ARMED | {"now": "7"})
-    said = folders.play(0, wait_for_servers=False)
-    assert "upgraded, may reboot from TOMORROW\n\nRun the play again" in said
+    said = folders.play(0)
+    assert "upgraded, may reboot from Sat 2027-01-09 14:05 UTC\n" in said
+    assert "Run the play again after Sat 2027-01-09 14:05 UTC, to reboot b." in said
     assert (folders.who("installs"), folders.who("reboots")) == (["a", "b"], ["a"])
+
+
+def test_upgrade_playbook_can_wait_for_the_servers(folders):
+    folders.add(a=SERVER | ARMED | {"now": "7\n7\n7\n0"}, b=SERVER)
+    assert "Run the play again" not in folders.play(0, wait_for_servers=True)
+    assert folders.who("reboots") == ["b", "a"]
+
+
+def test_upgrade_playbook_says_what_fails_while_it_waits_for_a_verdict(folders):
+    due = {"until-reboot": '"due_verdict": {"failing": ["no pod starts"]},'}
+    folders.add(a=due)
+    assert folders.play(2).count("a: waits for trialboot's verdict. So far: no pod starts") == 1
+
+
+def news(**names: object) -> dict[str, str]:
+    return {"more": f'"board_news": {json.dumps(names)},'}
+
+
+@pytest.mark.parametrize(
+    "answer", [PACKAGES | {"upgrade": "3 true"}, {"now": "5"}], ids=["to upgrade", "to reboot"]
+)
+def test_failure_elsewhere_marks_and_explains_the_node_that_has_failed(folders, answer):
+    folders.add(a=UNCHANGED, b=answer | news(failures=[{"node": "a"}]), c=FINE)
+    said = folders.play(2)
+    assert ("the story of a" in said, "the story of b" in said) == (True, False)
+    assert [result_of(said, x) for x in "abc"] == ["FAILED: nothing to do", *["not begun"] * 2]
+    assert "Stopped at a." in said
+
+
+def test_failure_outside_the_play_stops_it_at_the_node_that_asks(folders):
+    folders.add(a={"now": "5"} | news(failures=[{"node": "elsewhere"}]))
+    assert result_of(folders.play(2), "a") == "STOPPED"
+
+
+@pytest.mark.parametrize(
+    "waits", [PACKAGES | {"upgrade": "3"}, ARMED | {"now": "3"}], ids=["to upgrade", "to reboot"]
+)
+def test_node_that_gives_its_update_up_is_rolled_back_while_the_next_waits(folders, waits):
+    gives_up = f"echo '{GIVES_UP['until-reboot']}' >until-reboot; echo 0 recovered sound >trial"
+    once = {"after-reboot": f"{gives_up}; rm after-reboot"}
+    folders.add(a=SERVER | once, b=SERVER | waits | news(rolling_back=["a"]))
+    said = folders.play(2, turn_minutes=100_000)
+    assert (folders.who("reboots"), folders.who("installs")) == (["a", "a"], [])
+    assert (result_of(said, "a"), result_of(said, "b")) == ("FAILED: rolled back", "not begun")
+    assert "the story of a" in said
+
+
+def test_rollback_outside_the_play_is_waited_for(folders):
+    folders.add(a=ARMED | {"now": "3\n3\n3\n0"} | news(rolling_back=["elsewhere"]))
+    folders.play(0)
+    assert folders.who("reboots") == ["a"]
+
+
+def test_rollbacks_come_first_and_in_the_order_of_the_board(folders):
+    second = GIVES_UP | COMES_BACK | {"now": "3"} | news(rolling_back=["c"])
+    first = GIVES_UP | COMES_BACK | {"after-reboot": "echo 0 >../b/now"}
+    folders.add(a=FINE, b=second, c=first)
+    assert "Its last update has failed" in folders.play(2).partition("has stopped at b")[2]
+    assert folders.who("reboots") == folders.who("reserves") == ["c", "b", "a"]
+
+
+def test_no_node_goes_after_a_rollback_that_has_not_helped(folders):
+    folders.add(a=FINE, b=GIVES_UP | {"trial": "1 stranded worse"}, c=GIVES_UP | COMES_BACK)
+    assert "has stopped at b. After its rollback, its verdict is worse" in folders.play(2)
+    assert folders.who("reboots") == ["b"]
+
+
+def test_upgrade_playbook_names_the_way_on_without_kubectl(folders):
+    folders.add(a=PACKAGES)
+    said = folders.play(2, drain=True, kubectl="no-such-kubectl")
+    assert ("add --extra-vars drain=false" in said, folders.log()) == (True, [])
 
 
 def test_upgrade_playbook_takes_workers_in_batches(folders):
@@ -301,17 +374,8 @@ def test_upgrade_playbook_keeps_the_order_of_an_inventory_without_groups(folders
 
 @pytest.fixture
 def url(tmp_path: Path) -> Iterator[str]:
-    """A URL for each node. It answers like an ingress controller, unless it is dead."""
-
-    class Handler(BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            if not (tmp_path / self.path[1:] / "url-is-dead").exists():
-                self.send_error(404)
-
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"http://127.0.0.1:{server.server_port}/{{{{ inventory_hostname }}}}"
-        server.shutdown()
+    with served_urls(tmp_path) as template:
+        yield template
 
 
 def test_url_must_answer_again_only_if_it_did_before(folders, url):
@@ -322,181 +386,12 @@ def test_url_must_answer_again_only_if_it_did_before(folders, url):
     assert folders.who("reboots") == ["a", "b", "c"]
 
 
-# --- the drain, with a real API server and the real kubectl -------------------------------------
-
-NODES_PATH = "/api/v1/nodes"
-HAS_PACKAGES = UNCHANGED | PACKAGES
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeServer]:
-    with kube_server(tmp_path_factory.mktemp("server"), with_board=False) as made:
-        yield made
-
-
-@pytest.fixture
-def drained(folders: Folders, server: KubeServer) -> Iterator[Folders]:
-    """Nodes that are played with `drain`. Those named a and b are Nodes of the cluster."""
-    folders.write_program(
-        "bin/kubectl", KUBECTL.replace("REAL", shlex.join(server.kubectl_words()))
-    )
-    folders.variables["drain"] = True
-    for name in "ab":
-        metadata = {"name": name, "labels": {"kubernetes.io/hostname": name}}
-        node = {"metadata": metadata, "status": {"nodeInfo": {"bootID": f"boot-{name}"}}}
-        assert server.ask("POST", NODES_PATH, node)[0] == 201
-    yield folders
-    server.kubectl("delete", "nodes,pods,poddisruptionbudgets", "--all", "--force")
-
-
-def cordoned(server: KubeServer) -> list[str]:
-    nodes = server.ask("GET", NODES_PATH)[1]["items"]
-    return [node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")]
-
-
-def deeds(folders: Folders, name: str) -> str:
-    return " ".join(line.split()[1] for line in folders.log() if line.startswith(f"{name} "))
-
-
-@pytest.mark.parametrize(
-    ("node", "expected"),
-    [
-        (HAS_PACKAGES, "asks drain asks installs done drain reserves reboots uncordon"),
-        (UNCHANGED, ""),
-        (FINE, "drain reserves reboots uncordon"),
-        (UNCHANGED | {"reboot-required": ""}, "drain reserves reboots uncordon"),
-        (HAS_PACKAGES | {"now": "6"}, "asks drain asks installs done uncordon"),
-        (
-            HAS_PACKAGES | {"now": "3\n0"},
-            "asks drain asks installs done drain reserves reboots uncordon",
-        ),
-        (
-            HAS_PACKAGES | {"now": "3\n3\n3\n3\n0"},
-            "asks drain asks installs done uncordon drain reserves reboots uncordon",
-        ),
-        (HAS_PACKAGES | {"now": "3\n3\n3\n3\nrebooted"}, "asks drain asks installs done uncordon"),
-    ],
-    ids=[
-        *("packages", "nothing to do", "a kernel from before", "a libc from before"),
-        *("a hold", "a short wait", "a long wait", "another's reboot during the wait"),
-    ],
-)
-def test_node_is_drained_only_for_its_work(drained, server, node, expected):
-    drained.add(a=node)
-    drained.play(0)
-    assert (deeds(drained, "a"), cordoned(server)) == (expected, [])
-
-
-@pytest.mark.parametrize(
-    ("node", "stays_out"),
-    [
-        ({"upgraded": "0 steady worse"}, True),
-        ({"trial": BAD_WITHOUT_TRIAL}, True),
-        ({"trial": BAD_TWICE}, True),
-        ({"trial": BAD}, False),
-        ({"upgrade": "0\n3 true"}, False),
-    ],
-    ids=["harmed", "broken by its boot", "stranded", "rolled back", "stopped during its drain"],
-)
-def test_only_a_sound_node_returns_to_service_after_a_stop(drained, server, node, stays_out):
-    drained.add(a=HAS_PACKAGES | node, b=HAS_PACKAGES)
-    said = drained.play(2)
-    assert ("The node stays cordoned" in said, cordoned(server)) == (stays_out, ["a"] * stays_out)
-    assert deeds(drained, "b") == ""
-
-
-@pytest.mark.parametrize("life", ["0 steady sound", "0 steady worse"])
-def test_blocked_drain_installs_nothing_and_returns_the_node(drained, server, life):
-    server.kubectl("create", "poddisruptionbudget", "db", "--selector=run=db", "--min-available=1")
-    server.kubectl("run", "db", "--image=db", '--overrides={"spec": {"nodeName": "a"}}')
-    running = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
-    patch = json.dumps({"status": running})
-    server.kubectl("patch", "pod", "db", "--subresource=status", f"--patch={patch}")
-    drained.add(a=HAS_PACKAGES | {"life": life}, b=HAS_PACKAGES)
-    said = drained.play(2, drain_timeout="2s", drain_options="--force")
-    assert "disruption budget" in said
-    assert (drained.log(), cordoned(server)) == (["a asks", "a drain", "a done", "a uncordon"], [])
-
-
-def test_cordon_of_somebody_else_stays(drained, server):
-    server.kubectl("cordon", "a")
-    drained.add(a=HAS_PACKAGES, b=HAS_PACKAGES)
-    assert "stays under somebody else's cordon" in drained.play(0)
-    assert (drained.who("reboots"), cordoned(server)) == (["a", "b"], ["a"])
-
-
-def test_play_stops_if_the_cluster_does_not_record_whose_cordon_it_is(drained, server):
-    server.kubectl("patch", "node", "a", "--type=merge", '-p={"metadata":{"managedFields":[{}]}}')
-    drained.add(a=FINE, b=FINE)
-    assert "stays cordoned, because that cordon is not" in drained.play(2)
-    assert cordoned(server) == ["a"]
-
-
-def test_node_of_another_cluster_is_not_drained(drained, server):
-    other = {"status": {"nodeInfo": {"bootID": "elsewhere"}}}
-    server.kubectl("patch", "node", "a", "--subresource=status", f"--patch={json.dumps(other)}")
-    drained.add(a=HAS_PACKAGES)
-    assert "kubectl finds no Node" in drained.play(2).rpartition("has stopped at a")[2]
-    assert (drained.log(), cordoned(server)) == ([], [])
-
-
-@pytest.mark.parametrize("is_taken_over", [False, True])
-def test_second_run_goes_on_after_an_interruption(drained, server, tmp_path, is_taken_over):
-    drained.add(a=HAS_PACKAGES)
-    write(tmp_path, "interrupt", "drain\n")
-    drained.play(99)
-    assert cordoned(server) == ["a"]
-    if is_taken_over:
-        server.kubectl("uncordon", "a")
-        server.kubectl("cordon", "a")
-    drained.play(0)
-    assert (drained.who("reboots"), cordoned(server)) == (["a"], ["a"] * is_taken_over)
-
-
-def test_stop_reports_no_cordon_that_the_play_has_removed_for_a_wait(drained, server, tmp_path):
-    drained.add(a={})
-    write(tmp_path, "interrupt", "drain\n")
-    drained.play(99)
-    write(tmp_path, "a/now", "3\n")
-    write(tmp_path, "a/away-after", "a uncordon\n")
-    assert "The node is not cordoned" in drained.play(2).partition("has stopped at a")[2]
-    assert cordoned(server) == []
-
-
-@pytest.mark.parametrize("role", [FINE, SERVER], ids=["workers", "servers"])
-def test_second_run_begins_with_the_drained_node(drained, server, tmp_path, role):
-    drained.add(a=role | UNCHANGED, b=role | HAS_PACKAGES)
-    write(tmp_path, "interrupt", "drain\n")
-    drained.play(99)
-    write(tmp_path, "a/packages", "sed\n")
-    drained.play(0)
-    assert (drained.who("installs"), cordoned(server)) == (["b", "a"], [])
-
-
 @pytest.mark.parametrize(("file", "text"), [("life", "0 armed worse routes"), ("url-is-dead", "")])
 def test_fault_that_comes_while_a_server_waits_is_new(folders, tmp_path, url, file, text):
     folders.add(a=SERVER | PACKAGES | ARMED | {"now": "7"})
-    folders.play(0, url=url, wait_for_servers=False)
+    folders.play(0, url=url)
     write(tmp_path, f"a/{file}", f"{text}\n")
-    assert "The play has stopped at a" in folders.play(2, url=url, wait_for_servers=False)
-
-
-def test_second_run_reboots_a_node_that_has_only_installed(drained, server, tmp_path):
-    drained.add(a=HAS_PACKAGES | {"now": "1"})
-    drained.play(2)
-    write(tmp_path, "a/now", "0\n")
-    drained.play(0)
-    assert (drained.who("reboots"), cordoned(server)) == (["a"], [])
-
-
-def test_dead_url_stops_each_run_until_it_answers(drained, server, tmp_path, url):
-    drained.add(a={"url-dies": ""}, b={})
-    for _ in range(2):
-        drained.play(2, url=url)
-        assert (deeds(drained, "b"), cordoned(server)) == ("", ["a"])
-    (tmp_path / "a/url-is-dead").unlink()
-    drained.play(0, url=url)
-    assert (drained.who("reboots"), cordoned(server)) == (["b"], [])
+    assert "The play has stopped at a" in folders.play(2, url=url)
 
 
 # --- an upgrade, on one node with the real daemon and without a cluster --------------------------
@@ -527,6 +422,7 @@ def test_upgrade_playbook_awaits_the_rollback_of_a_bad_kernel(
             ansible_python_interpreter="/usr/bin/python3",
             ansible_pipelining=True,
             reboot_command="/usr/bin/systemctl --no-block reboot",
+            drain=False,
         )
         playing = stack.enter_context(ThreadPoolExecutor()).submit(
             run, tmp_path, *words, "--skip-tags=packages"

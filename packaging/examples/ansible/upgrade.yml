@@ -1,7 +1,7 @@
 ---
 # Upgrades nodes one by one, the workers first, and stops at the first node that fails.
-# With drain=true, a node is drained before it installs, and is then rebooted. Without that, a node
-# reboots only if its next boot changes. After an interruption, run the same command again.
+# The first node with new versions installs them under its running pods, and is watched before it
+# is drained and rebooted. Each later node is drained first. After an interruption, run it again.
 # The variables are listed in /usr/share/doc/trialboot/board.md.
 # The steps are in the folder 'collections', which has to stay beside this file.
 - name: Check the inventory
@@ -15,26 +15,26 @@
   tags: always
   vars: &shared
     trialboot_nodes: "{{ groups.trialboot_workers | default([]) + groups.trialboot_servers | default([]) }}"
-    trialboot_settings:
-      drain: "{{ drain | default(false) | bool }}"
-      kubectl: "{{ kubectl | default('kubectl') }}"
-      drain_options: "{{ drain_options | default('') }}"
-      drain_timeout: "{{ drain_timeout | default('30m') }}"
-      url: "{{ url | default('') }}"
-      turn_minutes: "{{ turn_minutes | default(26 * 60) }}"
-      patience: "{{ patience | default(30) }}"
-      short_pause: "{{ short_pause | default(10) }}"
-      long_pause: "{{ long_pause | default(60) }}"
-      reboot_command: "{{ reboot_command | default('shutdown -r now') }}"
-      reboot_request: "{{ reboot_request | default('/run/reboot-required') }}"
-      reboot_note: "{{ reboot_note | default('/run/trialboot-play-reboots') }}"
-      url_note: "{{ url_note | default('/var/lib/trialboot-play-url') }}"
-      faults_note: "{{ faults_note | default('/var/lib/trialboot-play-faults') }}"
-      upgrade_log: "{{ upgrade_log | default('/var/log/trialboot-play.log') }}"
   tasks:
     - name: Reach each node
       trialboot.nodes.inspect_node:
-        settings: "{{ trialboot_settings }}"
+        settings:
+          drain: "{{ drain | default(true) | bool }}"
+          kubectl: "{{ kubectl | default('kubectl') }}"
+          drain_options: "{{ drain_options | default('') }}"
+          drain_timeout: "{{ drain_timeout | default('30m') }}"
+          url: "{{ url | default('') }}"
+          turn_minutes: "{{ turn_minutes | default(26 * 60) }}"
+          patience: "{{ patience | default(30) }}"
+          short_pause: "{{ short_pause | default(10) }}"
+          long_pause: "{{ long_pause | default(60) }}"
+          reboot_command: "{{ reboot_command | default('shutdown -r now') }}"
+          reboot_request: "{{ reboot_request | default('/run/reboot-required') }}"
+          reboot_note: "{{ reboot_note | default('/run/trialboot-play-reboots') }}"
+          url_note: "{{ url_note | default('/var/lib/trialboot-play-url') }}"
+          faults_note: "{{ faults_note | default('/var/lib/trialboot-play-faults') }}"
+          applications_note: "{{ applications_note | default('/var/lib/trialboot-play-applications') }}"
+          upgrade_log: "{{ upgrade_log | default('/var/log/trialboot-play.log') }}"
       register: inspected
 
     - name: Tell control plane nodes from workers
@@ -47,6 +47,25 @@
       # One at a time, so that the groups keep the inventory's order.
       throttle: 1
       changed_when: false
+
+    # This comes first, because the other nodes wait for one that has given its update up.
+    - name: Roll back
+      run_once: true # noqa: run-once[task] the strategy is linear
+      block:
+        # The board chooses their order, so the play comes to each node several times.
+        - name: Reboot the nodes that wait for their rollback
+          trialboot.nodes.upgrade:
+            steps: [roll_back]
+          delegate_to: "{{ item }}"
+          loop: >-
+            {{ trialboot_nodes * 3 if ansible_play_hosts
+            | map('extract', hostvars, ['inspected', 'wants_rollback']) is any else [] }}
+      rescue:
+        - &report
+          name: Say why the play has stopped
+          trialboot.nodes.report:
+            nodes: "{{ trialboot_nodes }}"
+          run_once: true # noqa: run-once[task] the strategy is linear
 
 - name: Upgrade workers
   hosts: "{{ ['trialboot_workers_drained', 'trialboot_workers'] | select('in', groups) | join(':') or '!all' }}"
@@ -63,22 +82,33 @@
         # step, one node would wait for the soak of another, which could not begin.
         - name: Upgrade the node in its turn
           trialboot.nodes.upgrade:
-            settings: "{{ trialboot_settings }}"
             steps: [prepare, install, reboot]
           register: upgraded
       rescue: &stop
         - name: Leave the node in a safe state
           trialboot.nodes.upgrade:
-            settings: "{{ trialboot_settings }}"
             stop: "{{ ansible_failed_result.results | default([ansible_failed_result])
               | selectattr('failed', 'defined') | selectattr('failed') | map(attribute='msg') | join(' ') }}"
           # A step that has stopped by itself has done that already.
           when: not ansible_failed_result.has_stopped | default(false)
 
-        - name: Say why the play has stopped
-          trialboot.nodes.report:
-            nodes: "{{ trialboot_nodes }}"
-          run_once: true # noqa: run-once[task] the strategy is linear
+        - name: Reboot the nodes that wait for their rollback
+          trialboot.nodes.upgrade:
+            steps: [roll_back]
+          delegate_to: "{{ item }}"
+          loop: "{{ trialboot_nodes * 3 if ansible_failed_result.rollback_waits | default(false) else [] }}"
+          throttle: 1
+          # The report has the failure.
+          failed_when: false
+
+        - name: Ask the nodes that are the cause
+          trialboot.nodes.upgrade:
+            steps: [mark_as_failed]
+          delegate_to: "{{ item }}"
+          loop: "{{ ansible_failed_result.failed_hosts | default([]) }}"
+          throttle: 1
+
+        - *report
 
 - name: Upgrade a control plane node
   hosts: "{{ ['trialboot_servers_drained', 'trialboot_servers'] | select('in', groups) | join(':') or '!all' }}"
@@ -93,7 +123,6 @@
       block:
         - name: Look for updates, and wait for the node's turn
           trialboot.nodes.upgrade:
-            settings: "{{ trialboot_settings }}"
             steps: [prepare]
           register: upgraded
 
@@ -102,8 +131,8 @@
           name: Check the other control plane nodes
           trialboot.nodes.await_state:
             goal: quorum
-            patience: "{{ trialboot_settings.patience }}"
-            pause: "{{ trialboot_settings.short_pause }}"
+            patience: "{{ patience | default(30) }}"
+            pause: "{{ short_pause | default(10) }}"
           delegate_to: "{{ item }}"
           loop: >-
             {{ groups.trialboot_servers | difference([inventory_hostname])
@@ -111,7 +140,6 @@
 
         - name: Install the updates
           trialboot.nodes.upgrade:
-            settings: "{{ trialboot_settings }}"
             steps: [install]
           register: upgraded
 
@@ -119,7 +147,6 @@
 
         - name: Reboot if needed, and return the node to service
           trialboot.nodes.upgrade:
-            settings: "{{ trialboot_settings }}"
             steps: [reboot]
           register: upgraded
       rescue: *stop
@@ -136,7 +163,7 @@
       loop: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('upgraded.is_put_off')
         | map(attribute='inventory_hostname') | list }}"
       changed_when: false
-      when: wait_for_servers | default(true) | bool
+      when: wait_for_servers | default(false) | bool
 
 # They come last, because one of them may wait for a server that follows it in the inventory.
 - name: Reboot a control plane node that has waited

@@ -51,15 +51,19 @@ class Output(NamedTuple):
 
 
 @contextmanager
-def play_cluster(package: Path, folder: Path, *, servers: Sequence[str]) -> Iterator[Cluster]:
-    """Start the cluster, and set trialboot up by the manual."""
+def play_cluster(
+    package: Path, folder: Path, *, servers: Sequence[str], settings: str = SETTINGS
+) -> Iterator[Cluster]:
+    """Start the cluster, and set trialboot up by the manual. No node has been rebooted since."""
     keys = folder / "archive-keys"
     keys.mkdir()
     prepare = partial(_prepare, keys=dated_archives.make_keys(keys))
     with ExitStack() as stack:
         stack.callback(dated_archives.stop_key_agent, keys)
         made = stack.enter_context(
-            running.cluster(package, folder, names=ALL, servers=servers, prepare=prepare)
+            running.cluster(
+                package, folder, names=ALL, servers=servers, prepare=prepare, reboots_once=False
+            )
         )
         kubectl = made.server.kubectl
         kubectl("delete", "--force", "--ignore-not-found", "pod/steady", "service/steady")
@@ -68,9 +72,9 @@ def play_cluster(package: Path, folder: Path, *, servers: Sequence[str]) -> Iter
         for name in ("shop.yaml", "metrics-server.yaml"):
             kubectl("apply", "--filename", Path(__file__).with_name(name))
         for name in ALL:
-            made.configure(name, SETTINGS)
+            made.configure(name, settings)
         made.wait_until_settled()
-        made.set_board(soak="15s", servers_wait="1d")
+        made.set_board(soak="15s")
         _point_kubeconfig_at(made, FIRST)
         del made.laptop.environment["ANSIBLE_PIPELINING"]  # Ansible's default copies each module
         yield made
@@ -110,10 +114,15 @@ def _find_in_manual(page: str, pattern: str) -> str:
 
 
 def play(cluster: Cluster, code: int, **variables: object) -> Output:
-    """Run the manual's command with its URL while time passes, and check the exit status."""
+    """Run the manual's command with its URL and shorter waits."""
     url = _find_in_manual("reboots.md", r"(?m)(?<=^url=).*")
+    every = json.dumps({"url": url, "long_pause": 10, "patience": 12} | variables)
+    return plain_play(cluster, code, f"--extra-vars={every}")
+
+
+def plain_play(cluster: Cluster, code: int, *options: str) -> Output:
+    """Run the manual's command while time passes, and check the exit status."""
     words = shlex.split(_find_in_manual("reboots.md", r"ansible-playbook .*upgrade\.yml.*"))
-    every = json.dumps({"url": url, "long_pause": 10} | variables)
     log = write(cluster.folder, "play.log", "")
     seen_at: dict[str, float] = {}
 
@@ -123,7 +132,7 @@ def play(cluster: Cluster, code: int, **variables: object) -> Output:
             seen_at.setdefault(line, cluster.seconds())
         return ended
 
-    with cluster.laptop.start((*words, f"--extra-vars={every}"), log) as process:
+    with cluster.laptop.start((*words, *options), log) as process:
         try:
             cluster.wait("the play has ended", has_ended, timeout=_PATIENCE)
         finally:
@@ -167,10 +176,39 @@ def type_on(cluster: Cluster, name: str, line: str) -> str:
     return cluster.type(login_to(name, line))
 
 
-def hold_on_all_nodes(cluster: Cluster, deed: str = "hold") -> None:
-    """Type the manual's command that holds a package everywhere, for the firewall."""
+def why_of(output: Output) -> str:
+    return output.text.partition("'trialboot why' says there")[2]
+
+
+def paste_the_repair(cluster: Cluster, why: str) -> list[str]:
+    """Paste what the first node's 'why' prints until it advises the hold; return those lines."""
+    pasted: list[str] = []
+    while "apt-mark hold" not in " ".join(pasted):
+        print(why)
+        lines = re.findall(r"(?m)^(?:Run:|More:(?=.*--watch)) (.*)", why)
+        assert lines
+        assert len(pasted) < 20
+        for line in lines:
+            _paste(cluster, line)
+        pasted += lines
+        why = type_on(cluster, FIRST, "trialboot why")
+    return pasted
+
+
+def _paste(cluster: Cluster, line: str) -> None:
+    node = cluster.nodes[FIRST]
+    boots = node.boots
+    if "systemctl reboot" in line:
+        cluster.type(f"{login_to(FIRST, line)} || test $? = 255")  # the reboot may end the login
+        cluster.wait(f"{FIRST} is back", lambda: node.boots > boots and node.state())
+    else:
+        type_on(cluster, FIRST, line)
+
+
+def hold_on_all_nodes(cluster: Cluster, deed: str = "hold", package: str = FIREWALL) -> None:
+    """Type the manual's command that holds a package everywhere."""
     line = _find_in_manual("packages.md", r"ansible --inventory .*")
-    cluster.type(line.replace("systemd", FIREWALL).replace(" hold ", f" {deed} "))
+    cluster.type(line.replace("systemd", package).replace(" hold ", f" {deed} "))
 
 
 def cordoned(cluster: Cluster) -> list[str]:

@@ -3,7 +3,6 @@
 The stories build on each other.
 """
 
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -24,20 +23,20 @@ from tests.system.cluster.play_cluster import (
     does_shop_answer,
     hold_on_all_nodes,
     left_alone,
-    login_to,
     offer_firewall,
     offer_kernel,
+    paste_the_repair,
     play,
     play_cluster,
     row_of,
     shop_keeps_answering,
-    type_on,
+    why_of,
 )
 from tests.system.cluster.running import Cluster
 
 pytestmark = pytest.mark.long
 
-MOST_LINES_OF_A_NODE = 32
+MOST_LINES_OF_A_NODE = 36
 
 
 @pytest.fixture(scope="module")
@@ -54,29 +53,17 @@ def play_until_it_stops_at_the_first_node(cluster: Cluster, **variables: object)
     return output
 
 
-def why_of(output: Output) -> str:
-    return output.text.partition("'trialboot why'")[2]
-
-
-def test_drain_without_the_option_stops_and_names_it(cluster: Cluster) -> None:
+def test_good_packages_and_a_kernel_reach_all_servers(cluster: Cluster) -> None:
     for node in cluster.nodes.values():
         updates.publish(node, *updates.HARMLESS)
-    with left_alone(cluster, ALL):
-        output = play_until_it_stops_at_the_first_node(cluster, drain_options="")
-    assert "kube-system/metrics-server" in output.text
-    assert "add --extra-vars drain_options=--delete-emptydir-data" in output.text
-    assert cordoned(cluster) == []
-
-
-def test_good_packages_and_a_kernel_reach_all_servers(cluster: Cluster) -> None:
     old, release = cluster.known_good(FIRST), offer_kernel(cluster, faults.NONE)
     with shop_keeps_answering(cluster):
-        output = play(cluster, 0, wait_for_servers=False)
+        output = play(cluster, 0)
         assert (
             row_of(output, FIRST) == f"4 {old} -> {release} sound upgraded, rebooted, URL answers"
         )
         for name in OTHERS:
-            assert row_of(output, name).startswith(f"4 {old} sound upgraded, may reboot from 2")
+            assert row_of(output, name).startswith(f"4 {old} sound upgraded, may reboot from ")
         assert [name for name in ALL if cluster.known_good(name) == release] == [FIRST]
         assert cordoned(cluster) == []
         first = output.text.split("PLAY [Upgrade a control plane node]")[1]
@@ -94,31 +81,6 @@ def test_good_packages_and_a_kernel_reach_all_servers(cluster: Cluster) -> None:
 
 def wait_until_sound(cluster: Cluster, name: str) -> None:
     cluster.wait(f"{name} is sound", lambda: cluster.outcome(name) == "sound", timeout=600)
-
-
-def paste_the_repair(cluster: Cluster, why: str) -> list[str]:
-    """Paste what the first node's 'why' prints until it advises the hold; return those lines."""
-    pasted: list[str] = []
-    while "apt-mark hold" not in " ".join(pasted):
-        print(why)
-        lines = re.findall(r"(?m)^(?:Run:|More:(?=.*--watch)) (.*)", why)
-        assert lines
-        assert len(pasted) < 20
-        for line in lines:
-            paste(cluster, line)
-        pasted += lines
-        why = type_on(cluster, FIRST, "trialboot why")
-    return pasted
-
-
-def paste(cluster: Cluster, line: str) -> None:
-    node = cluster.nodes[FIRST]
-    boots = node.boots
-    if "systemctl reboot" in line:
-        cluster.type(f"{login_to(FIRST, line)} || test $? = 255")  # the reboot may end the login
-        cluster.wait(f"{FIRST} is back", lambda: node.boots > boots and node.state())
-    else:
-        type_on(cluster, FIRST, line)
 
 
 def repair_and_play_again(cluster: Cluster, output: Output) -> str:
@@ -191,3 +153,11 @@ def test_play_reports_the_rollback_of_a_bad_kernel(cluster: Cluster, fault: faul
     reported = output.seen_at[f"{address_of(FIRST)}: has rolled back from {release} to {good}"]
     print(f"{reported - returned:.0f} s from the node's return to the report of its rollback")
     assert reported - returned < 120
+
+
+def test_play_has_removed_the_old_kernels_but_not_the_known_good(cluster: Cluster) -> None:
+    installed = {
+        file.name for file in (cluster.nodes[FIRST].place / "boot").glob("vmlinuz-6.13.*")
+    }
+    assert f"vmlinuz-{cluster.known_good(FIRST)}" in installed
+    assert len(installed) <= 4 < len({*cluster.booted[FIRST]})

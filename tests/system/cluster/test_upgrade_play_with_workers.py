@@ -35,8 +35,8 @@ def test_batch_of_workers_takes_turns_and_a_server_keeps_its_old_fault(
             updates.publish(node, *updates.LATER)
         release = offer_kernel(cluster, faults.NONE)
 
-        output = play(cluster, 0, batches=2, wait_for_servers=False)
-        *workers, last = re.findall(r"(?m)^(\S+): installs$", output.text)
+        output = play(cluster, 0, batches=2)
+        *workers, last = re.findall(r"(?m)^(\S+): installs\b", output.text)
         assert (sorted(workers), last) == ([*map(address_of, OTHERS)], address_of(FIRST))
         assert f"{workers[1]}: waits with its upgrade" in output.text
         assert [cluster.known_good(name) for name in OTHERS] == [release, release]

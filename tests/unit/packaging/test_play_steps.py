@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import time
@@ -22,6 +23,8 @@ from ansible_collections.trialboot.nodes.plugins.plugin_utils.reboot import rebo
 from ansible_collections.trialboot.nodes.plugins.plugin_utils.shell import Result, Shell
 
 from tests.fakes.folder import write
+from tests.programs import require_program
+from trialboot.writers.apt_protection import format_apt_config
 
 APT = """\
 Remv libold1 [1.0-1]
@@ -45,15 +48,48 @@ LOST_ROUTE = NodeState(
 
 
 def test_updates_of_apt_include_new_and_removed_packages():
-    assert package_manager.parse_apt_simulation(APT) == [
-        *("libold1 (removed)", "linux-image-5.15.0-161-generic", "systemd")
-    ]
+    assert package_manager.parse_apt_simulation(APT) == {
+        "libold1 (removed)": "",
+        "linux-image-5.15.0-161-generic": "5.15.0-161.171",
+        "systemd": "249.11-0ubuntu3.17",
+    }
 
 
 def test_updates_of_dnf_include_wrapped_lines_but_no_obsolete_package():
-    assert package_manager.parse_dnf_updates(DNF) == [
-        *("a-name-that-is-too-long-for-its-column", "grub2-tools", "kernel-core", "python3.11")
-    ]
+    assert package_manager.parse_dnf_updates(DNF) == {
+        "a-name-that-is-too-long-for-its-column": "2:1.0-1.el9",
+        "grub2-tools": "1:2.06-92.el9",
+        "kernel-core": "5.14.0-503.el9",
+        "python3.11": "3.11.9-7.el9",
+    }
+
+
+def test_real_apt_removes_only_the_kernels_that_nothing_needs(tmp_path):
+    require_program("apt-get")
+    images = [f"linux-image-5.15.0-{number}-generic" for number in range(101, 106)]
+    unneeded = (*images, "linux-headers-5.15.0-102", "open-iscsi", "linux-firmware")
+    installed = "Status: install ok installed\nArchitecture: all\n"
+    rows = [f"Package: {name}\n{installed}Version: {n}\n" for n, name in enumerate(unneeded)]
+    rows.append(f"Package: linux-generic\n{installed}Version: 1\nDepends: {images[-1]}\n")
+    write(tmp_path, "status", "\n".join(rows))
+    automatic = "\n".join(f"Package: {name}\nAuto-Installed: 1\n" for name in unneeded)
+    write(tmp_path, "var/lib/apt/extended_states", automatic)
+    known_good = format_apt_config("5.15.0-101-generic").decode()
+    settings = f'Dir "{tmp_path}"; Dir::State::status "{tmp_path}/status"; Dir::Cache "/dev/null";'
+    settings += 'APT::Get::Simulate "true"; APT::VersionedKernelPackages { "linux-.*"; };'
+    file = write(tmp_path, "apt.conf", f"{settings}\n{known_good}")
+
+    def run(script):
+        if script.startswith("test"):
+            return Result(0, "", "")
+        environment = {"PATH": os.environ["PATH"], "APT_CONFIG": str(file)}
+        words = ("sh", "-c", script)
+        done = subprocess.run(words, env=environment, capture_output=True, text=True, check=False)
+        return Result(done.returncode, done.stdout, done.stderr)
+
+    package_manager.install_updates(Shell(run, print, 0, 0), f"{tmp_path}/log")
+    removed = re.findall(r"(?m)^Purg (\S+)", (tmp_path / "log").read_text())
+    assert sorted(removed) == ["linux-headers-5.15.0-102", *images[1:3]]
 
 
 def test_package_manager_finishes_although_its_login_is_hung_up(tmp_path):
@@ -62,7 +98,7 @@ def test_package_manager_finishes_although_its_login_is_hung_up(tmp_path):
         write(tmp_path, name, f"#!/bin/sh\n{waits}; echo finished\n").chmod(0o755)
 
     def hang_up(script):
-        if script.startswith("test"):
+        if not script.startswith("setsid"):
             return Result(0, "", "")
         path = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
         shell = ("env", "--default-signal=HUP", "sh", "-c", script)  # also under nohup

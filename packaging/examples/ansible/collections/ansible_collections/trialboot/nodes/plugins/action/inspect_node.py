@@ -45,7 +45,8 @@ class ActionModule(NodeAction):
                 "plane node that is down: the others must stay up until it is back."
             ) from error
         if given := arguments.get("settings"):
-            return self._inspect_for_upgrade(shell, parse_settings(given, ["all"], []))
+            tags = self.variables["ansible_run_tags"], self.variables["ansible_skip_tags"]
+            return self._inspect_for_upgrade(shell, parse_settings(given, *tags))
         return {}
 
     def _inspect_for_upgrade(self, shell: Shell, settings: Settings) -> dict[str, Any]:

@@ -1,28 +1,35 @@
 """The task that takes a node through some or all steps of its upgrade."""
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Callable, Mapping
+from typing import Any, Final
 
-from ..plugin_utils.errors import StopError
+from ..plugin_utils.errors import RollbackWaitsError, StopError
 from ..plugin_utils.node_action import RECORDS, NodeAction
-from ..plugin_utils.node_stop import stop_at_node
+from ..plugin_utils.node_rollback import roll_back_if_due
+from ..plugin_utils.node_stop import mark_as_failed, stop_at_node
 from ..plugin_utils.node_upgrade import NodeUpgrade
-from ..plugin_utils.settings import parse_settings
+
+_STEPS: Final[Mapping[str, Callable[[NodeUpgrade], None]]] = {
+    "prepare": NodeUpgrade.prepare,
+    "install": NodeUpgrade.install,
+    "reboot": NodeUpgrade.reboot,
+    "roll_back": roll_back_if_due,
+    "mark_as_failed": mark_as_failed,
+}
 
 
 class ActionModule(NodeAction):
-    """Runs the `steps`: any of prepare, install and reboot. With `stop`, it only cleans up.
+    """Runs the `steps`. With `stop`, it only cleans up.
 
     Returns whether the next step takes the node `out_of_service`, and whether its reboot
-    `is_put_off`.
+    `is_put_off`. After a stop it returns the other `failed_hosts`, and whether a `rollback_waits`.
     """
 
-    _VALID_ARGS = frozenset({"settings", "steps", "stop"})
+    _VALID_ARGS = frozenset({"steps", "stop"})
 
     def work(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Run the steps, and store the node's progress however they end."""
-        tags = self.variables["ansible_run_tags"], self.variables["ansible_skip_tags"]
-        settings, progress = parse_settings(arguments["settings"], *tags), RECORDS.load(self.host)
+        settings, progress = RECORDS.load_settings(self.host), RECORDS.load(self.host)
         upgrade = NodeUpgrade(
             settings,
             self.open_shell(settings.patience, settings.short_pause),
@@ -30,15 +37,20 @@ class ActionModule(NodeAction):
             progress,
             RECORDS,
         )
-        steps = {"prepare": upgrade.prepare, "install": upgrade.install, "reboot": upgrade.reboot}
         try:
             if cause := arguments.get("stop"):
                 stop_at_node(upgrade, StopError(cause))
             for name in arguments.get("steps", ()):
-                steps[name]()
+                _STEPS[name](upgrade)
         except StopError as error:
             stop_at_node(upgrade, error)
-            return {"failed": True, "has_stopped": True, "msg": str(error).partition("\n")[0]}
+            return {
+                "failed": True,
+                "has_stopped": True,
+                "failed_hosts": progress.blamed_hosts,
+                "rollback_waits": isinstance(error, RollbackWaitsError),
+                "msg": str(error).partition("\n")[0],
+            }
         finally:
             RECORDS.save(progress)
         will_drain = settings.drain and progress.must_install

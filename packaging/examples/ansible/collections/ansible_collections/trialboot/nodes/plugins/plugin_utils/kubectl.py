@@ -1,4 +1,4 @@
-"""Cordons, drains and uncordons a node with the operator's kubectl.
+"""Reads Nodes and pods, and cordons and uncordons a node, with the operator's kubectl.
 
 It runs as the operator, whatever the inventory says about sudo.
 """
@@ -6,9 +6,11 @@ It runs as the operator, whatever the inventory says about sudo.
 import os
 import shlex
 import subprocess
+from datetime import datetime, timezone
 from typing import Final, NamedTuple
 
 from .errors import StopError
+from .pods import Pod, parse_pods
 from .shell import poll
 
 CORDON_OWNER: Final = "upgrade.yml"
@@ -16,7 +18,6 @@ CORDON_OWNER: Final = "upgrade.yml"
 _OWN_MANAGER: Final = f'.metadata.managedFields[?(@.manager=="{CORDON_OWNER}")].manager'
 _REQUEST_TIMEOUT: Final = "--request-timeout=30s"
 _FIND_REPEATS: Final = 3
-_EMPTY_DIR: Final = "--delete-emptydir-data"
 
 
 class NodeObject(NamedTuple):
@@ -24,6 +25,8 @@ class NodeObject(NamedTuple):
 
     name: str
     is_cordoned: bool
+    has_own_cordon: bool
+    """An earlier run has left it cordoned."""
 
 
 class Kubectl:
@@ -37,46 +40,36 @@ class Kubectl:
 
     def find_node(self, boot: str) -> NodeObject:
         """Find a Node by its boot, because its name may also exist in another cluster."""
-        template = (
-            f'jsonpath={{range .items[?(@.status.nodeInfo.bootID=="{boot}")]}}'
-            '{.metadata.name} {.spec.unschedulable}{"\\n"}{end}'
-        )
         for _ in poll(_FIND_REPEATS, self._pause):
-            found = self.ask("get", "nodes", "--output", template, repeats=_FIND_REPEATS)
-            if len(found.splitlines()) == 1:
-                name, *cordon = found.split()
-                return NodeObject(name, bool(cordon))
+            if found := self.look_for_node(boot):
+                return found
         raise StopError(
             "kubectl finds no Node that runs this host's boot. Check that its context is this "
             "cluster's, and that the node's kubelet runs."
         )
 
-    def has_own_cordon(self, boot: str) -> bool:
-        """Return whether an earlier run has left the Node of this boot cordoned."""
-        template = f'jsonpath={{.items[?(@.status.nodeInfo.bootID=="{boot}")]{_OWN_MANAGER}}}'
+    def look_for_node(self, boot: str) -> NodeObject | None:
+        """Return the Node that runs a boot; None unless there is exactly one now."""
+        template = (
+            f'jsonpath={{range .items[?(@.status.nodeInfo.bootID=="{boot}")]}}'
+            f'{{.metadata.name}} {{.spec.unschedulable}} {{{_OWN_MANAGER}}}{{"\\n"}}{{end}}'
+        )
         words = ("get", "nodes", "--show-managed-fields", "--output", template)
-        return CORDON_OWNER in self.ask(*words, repeats=_FIND_REPEATS)
+        found = self.ask(*words, repeats=_FIND_REPEATS)
+        if len(found.splitlines()) != 1:
+            return None
+        name, *cordon = found.split()
+        return NodeObject(name, "true" in cordon, CORDON_OWNER in cordon)
 
     def cordon(self, name: str) -> None:
         """Cordon a Node. A cordon that is there already keeps its owner."""
         patch = '{"spec": {"unschedulable": true}}'
         self.ask("patch", "node", name, f"--field-manager={CORDON_OWNER}", "--patch", patch)
 
-    def drain(self, name: str, timeout: str, options: str) -> None:
-        """Cordon a Node, and evict its pods as far as their disruption budgets allow."""
-        self.cordon(name)
-        words = ("drain", name, "--ignore-daemonsets", f"--timeout={timeout}", *_split(options))
-        done = self.run(*words)
-        if done.returncode == 0:
-            return
-        # kubectl repeats a blocked eviction's message every five seconds.
-        lines = list(dict.fromkeys(done.stderr.splitlines()))
-        if _EMPTY_DIR in done.stderr:
-            lines.append(
-                "If you can spare the data in the emptyDir volumes of these pods, add "
-                f"--extra-vars drain_options={_EMPTY_DIR}"
-            )
-        raise StopError("\n".join(("Its drain has failed:", *lines)))
+    def list_pods(self, *selectors: str) -> list[Pod]:
+        """Return the pods of all namespaces that have not finished."""
+        text = self.ask("get", "pods", "--all-namespaces", "--output=json", *selectors)
+        return parse_pods(text, datetime.now(timezone.utc))
 
     def remove_own_cordon(self, name: str) -> bool:
         """Uncordon a Node if the cordon is the play's. Return whether it takes pods now."""
@@ -101,7 +94,7 @@ class Kubectl:
         """Run kubectl once, and return its result whatever its exit code."""
         try:
             return subprocess.run(
-                (*_split(self._command), *words),
+                (*split_words(self._command), *words),
                 cwd=self._folder,
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
@@ -113,6 +106,6 @@ class Kubectl:
             raise StopError(f"kubectl could not be started on your machine: {error}") from error
 
 
-def _split(line: str) -> list[str]:
+def split_words(line: str) -> list[str]:
     """Return the words of a command line, as Ansible's module 'command' would."""
     return [os.path.expanduser(os.path.expandvars(word)) for word in shlex.split(line)]

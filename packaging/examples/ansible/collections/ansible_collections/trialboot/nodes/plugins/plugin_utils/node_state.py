@@ -10,6 +10,7 @@ _NOT_FOR_QUORUM: Final = frozenset(
     {"devices", "gateway", "links", "mounts", "raids", "resources", "routes", "rules"}
 )
 """If only these checks fail and the node works, it is still Ready and reaches the API server."""
+_NAMED_FAULTS: Final = 2
 
 
 @dataclass(frozen=True)
@@ -38,6 +39,16 @@ class NodeState:
     """The known-good's files are damaged."""
     is_server: bool = False
     waits_until: str = ""
+    failing_so_far: tuple[str, ...] = ()
+    """What fails while a verdict is due."""
+    wants_rollback: bool = False
+    """It waits for a reboot into its known-good."""
+    is_acting: bool = True
+    """trialboot does not merely report there."""
+    failed_nodes: frozenset[str] = frozenset()
+    """The other Nodes on which its update or its packages have failed."""
+    nodes_rolling_back: frozenset[str] = frozenset()
+    """The other Nodes whose turn it is to reboot into their known-good."""
 
     @property
     def is_in_trial(self) -> bool:
@@ -67,6 +78,11 @@ class NodeState:
         is_as_before = self.outcome == "sound" or {*self.faults} <= {*old_faults}
         return self.works and is_as_before and not self.is_damaged
 
+    def describe_wait(self) -> str:
+        """Return what fails so far, while a verdict is due; empty if nothing does."""
+        so_far = "; ".join(self.failing_so_far[:_NAMED_FAULTS])
+        return so_far and f"waits for trialboot's verdict. So far: {so_far}"
+
     def describe_verdict(self) -> str:
         """Return the verdict with its first reason."""
         if self.outcome == "sound" and self.is_damaged:
@@ -90,6 +106,8 @@ def parse_state(text: str) -> NodeState | None:
 
     verdict = {} if found.get("due_verdict") else part("verdict")
     running, checks = part("running"), verdict.get("checks", {})
+    news, entries = part("board_news"), part("fleet").get("entries", ())
+    failures = (*news.get("failures", ()), *(each for each in entries if each["says"] == "worse"))
     return NodeState(
         boot=found.get("boot", ""),
         mode=found.get("mode", ""),
@@ -108,4 +126,9 @@ def parse_state(text: str) -> NodeState | None:
         is_damaged=bool(part("next").get("damage")),
         is_server=bool(part("fleet").get("control_plane")),
         waits_until=part("fleet").get("waits_until") or "",
+        failing_so_far=tuple(part("due_verdict").get("failing", ())),
+        wants_rollback=bool(found.get("wants_reboot")),
+        is_acting=not found.get("report_only"),
+        failed_nodes=frozenset(each["node"] for each in failures),
+        nodes_rolling_back=frozenset(news.get("rolling_back", ())),
     )

@@ -2,37 +2,71 @@
 
 from contextlib import suppress
 from dataclasses import replace
+from typing import Final
 
-from .errors import OtherNodeStoppedError, StopError, UnreachableError
+from .errors import NodesHaveFailedError, OtherNodeStoppedError, StopError, UnreachableError
 from .node_state import NodeState
 from .node_upgrade import NodeUpgrade
+from .progress import NOT_BEGUN
+
+_CONSOLE: Final = "Look at its console, and run 'trialboot why' there."
 
 
 def stop_at_node(upgrade: NodeUpgrade, cause: StopError) -> None:
-    """Give back the node's turn, uncordon it if that is safe, and store the report."""
+    """Give back the node's turn, uncordon it if that is safe, and store the report.
+
+    If other nodes of the play are the cause, this one does not count as failed.
+    """
     progress = upgrade.progress
-    progress.has_failed = not isinstance(cause, OtherNodeStoppedError)
+    names = cause.names if isinstance(cause, NodesHaveFailedError) else ()
+    nodes = upgrade.records.load_all()
+    others = (each for each in nodes if each.node_name and each.host != progress.host)
+    progress.blamed_hosts = [each.host for each in others if each.node_name in names]
+    is_bystander = isinstance(cause, OtherNodeStoppedError) or (
+        progress.blamed_hosts and progress.node_name not in names
+    )
+    progress.has_failed = not is_bystander
     upgrade.records.save(progress)  # the other nodes of the batch must learn of it at once
     upgrade = replace(upgrade, shell=replace(upgrade.shell, patience=0))
-    state, why = None, ""
+    state = None
     with suppress(UnreachableError):
         state = _end_turn_and_read_state(upgrade)
     progress.note_state(state or NodeState(kernel=progress.kernel))
-    cordon = _settle_cordon(upgrade, state) if progress.node_name else ""
-    if not progress.has_failed:
-        progress.result = "not finished" if progress.is_changed else "not begun"
-        progress.report = " ".join(filter(None, (f"{progress.host}: {cause}", cordon)))
+    is_known = upgrade.settings.drain and progress.node_name
+    cordon = _settle_cordon(upgrade, state) if is_known else ""
+    if is_bystander:
+        progress.result = "not finished" if progress.is_changed else NOT_BEGUN
+        progress.report = "\n".join(filter(None, (f"{progress.host}: {cause}", cordon)))
         return
-    with suppress(UnreachableError):
-        why = upgrade.trialboot.explain()
     progress.result = "STOPPED"
     parts = [f"The play has stopped at {progress.host}. {cause}"]
-    if why:
-        parts.append(f"'trialboot why' says there:\n\n{why}")
+    if why := _explain(upgrade):
+        parts.append(why)
     elif isinstance(cause, UnreachableError):
         progress.result = "STOPPED: does not answer"
-        parts.append("Look at its console, and run 'trialboot why' there.")
+        parts.append(_CONSOLE)
     progress.report = "\n\n".join(filter(None, (*parts, cordon)))
+
+
+def mark_as_failed(upgrade: NodeUpgrade) -> None:
+    """Store the report on a node because of which the play has stopped at another one."""
+    progress = upgrade.progress
+    if progress.has_failed:
+        return
+    upgrade = replace(upgrade, shell=replace(upgrade.shell, patience=0))
+    with suppress(UnreachableError):
+        progress.note_state(upgrade.trialboot.read_state() or NodeState(kernel=progress.kernel))
+    done = "" if progress.result == NOT_BEGUN else progress.result
+    progress.has_failed, progress.result = True, ": ".join(filter(None, ("FAILED", done)))
+    why = _explain(upgrade) or _CONSOLE
+    progress.report = f"The play has stopped because of {progress.host}.\n\n{why}"
+
+
+def _explain(upgrade: NodeUpgrade) -> str:
+    """Return the node's own explanation; empty if it does not answer."""
+    with suppress(UnreachableError):
+        return f"'trialboot why' says there:\n\n{upgrade.trialboot.explain()}"
+    return ""
 
 
 def _end_turn_and_read_state(upgrade: NodeUpgrade) -> NodeState | None:

@@ -3,7 +3,7 @@
 import hashlib
 import json
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from .settings import Settings
@@ -48,9 +48,22 @@ class Notes:
             return []
         return found
 
-    def forget(self, *, url: bool, faults: bool) -> None:
-        """Delete the note on the URL, on the faults, or both."""
-        if paths := [self.settings.url_note] * url + [self.settings.faults_note] * faults:
+    def remember_applications(self, usual: Mapping[str, int]) -> None:
+        """Note applications that fail, each with the number of its pods that worked before."""
+        self._write(self.settings.applications_note, json.dumps(usual))
+
+    def recall_applications(self) -> dict[str, int]:
+        """Return what an earlier run has noted so, and has not seen working since."""
+        try:
+            return dict(json.loads(self._read(self.settings.applications_note)))
+        except ValueError:
+            return {}
+
+    def forget(self, *, url: bool, faults: bool, applications: bool) -> None:
+        """Delete some of the notes."""
+        settings = self.settings
+        paths = [settings.url_note] * url + [settings.faults_note] * faults
+        if paths := paths + [settings.applications_note] * applications:
             self.shell.check(f"rm -f {shlex.join(paths)}")
 
     def _hash_url(self) -> str:

@@ -15,7 +15,8 @@ _READ_BOOT: Final = "cat /proc/sys/kernel/random/boot_id /proc/sys/kernel/osrele
 _LONGEST_REBOOT: Final = 360
 """Pauses that a trial and its rollback may take: an hour."""
 _LONG_SILENCE: Final = 600.0
-"""Seconds. Even slow firmware has booted by then, but a trial without a network may still run."""
+"""Seconds. Even slow firmware has booted by then."""
+_SILENCE: Final = 120.0
 _KILLED: Final = 128
 
 
@@ -59,11 +60,16 @@ class _Watcher:
             return None if boot == self._old_boot else self._look_at_new_boot()
         except StopError as error:
             self._error = str(error)
-        if time.monotonic() - self._seen_at > _LONG_SILENCE:
+        silence = time.monotonic() - self._seen_at
+        if silence > _LONG_SILENCE:
             self._report(
-                "has not answered for ten minutes. Without a network, a trial rolls back by "
-                "itself about ten minutes after its boot. If the node stays away after that, "
-                "look at its console, and reset it if it hangs. The play goes on waiting"
+                "has not answered for ten minutes. Look at its console, and reset it if it "
+                "hangs. The play goes on waiting"
+            )
+        elif silence > _SILENCE:
+            self._report(
+                "does not answer yet, and the play waits for it. If a trial has no network, it "
+                "rolls back by itself some minutes after its boot"
             )
         return None
 
@@ -79,6 +85,7 @@ class _Watcher:
         if (state := self._trialboot.read_state()) is None:
             return None
         self._report(_describe_rollback(state))
+        self._report(state.describe_wait())
         state = self._trialboot.watch_for_verdict()
         return state if state and not state.is_in_trial else None
 

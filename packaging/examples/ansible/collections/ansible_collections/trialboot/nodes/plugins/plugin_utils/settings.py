@@ -1,7 +1,7 @@
 """Reads the variables and tags of upgrade.yml."""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from typing import Any
 
 from .kubectl import Kubectl
@@ -25,6 +25,7 @@ class Settings:
     reboot_note: str
     url_note: str
     faults_note: str
+    applications_note: str
     upgrade_log: str
 
     takes_turn: bool = True
@@ -46,9 +47,10 @@ def parse_settings(
         return not {"all", *tags}.isdisjoint(run_tags) and {*tags}.isdisjoint(skip_tags)
 
     types: dict[str, Any] = {field.name: field.type for field in fields(Settings)}
-    return Settings(
+    found = Settings(
         **{name: types[name](value) for name, value in given.items()},
         takes_turn=is_selected("packages", "turn"),
         installs=is_selected("packages", "package_manager"),
         reboots=is_selected("untagged"),
     )
+    return replace(found, drain=found.drain and (found.installs or found.reboots))

@@ -12,6 +12,7 @@ from .shell import Result, Shell
 _HAS_VERDICT: Final = (0, 1, 2)
 """The exit codes of 'status --watch --exit-code' once no verdict is due."""
 _WAITS: Final = 3
+_APPLICATION: Final = "application: "
 UPGRADE_QUESTION_MINUTES: Final = 2
 """How long one question waits for a turn. Each new question has to plan the upgrade again."""
 
@@ -33,6 +34,8 @@ class Reply(NamedTuple):
 
     answer: Answer
     why: str
+    holds: frozenset[str] = frozenset()
+    """The names of all that holds a reboot."""
 
 
 @dataclass(frozen=True)
@@ -53,9 +56,13 @@ class Trialboot:
 
     def await_verdict(self) -> NodeState:
         """Return the state once its verdict is in, and any trial has ended."""
+        reported = ""
         for _ in self.shell.poll(6 * self.shell.patience):
             if (state := self.watch_for_verdict()) and not state.is_in_trial:
                 return state
+            wait = (self.read_state() or NodeState()).describe_wait()
+            if wait not in {"", reported}:
+                self.shell.say(reported := wait)
         raise StopError("trialboot has given no verdict in time. Its daemon may not be running.")
 
     def ask_for_upgrade(self, *, waits: bool) -> Reply:
@@ -79,7 +86,7 @@ class Trialboot:
         result = self.shell.run(f"trialboot may-reboot{option} --detailed --json")
         answers = {answer.value: answer for answer in Answer}
         answer = answers.get(result.code, Answer.NOT_SAFE)
-        return Reply(answer, _describe_reasons(result, answer))
+        return _parse_reply(result, answer)
 
     def has_update(self) -> bool:
         """Return whether the next boot changes, or will once the node has its turn."""
@@ -88,16 +95,23 @@ class Trialboot:
             raise StopError("What its next boot loads is not known: 'trialboot next' says why.")
         return result.code == 1 or json.loads(result.out)["phase"] == "armed"
 
+    def list_exempt_applications(self) -> list[str]:
+        """Return the patterns of the applications that the node's contract.toml ignores."""
+        result = self.shell.run("trialboot contract --json")
+        lines = json.loads(result.out or "{}").get("ignore") or ()
+        return [line.removeprefix(_APPLICATION) for line in lines if line.startswith(_APPLICATION)]
+
     def explain(self) -> str:
         """Return the screen of 'trialboot why'. Only 'status' makes the node read its cordon."""
         return self.shell.run("trialboot status >/dev/null 2>&1; trialboot why").text
 
 
-def _describe_reasons(result: Result, answer: Answer) -> str:
-    """Return all reasons against a reboot, or only the one that lasts for a day."""
+def _parse_reply(result: Result, answer: Answer) -> Reply:
+    """Return an answer with all its reasons, or only with the one that lasts for a day."""
     try:
         found = json.loads(result.out)
     except ValueError:
-        return result.text
-    lasting = found.get("holds", {}).get("rollout") if answer is Answer.SERVERS_WAIT else ""
-    return lasting or "; ".join(found["reasons"])
+        return Reply(answer, result.text)
+    holds = found.get("holds", {})
+    lasting = holds.get("rollout") if answer is Answer.SERVERS_WAIT else ""
+    return Reply(answer, lasting or "; ".join(found["reasons"]), frozenset(holds))
