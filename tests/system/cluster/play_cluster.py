@@ -16,7 +16,7 @@ from tests.fakes.folder import write
 from tests.system import dated_archives, roots, toys
 from tests.system.cluster import debian_updates as updates
 from tests.system.cluster import faults, running
-from tests.system.cluster.nodes import USER, address_of
+from tests.system.cluster.nodes import PASSWORD, USER, address_of
 from tests.system.cluster.running import QUICK, TRYING, Cluster
 from tests.system.dated_archives import SERVE, UBUNTU, DatedArchive
 from tests.system.packages import apt
@@ -168,8 +168,9 @@ def offer_firewall(cluster: Cluster, toy: Toy, version: str) -> None:
 
 def login_to(name: str, line: str) -> str:
     """Return the command that logs in over SSH, and runs a line in a shell of root's."""
-    as_root = shlex.join(("sudo", "sh", "-c", line))
-    return f"ssh -F ~/.ssh/config {USER}@{address_of(name)} {shlex.quote(as_root)}"
+    as_root = shlex.join(("sudo", "--stdin", "--prompt=", "sh", "-c", line))
+    login = f"ssh -F ~/.ssh/config {USER}@{address_of(name)} {shlex.quote(as_root)}"
+    return f"echo {PASSWORD} | {login}"
 
 
 def type_on(cluster: Cluster, name: str, line: str) -> str:
