@@ -1,6 +1,6 @@
 """Sums up how the applications on a node fare. The soak compares that with the node's past."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -63,13 +63,48 @@ def update_known_workloads(
     awaited = list_missing_agents(known.usual, view, START_SECONDS, now) if now < until else []
     good = sorted(digest for digest, works in list_application_results(usual).items() if works)
     return replace(
-        known,
-        worked=(*(one for one in known.worked if one not in good), *good)[-_MAX_REMEMBERED:],
+        _with_present_results(known, view, running, now, booted),
+        worked=_keep_newest(known.worked, good),
         fingerprint=running,
         usual=replace(usual, agents=(*usual.agents, *awaited)),
         earlier=known.before(running),
         agents_awaited_until=until if awaited else NEVER,
     )
+
+
+def _with_present_results(
+    known: KnownWorkloads,
+    view: ClusterView,
+    running: Fingerprint,
+    now: Timestamp,
+    booted: Timestamp,
+) -> KnownWorkloads:
+    """Remember what works at this moment: under which boot set, and since when its pods run."""
+    present = group_applications(view, START_SECONDS, now, booted)
+    starts = {
+        one.digest: max(booted, pod.bound_at)
+        for one, pods in present.items()
+        for pod in sorted(pods, key=lambda pod: pod.bound_at)
+        if _has_lasted(pod, now, booted)
+    }
+    steady = (one.crash_digest for one in present if one.is_steady)
+    earlier = known.worked_under_boot_set if running == known.fingerprint else ()
+    every = dict(known.good_starts) | starts
+    return replace(
+        known,
+        worked_under_boot_set=_keep_newest(earlier, (*starts, *steady)),
+        good_starts=tuple((one, every[one]) for one in _keep_newest(every, starts)),
+    )
+
+
+def _has_lasted(pod: NodePod, now: Timestamp, booted: Timestamp) -> bool:
+    """Return whether a pod works. One that is about to crash may be ready for a moment."""
+    is_settled = seconds_between(max(booted, pod.bound_at), now) >= START_SECONDS
+    return is_settled and _is_working(pod, START_SECONDS, now, booted)
+
+
+def _keep_newest(old: Iterable[str], new: Collection[str]) -> tuple[str, ...]:
+    return (*(one for one in old if one not in new), *new)[-_MAX_REMEMBERED:]
 
 
 def learn_usual_application_health(

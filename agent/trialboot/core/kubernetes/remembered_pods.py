@@ -102,7 +102,7 @@ class KnownWorkloads:
 
     STORED_AS: ClassVar[str] = "KnownWork"
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"agents_awaited_until", "worked", "last_start"}
+        {"agents_awaited_until", "worked", "last_start", "worked_under_boot_set", "good_starts"}
     )
 
     fingerprint: Fingerprint | None = None
@@ -112,6 +112,10 @@ class KnownWorkloads:
     """The work under the boot set before that one."""
     worked: tuple[str, ...] = ()
     """The digests that have ever had a good result here. No failure removes one."""
+    worked_under_boot_set: tuple[str, ...] = ()
+    """Those that were seen with a good result under `fingerprint`. `usual` may be older."""
+    good_starts: tuple[tuple[str, Timestamp], ...] = ()
+    """The applications that have worked here, each with the start of its newest working pod."""
     last_start: Timestamp = NEVER
     """When a container last started here."""
     left_to_soak: tuple[str, ...] = ()

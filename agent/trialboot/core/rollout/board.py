@@ -228,7 +228,7 @@ class PackageWait:
 class PackageFinding:
     """What a poll has found out about this node's last package run, and its failures."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"shared", "is_right_after"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"shared", "is_right_after", "untested"})
 
     at: Timestamp
     excused: tuple[Timestamp, ...] = ()
@@ -241,6 +241,8 @@ class PackageFinding:
     """The digests of all applications that fail."""
     holding: tuple[str, ...] = ()
     """Those that have worked, and did not fail before the run. `why` names them."""
+    untested: tuple[str, ...] = ()
+    """Those of them that have failed at their first test of the run."""
     why: str = ""
     is_right_after: bool = False
     """A pod that worked here until the run has failed right after it."""
@@ -270,6 +272,7 @@ class LastBoardAnswer:
             "has_given_up",
             "lacks_budget",
             "soak_trouble",
+            "is_trouble_of_packages",
             "spacing",
             "news",
             "reboot_waits",
@@ -334,6 +337,8 @@ class LastBoardAnswer:
     """The board has no `budget`."""
     soak_trouble: str = ""
     """What does not work on this node since its trial or upgrade, and holds that; or empty."""
+    is_trouble_of_packages: bool = False
+    """That trouble counts only against packages, and not against an update that had a trial."""
     failing_applications: tuple[str, ...] = ()
     """The first applications that fail here and have worked, even if they hold nothing."""
     news: BoardNews | None = None

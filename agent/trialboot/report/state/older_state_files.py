@@ -93,6 +93,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "storage_unknown": "",
         "storage_unread": False,
         "tests_new_pods": False,
+        "trouble_of_packages": False,
         "waits_until": None,
         "was_missed": False,
     },
@@ -122,6 +123,7 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
         "undo": "",
         "why_no_undo": "",
     },
+    "package_failures": {"awaited_until": None, "run": None},
     "verdict": {
         "elsewhere": False,
         "idle": [],

@@ -226,6 +226,14 @@ class LostSettingJson(TypedDict):
     after: str
 
 
+class SuspectRunJson(TypedDict):
+    """The package run that has brought the suspects of a failure."""
+
+    command: str
+    user: str
+    time: Timestamp
+
+
 class PackageFailureJson(TypedDict):
     """A failure of packages that this node reports on the board."""
 
@@ -238,6 +246,8 @@ class PackageFailureJson(TypedDict):
     suspect_count: int
     suspects: list[SourceChangeJson]
     unknown: str
+    run: SuspectRunJson | None
+    awaited_until: Timestamp | None
 
 
 class OtherPackagesJson(TypedDict):
@@ -482,6 +492,7 @@ class FleetJson(TypedDict):
     has_given_up: bool
     lacks_budget: bool
     soak_trouble: str
+    trouble_of_packages: bool
     failing_applications: list[str]
     tests_new_pods: bool
     spacing: float

@@ -19,7 +19,11 @@ from trialboot.core.rollout.packages.package_failure_suspects import (
     list_suspects,
     would_suspects_be_recorded,
 )
-from trialboot.core.rollout.packages.package_results import PackageFailure, get_source
+from trialboot.core.rollout.packages.package_results import (
+    PackageFailure,
+    find_end_of_wait_for_applications,
+    get_source,
+)
 from trialboot.core.rollout.packages.waiting_packages import WaitingPackages
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
@@ -30,6 +34,7 @@ from trialboot.report.state.state_json_types import (
     OtherPackagesJson,
     PackageFailureJson,
     SourceChangeJson,
+    SuspectRunJson,
     WaitingPackagesJson,
 )
 
@@ -41,6 +46,7 @@ def package_failures_to_json(
 ) -> Iterator[PackageFailureJson]:
     """Yield the failures that this node reports on the board."""
     lasting = list_lasting_failures(failures, trial.outcome)
+    last_run = runs[-1].time if runs else NEVER
     for each in failures:
         is_judged = each in lasting and not each.is_of_applications
         since, verdict = (last_sound, trial.judged) if is_judged else (NEVER, None)
@@ -55,7 +61,16 @@ def package_failures_to_json(
             "suspect_count": len(suspects.sources),
             "suspects": _sources_to_json(suspects),
             "unknown": suspects.why_incomplete,
+            "run": _suspect_run_to_json(runs, each),
+            "awaited_until": find_end_of_wait_for_applications(each, last_run) or None,
         }
+
+
+def _suspect_run_to_json(runs: Journal, failure: PackageFailure) -> SuspectRunJson | None:
+    start = find_start_of_failures(runs, (failure,), NEVER)
+    for run in (each for each in runs if start and each.time == start):
+        return {"command": run.command or run.manager, "user": run.user, "time": run.time}
+    return None
 
 
 def changed_packages_to_json(

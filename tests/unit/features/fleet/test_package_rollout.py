@@ -164,9 +164,7 @@ def test_application_that_a_drain_has_just_moved_brings_its_past_along(nodes, se
         report_crash_loop(pods, second.pod, first.host.timestamp())
         first.live(300)
         second.live(1)
-    assert [each.suspects for each in first.list_reports(PackagesFailed)] == [
-        BOTH[:1]
-    ] * is_stopped
+    assert [each.suspects for each in first.list_reports(PackagesFailed)] == [BOTH] * is_stopped
 
 
 def test_crashing_pod_stops_the_versions_and_a_downgrade_makes_that_lasting(nodes):

@@ -297,6 +297,7 @@ def _join_failures(old: PackageFailure, new: PackageFailure) -> PackageFailure:
         old if old.state in BLAMING else new,
         losses=tuple(sorted({*old.losses, *new.losses})),
         digests=tuple(sorted({*old.digests, *new.digests})),
+        untested=tuple(sorted({*old.untested, *new.untested})),
         stops_work=old.stops_work or new.stops_work,
     )
     return joined.with_state(find_next_failure_state(old.state, _FIRST_EVENTS[new.state]))
@@ -367,7 +368,8 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
         return results
     if not found.is_blamed:
         results = _with_onsets(results, (_ANY_APPLICATION,), found.at)
-    suspects = watch.versions if found.is_right_after else watch.vital
+    untested = tuple(digest for digest in new if digest in found.untested)
+    suspects = watch.versions if found.is_right_after or untested else watch.vital
     if not suspects:
         return replace(results, watch=replace(watch, unexplained=(*watch.unexplained, *new)))
     failure = PackageFailure(
@@ -377,6 +379,8 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
         is_complete=watch.is_complete,
         losses=new,
         digests=new,
+        untested=untested,
+        run=results.last_run,
         stops_work=False,
         followed_boot=bool(watch.booted),
         was_first=found.is_first,

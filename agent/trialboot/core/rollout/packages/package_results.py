@@ -23,7 +23,7 @@ from trialboot.core.rollout.packages.turn_states import (
     TurnProgress,
     TurnState,
 )
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.state import Trial
 
 SOUND_FOR: Final = 300.0
@@ -34,6 +34,8 @@ ASKER_WAITS: Final = 120.0
 """Seconds for which `may-upgrade` may still be there to use a yes."""
 RUN_STAYS_SUSPECT: Final = 1800.0
 """Seconds for which a run stays a suspect, with or without a turn."""
+APPLICATIONS_RECOVER_WITHIN: Final = 1200.0
+"""Seconds after a repair: the kubelet's longest back-off, ten minutes without a crash, a poll."""
 MAX_FAILING: Final = 16
 """The most digests that a report asks about at a time: entries are small."""
 _LASTING_STATES: Final = {(x in APPLICATIONS_FAIL, x in BLAMING): x for x in LASTING}
@@ -46,7 +48,7 @@ class PackageFailure:
     Its `state` is stored as `losses`, `is_of_applications`, `is_certain` and `in_doubt`.
     """
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"replaced"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"replaced", "untested", "run"})
 
     at: Timestamp
     why: str
@@ -64,6 +66,10 @@ class PackageFailure:
     digests: tuple[str, ...] = ()
     """Those of its losses, by which other nodes answer."""
     is_of_applications: bool = False
+    untested: tuple[str, ...] = ()
+    """For applications: as in `PackageFinding`."""
+    run: Timestamp = NEVER
+    """For applications: the time of the last package run before it."""
     was_first: bool = False
     """For applications: no other node had soaked these versions."""
     is_certain: bool = True
@@ -88,7 +94,7 @@ class PackageFailure:
             return replace(
                 self, is_of_applications=state in APPLICATIONS_FAIL, is_certain=state in BLAMING
             )
-        ended = replace(self, losses=(), is_certain=True, stops_work=False)
+        ended = replace(self, losses=(), untested=(), is_certain=True, stops_work=False)
         if state is FailureState.INCONCLUSIVE:
             return replace(ended, in_doubt=True)
         return replace(ended, in_doubt=False, suspects=self.put_back, is_complete=True)
@@ -111,7 +117,7 @@ class PackageWatch:
     booted: tuple[str, ...] = ()
     """Those of them that this boot is the first to load."""
     vital: tuple[str, ...] = ()
-    """The vital ones of the last runs. Weak evidence counts only against these."""
+    """The vital ones of the last runs. An application that has passed them can hold only these."""
     before: UsualApplicationHealth | None = None
     released: tuple[str, ...] = ()
     """The applications that failed before those runs, or that a control or `retry` has cleared."""
@@ -233,6 +239,12 @@ def find_turn_progress(turn: UpgradeTurn, results: PackageResults) -> TurnProgre
 def find_turn_state(turn: UpgradeTurn | None, results: PackageResults) -> TurnState:
     """Return the state of a turn."""
     return STATE_BY_PROGRESS[find_turn_progress(turn, results)] if turn else TurnState.NONE
+
+
+def find_end_of_wait_for_applications(failure: PackageFailure, last_run: Timestamp) -> Timestamp:
+    """Return until when failing applications may need to recover from a downgrade; or empty."""
+    is_awaited = failure.state in APPLICATIONS_FAIL and failure.put_back
+    return add_seconds(last_run, APPLICATIONS_RECOVER_WITHIN) if is_awaited else NEVER
 
 
 def name_version(source: str, version: str) -> str:

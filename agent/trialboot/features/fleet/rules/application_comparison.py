@@ -7,9 +7,12 @@ nothing.
 
 A failure that has worked on any node is reported. It holds the update, unless it also occurs
 without it. Only a rollback, or a lasting stop, needs a control.
+
+Nodes with the update answer too, if the application has worked under it. A failure at its first
+test of a later package run then counts only against that run.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
@@ -18,7 +21,7 @@ from trialboot.core.kubernetes.remembered_pods import (
     list_application_results,
     list_recent_failures,
 )
-from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.board import Board, LastTakenTurn
 from trialboot.core.rollout.board_entries import (
     COMPARISON,
     ApplicationComparisonReport,
@@ -58,11 +61,13 @@ def compare_with_nodes_without_update(
     *,
     is_past_stale: bool = False,
     installed_at: Timestamp = NEVER,
+    explained: Collection[str] = (),
 ) -> SoakObservation:
     """Return an observation with what its failing applications say about the update.
 
     With `is_past_stale`, what only this node remembers is too old to blame the update. Nor does a
-    pod blame it that has come after `installed_at`, if that is given.
+    pod blame it that has come after `installed_at`, if that is given. The applications that are
+    named in `explained` are only reported.
     """
     if not seen.failing:
         return seen
@@ -80,6 +85,7 @@ def compare_with_nodes_without_update(
         one
         for one in known
         if one.digest + suffix not in broken and (not one.failed_before or one.digest in void)
+        if one.name not in explained
     ]
     do_volumes_fail = not installed_at and do_volumes_fail_without(board, this.node, update)
     blamed = [
@@ -100,6 +106,38 @@ def compare_with_nodes_without_update(
         blamed=tuple(sorted(one.digest for one in blamed[:MAX_FAILING])),
         unmounted=tuple(one for one in known if one.awaits_volume),
     )
+
+
+def list_applications_explained_by_packages(
+    board: Board, this: OwnNodeFacts, watched: LastTakenTurn, seen: SoakObservation
+) -> set[str]:
+    """Return the names of what has worked under an update, and failed its test of a later run.
+
+    A run that came with the update, or after the application had begun to fail, explains nothing.
+    """
+    later = (each for each in this.packages.results.failures if each.run > watched.at)
+    untested = {digest for each in later for digest in each.untested}
+    here, answers = _list_worked_under(this, watched.update), _collect_answers(board)[0]
+    return {
+        one.name
+        for one in seen.failing
+        if one.digest in untested
+        if one.digest in here or _key_for_worked_under(one.digest, watched.update) in answers
+    }
+
+
+def _list_worked_under(this: OwnNodeFacts, update: BoardUpdate) -> tuple[str, ...]:
+    """Return what has worked here since the node's last trial, if that had all of an update."""
+    turn, work = this.last_turn, this.work
+    has_update = (
+        turn and turn.fingerprint == work.fingerprint and {*update.parts} <= {*turn.update.parts}
+    )
+    return work.worked_under_boot_set if has_update else ()
+
+
+def _key_for_worked_under(digest: str, update: BoardUpdate) -> str:
+    """Return a key that is shorter than a control's, and that older nodes read as `digest`."""
+    return digest + _digest_update(update.parts)[:3]
 
 
 def without_hold_of_lone_application(seen: SoakObservation) -> SoakObservation:
@@ -176,7 +214,7 @@ def is_comparison_report(report: Entry) -> bool:
 def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[tuple[str, bool]]:
     """Yield the key of each question that this node can answer, and whether it has worked.
 
-    A node that is no control only says that an application has worked, under a key without update.
+    A node that is no control only says that it has worked, and whether that was under the update.
     """
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
@@ -194,8 +232,18 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
         for digest in report.failing:
             if digest in results and (results[digest] or digest not in void):
                 yield digest + suffix, results[digest]
-            if digest in this.work.worked and not results.get(digest):
-                yield digest, True
+            yield from _tell_good_past(
+                this, report.update, digest, is_told=results.get(digest, False)
+            )
+
+
+def _tell_good_past(
+    this: OwnNodeFacts, update: BoardUpdate, digest: str, *, is_told: bool
+) -> Iterator[tuple[str, bool]]:
+    if digest in _list_worked_under(this, update):
+        yield _key_for_worked_under(digest, update), True
+    elif digest in this.work.worked and not is_told:
+        yield digest, True
 
 
 def _list_standing_failures(board: Board, this: OwnNodeFacts, suffix: str) -> set[str]:

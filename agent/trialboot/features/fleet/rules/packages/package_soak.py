@@ -199,8 +199,9 @@ def follow_packages(
         compared = compare_with_nodes_without_update(
             board, this, UPGRADE, seen, is_past_stale=is_late, installed_at=watch.since
         )
-        has_old_pod_failed = not is_late and _has_old_pod_failed(compared, watch)
-        found = replace(found, run=watch.since, is_right_after=has_old_pod_failed)
+        old = () if is_late else _list_failed_old_pods(compared, watch)
+        untested = (*old, *_list_failed_first_pods(compared, this, watch))
+        found = replace(found, run=watch.since, is_right_after=bool(old), untested=untested)
         seen, found = compared, _with_failing_work(found, this, turn, compared, seen.trouble)
     results = with_finding(facts.results, found)
     after = _end_soak(replace(facts, results=results, turn=turn), seen)
@@ -230,10 +231,27 @@ def _with_failing_work(
     )
 
 
-def _has_old_pod_failed(seen: SoakObservation, watch: PackageWatch) -> bool:
-    """Return whether a pod that worked here until the run is among those that hold it."""
+def _list_failed_old_pods(seen: SoakObservation, watch: PackageWatch) -> tuple[str, ...]:
+    """Return the applications that hold a run, and whose pods worked here until that run."""
     holding = (one for one in seen.failing if one.digest in seen.holding)
-    return any(one.worked_before and one.bound_at < watch.since for one in holding)
+    return tuple(x.digest for x in holding if x.worked_before and x.bound_at < watch.since)
+
+
+def _list_failed_first_pods(
+    seen: SoakObservation, this: OwnNodeFacts, watch: PackageWatch
+) -> tuple[str, ...]:
+    """Return the applications that hold a run, and of which no pod has come since and worked.
+
+    A node that has installed while it was drained has only such pods to show a fault. A missing
+    image is no sign of one, and neither is a crash of a pod that otherwise works.
+    """
+    starts, last_run = dict(this.work.good_starts), this.packages.results.last_run
+    return tuple(
+        one.digest
+        for one in seen.failing
+        if one.digest in seen.holding and not (one.is_crash or one.has_other_cause)
+        if one.bound_at >= watch.since and starts.get(one.digest, NEVER) < last_run
+    )
 
 
 def _end_soak(facts: PackageFacts, seen: SoakObservation | None) -> PackageFacts:

@@ -19,6 +19,7 @@ from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.application_comparison import (
     compare_with_nodes_without_update,
     is_last_update_long_settled,
+    list_applications_explained_by_packages,
     without_hold_of_lone_application,
 )
 from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
@@ -165,9 +166,11 @@ def decide_poll(
         board, this.node, trial, this.reset, second_trial=this.second_trial
     )
     # After a reset its report stays, so that each poll finds this until the daemon has acted.
-    this = replace(this, observed=None if interrupted else _compare_own_soak(board, this, now))
+    seen = None if interrupted else this.observed
+    this = _with_soak_compared(board, this, seen, now)
     this, finding = follow_packages(board, this, clock=clock, now=now)
     if finding:  # it counts in this poll's own answers
+        this = _with_soak_compared(board, this, seen, now)
         rest = (e for e in board.reports_by(this.node) if not isinstance(e, PackageReport))
         own = build_package_reports(board, this.node, this.packages, trial)
         board = board.with_entry(this.node, merge_reports_into_entry(*own, *rest))
@@ -184,6 +187,8 @@ def decide_poll(
     recall = find_recall_of_known_good(board.rules, trial, this.last_turn) or interrupted
     recall = recall or _why_soak_rolls_back(settled, this, now)
     reported = (each.reported for each in (this.observed, this.upgraded) if each)
+    of_update = _find_trouble_of_update(settled, this)
+    trouble = find_own_soak_trouble(settled, this)
     asked = replace(
         convert_dataclass(found, LastBoardAnswer),
         at=clock,
@@ -201,7 +206,8 @@ def decide_poll(
         upgrade_wait=upgrade_wait,
         upgrade_asked_at=packages.request.at if packages.request else NEVER,
         package_finding=finding,
-        soak_trouble=find_own_soak_trouble(settled, this),
+        soak_trouble=trouble,
+        is_trouble_of_packages=trouble != of_update,
         failing_applications=next(filter(None, reported), ()),
     )
     return PollResult(
@@ -213,18 +219,21 @@ def decide_poll(
     )
 
 
-def _compare_own_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> SoakObservation | None:
-    """Return what a node has seen in its soak, with what other nodes say of its failures."""
+def _with_soak_compared(
+    board: Board, this: OwnNodeFacts, observed: SoakObservation | None, now: Timestamp
+) -> OwnNodeFacts:
+    """Add what a node has seen in its soak, with what other nodes say of its failures."""
     watched = find_watched_update(board, this)
-    if not (this.observed and watched):
-        return this.observed
+    if not (observed and watched):
+        return replace(this, observed=observed)
+    explained = list_applications_explained_by_packages(board, this, watched, observed)
     is_stale = watched != this.last_turn or is_last_update_long_settled(board, this, now)
     seen = compare_with_nodes_without_update(
-        board, this, watched.update, this.observed, is_past_stale=is_stale
+        board, this, watched.update, observed, is_past_stale=is_stale, explained=explained
     )
     if watched.at < this.trial.forgiven_at:  # after «retry» they are only reported
-        return replace(this.observed, reported=seen.reported, failing=seen.failing)
-    return without_hold_of_lone_application(seen) if is_stale else seen
+        seen = replace(observed, reported=seen.reported, failing=seen.failing)
+    return replace(this, observed=without_hold_of_lone_application(seen) if is_stale else seen)
 
 
 def _why_soak_rolls_back(board: Board, this: OwnNodeFacts, now: Timestamp) -> Recall | None:
@@ -236,14 +245,18 @@ def _why_soak_rolls_back(board: Board, this: OwnNodeFacts, now: Timestamp) -> Re
 
 def find_own_soak_trouble(board: Board, this: OwnNodeFacts) -> str:
     """Return `LastBoardAnswer.soak_trouble`: what holds this node's update, or its packages."""
+    failures = (x for x in this.packages.results.failures if x.state in APPLICATIONS_FAIL)
+    return _find_trouble_of_update(board, this) or next((each.why for each in failures), "")
+
+
+def _find_trouble_of_update(board: Board, this: OwnNodeFacts) -> str:
     watched = find_watched_update(board, this)
     tried = watched.update if watched else None
     reports = (each for each in board.reports_by(this.node) if each.update == tried)
     trouble = next(filter(None, map(describe_soak_trouble, reports)), "")
     if trouble and this.observed:  # the board has no names before the soak ends
         return this.observed.trouble or this.observed.risk or trouble
-    failures = (x for x in this.packages.results.failures if x.state in APPLICATIONS_FAIL)
-    return trouble or next((each.why for each in failures), "")
+    return trouble
 
 
 def _select_subject(this: OwnNodeFacts) -> BoardUpdate | None:

@@ -33,7 +33,11 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.packages.failure_states import LASTING, FailureState
-from trialboot.core.rollout.packages.package_results import PackageFacts
+from trialboot.core.rollout.packages.package_results import (
+    PackageFacts,
+    PackageResults,
+    find_end_of_wait_for_applications,
+)
 from trialboot.core.rollout.packages.turn_states import UPGRADED
 from trialboot.core.status_enums import (
     BoardAnswer,
@@ -69,6 +73,7 @@ SOON, RARELY = 600.0, 3600.0
 SHORTEST_POLL_PAUSE: Final = 15.0
 _WITH_QUORUM_TURN: Final = 60.0
 _IN_PACKAGE_SOAK: Final = 150.0
+_IN_REPAIR: Final = 30.0
 _SOAK: Final = BoardSettings().soak
 
 
@@ -175,8 +180,14 @@ def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iter
     changed_at = known.failures_changed_at
     if results.watch and changed_at and abs(seconds_between(changed_at, now)) < MOVE_LASTS:
         yield SOON  # the node before or after this one knows more about that application
-    for each in results.failures:  # other nodes may yet say that they have had the loss too
-        age = seconds_between(each.at, now)
+    yield from _poll_intervals_for_failures(results, now)
+
+
+def _poll_intervals_for_failures(results: PackageResults, now: Timestamp) -> Iterator[float]:
+    for each in results.failures:
+        if find_end_of_wait_for_applications(each, results.last_run) > now:  # an operator waits
+            yield _IN_REPAIR
+        age = seconds_between(each.at, now)  # other nodes may yet say that they have had the loss
         if each.state in LASTING or (each.state is FailureState.INCONCLUSIVE and age < DAY):
             yield SOON if age < DAY / 4 else RARELY
 

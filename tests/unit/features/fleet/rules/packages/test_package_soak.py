@@ -232,14 +232,22 @@ def test_application_that_fails_later_holds_the_versions_only_while_it_fails():
 
 
 @pytest.mark.parametrize("turn", [None, TURN])
-@pytest.mark.parametrize(("minute", "bound"), [(200, 20), (58, 52)], ids=["later", "moved in"])
-def test_weak_evidence_holds_only_vital_packages_and_is_reported_without_any(turn, minute, bound):
+@pytest.mark.parametrize("bound", [20, 52], ids=["old pod", "new pod"])
+def test_weak_evidence_holds_only_vital_packages_and_is_reported_without_any(turn, bound):
     vital, plain = Node(turn=turn, watch=VITAL), Node(turn=turn)
+    work = KnownWorkloads(good_starts=((DB, at(bound)),))
     for node in (vital, plain):
-        node.poll(minute, broken("d", bound_at=at(bound)))
+        node.poll(200, broken("d", bound_at=at(bound)), work=work)
         assert node.asked.failing_applications == ("d",)
     assert (vital.failure.suspects, vital.failure.blamed) == (("systemd@2",), ())
     assert (plain.facts.results.failures, plain.asked.soak_trouble) == ((), "")
+
+
+def test_first_pod_that_comes_after_a_run_holds_all_its_versions_only_while_it_fails():
+    node = Node(turn=None, watch=VITAL)
+    node.poll(200, broken("d", bound_at=at(190)))
+    assert (set(node.failure.suspects), node.failure.blamed) == (set(PLAN), ())
+    assert node.poll(400) == []
 
 
 def test_pod_that_worked_until_the_run_and_fails_right_after_it_stops_all_versions():
