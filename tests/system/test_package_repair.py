@@ -154,15 +154,19 @@ def test_version_from_the_hosts_image_is_looked_for_in_earlier_snapshots(host: A
     assert host.follow() == [f"{DOWNGRADE} runc=1 runc-data=1"]
 
 
-def test_wrong_first_guess_is_undone_and_only_the_culprit_stays_stopped(host: AptNode) -> None:
+def test_wrong_first_guess_can_be_undone_so_that_only_the_culprit_stays_stopped(
+    host: AptNode,
+) -> None:
     old = (*runc("1"), "toy-zones 1")
     host.install(*old)
     host.break_by_upgrade(*old, *runc("2"), "toy-zones 2")
     assert host.follow() == [f"{DOWNGRADE} runc=1 runc-data=1"]
     host.node.judge(NO_CONTAINERS)
     host.node.reboot(NO_CONTAINERS)
-    assert host.follow() == ["apt-get install --no-remove runc=2 runc-data=2"]
     assert host.follow() == [f"{DOWNGRADE} toy-zones=1"]
+    host.node.judge(PROVEN)
+    (offer,) = re.findall(r"undo the downgrade of runc: (.*)", host.node.why())
+    host.type(offer)
     host.node.judge(PROVEN)
     assert host.versions("runc", "toy-zones") == ["2", "1"]
     assert host.node.stopped == ["toy-zones@2"]

@@ -30,7 +30,12 @@ from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.packages.package_changes import diff_packages, group_by_source
 from trialboot.core.packages.package_commands import build_hold_command, build_undo_command
 from trialboot.core.packages.repair_progress import RepairProgress
-from trialboot.core.packages.repair_step import Downgrade, Reinstall, choose_repair_step
+from trialboot.core.packages.repair_step import (
+    Downgrade,
+    Reinstall,
+    choose_repair_step,
+    plan_reinstall,
+)
 from trialboot.core.packages.suspect_packages import ChangedPackages
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.update.update_origin import BootSetOrigin, find_boot_set_origin
@@ -309,7 +314,7 @@ def test_following_dnf_undo_advice_does_not_block_kernel_updates(dnf_host: RpmHo
     host.dnf("upgrade", "linux-firmware")
     progress = RepairProgress(changed=changed)
     for version in ("6.3", "6.4"):
-        step, _ = choose_repair_step(progress, None)
+        step = plan_reinstall(progress.downgraded, None) or choose_repair_step(progress, None)[0]
         assert isinstance(step, Downgrade | Reinstall)
         done = changes_by(
             lambda: read_rpm_packages(folder_host(host.place)),

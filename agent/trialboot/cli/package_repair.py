@@ -14,9 +14,17 @@ from trialboot.core.packages.repair_progress import (
     RepairProgress,
     find_repair_progress,
     find_start_of_repair,
+    list_downgrades_before_last,
     list_downgrades_in_effect,
 )
-from trialboot.core.packages.repair_step import Downgrade, choose_repair_step
+from trialboot.core.packages.repair_step import (
+    AwaitVerdict,
+    Downgrade,
+    NoSuspectLeft,
+    Reinstall,
+    choose_repair_step,
+    plan_reinstall,
+)
 from trialboot.core.packages.snapshot_archive import SOURCES_FILE
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.packages.failure_states import BLAMING, FailureState
@@ -41,6 +49,7 @@ from trialboot.report.advice.repair_step_text import (
     describe_end_of_repair,
     describe_hold_in_advance,
     describe_repair_step,
+    describe_wait_for_applications,
 )
 from trialboot.report.advice.status_with_advice import WHY
 from trialboot.report.rows.changed_package_rows import has_cure_without_downgrade
@@ -73,12 +82,13 @@ def _advise_by_records(
 ) -> RepairAdvice | None:
     outcome, others = require_present(state["verdict"])["outcome"], state["other_packages"]
     lasting = list_lasting_failures(failures, outcome)
-    ended = (each for each in failures if each.state is FailureState.REPAIRED)
+    ended = [each for each in failures if each.state is FailureState.REPAIRED]
     blamed = list_downgrades_in_effect(journal, _split(x for each in ended for x in each.suspects))
     is_repaired = outcome == Outcome.SOUND
     if lasting or (others and is_verdict_worse(state)):
         names = frozenset(source.name for source in blamed)
-        progress = replace(_read_progress(host, journal, lasting, blamed), blamed=names)
+        bad = _list_known_causes(each for each in failures if each not in lasting)
+        progress = replace(_read_progress(host, journal, lasting, blamed), bad=bad)
         # A loss that the node had before may keep the verdict worse.
         is_repaired = not (lasting or names.isdisjoint(progress.tried))
         has_suspects = lasting or not require_present(others)["are_suspects"]
@@ -88,7 +98,35 @@ def _advise_by_records(
     if not is_repaired:
         return None
     held = read_held_packages(host) if blamed else ()
-    return describe_end_of_repair(state, blamed, held, has_snapshots=host.exists(SOURCES_FILE))
+    return describe_end_of_repair(
+        state,
+        blamed,
+        held,
+        has_snapshots=host.exists(SOURCES_FILE),
+        reinstall=_plan_return_of_wrong_guesses(host, journal, ended),
+    )
+
+
+def _list_known_causes(failures: Iterable[PackageFailure]) -> frozenset[tuple[str, str]]:
+    """Return the versions that a repair has blamed, or that were a failure's only suspect."""
+    known = (x for x in failures if x.state is FailureState.REPAIRED or len(x.suspects) == 1)
+    return frozenset(_split(version for each in known for version in each.suspects))
+
+
+def _plan_return_of_wrong_guesses(
+    host: Host, journal: Journal, repaired: Sequence[PackageFailure]
+) -> Reinstall | None:
+    """Return what frees the suspects that were downgraded before the one that has helped."""
+    versions = _split(version for each in repaired[-1:] for version in each.suspects)
+    earlier = list_downgrades_before_last(journal, versions - _list_known_causes(repaired[:-1]))
+    try:
+        return plan_reinstall(earlier, _find_apt(host, earlier))
+    except HostError:  # the hold does not depend on it
+        return None
+
+
+def _find_apt(host: Host, sources: Iterable[SourceChange]) -> InstalledApt | None:
+    return None if is_rpm([row for x in sources for row in x.packages]) else InstalledApt(host)
 
 
 def _read_progress(
@@ -116,24 +154,29 @@ def _advise_on_fault(
 ) -> RepairAdvice:
     if not (verbose or progress.tried) and _is_downgrade_far_fetched(state, progress, lasting):
         return RepairAdvice(f"«{WHY} --verbose» says which package to downgrade first")
-    rows = [row for x in (*progress.changed.sources, *progress.downgraded) for row in x.packages]
+    apt = _find_apt(host, (*progress.changed.sources, *progress.downgraded))
     is_of_application = bool(lasting) and all(each.is_of_applications for each in lasting)
     try:
         step, skipped = choose_repair_step(
             progress,
-            None if is_rpm(rows) else InstalledApt(host),
+            apt,
             is_verdict_due=state["due_verdict"] is not None,
             needs_reboot=not is_of_application,
         )
+        is_over = isinstance(step, NoSuspectLeft)
+        reinstall = plan_reinstall(progress.in_vain, apt) if is_over else None
     except HostError as error:
         return RepairAdvice(f"repair apt, which cannot say whether a downgrade is safe: {error}")
+    is_tested = is_of_application and progress.downgraded and not isinstance(step, AwaitVerdict)
+    if is_tested and (wait := describe_wait_for_applications(state, progress, step)):
+        return wait
     advice = describe_repair_step(
         state,
         progress,
         step,
         skipped,
         has_snapshots=host.exists(SOURCES_FILE),
-        is_of_application=is_of_application,
+        reinstall=reinstall,
         verbose=verbose,
     )
     if isinstance(step, Downgrade) and not lasting:

@@ -12,13 +12,15 @@ from trialboot.cli.package_repair import find_repair_advice
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
+from trialboot.core.rollout.board import PackageFinding
 from trialboot.core.rollout.packages.package_failures import (
+    with_finding,
     with_package_runs,
     with_package_verdict,
 )
 from trialboot.core.rollout.packages.package_results import PackageResults
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.timestamp import Timestamp, add_seconds
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision, Trial
@@ -88,6 +90,13 @@ class NodeInRepair:
     def reboot(self, verdict: Verdict) -> None:
         self.boots += 1
         self.judge(verdict)
+
+    def watch_applications(self, *, failing: tuple[str, ...]) -> None:
+        """Let ten minutes pass, and store what a poll then finds."""
+        self.now = add_seconds(self.now, 600)
+        run = self.results.watch.since if self.results.watch else NEVER
+        found = PackageFinding(at=self.now, run=run, failing=failing)
+        self.results = with_finding(self.results, found)
 
     @property
     def stopped(self) -> list[str]:

@@ -1,5 +1,6 @@
 """The walk of an operator who follows only `trialboot why` after a bad package."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -13,12 +14,17 @@ from tests.unit.core.packages.changed_packages import row
 from tests.unit.report.states import PROVEN, WISH, change
 from trialboot.cli.package_repair import find_repair_advice
 from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, SOURCES_FILE
-from trialboot.core.rollout.packages.package_results import PackageFailure
+from trialboot.core.rollout.packages.package_results import (
+    APPLICATIONS_RECOVER_WITHIN,
+    PackageFailure,
+)
 from trialboot.core.status_enums import ChangeArea, Outcome
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.records.package_records import JOURNAL
+from trialboot.report.advice.headline_and_advice import choose_most_urgent_status
+from trialboot.report.advice.status_with_advice import WATCH
 
 APT: Final = "apt-get install --allow-downgrades --no-remove"
 REBOOT: Final = "trialboot may-reboot && systemctl reboot"
@@ -36,12 +42,12 @@ def worse(check: str, **other: Any) -> Verdict:
 
 
 def upgraded(
-    root: Path, *names: str, verdict: Verdict = NO_CONTAINERS, versions: str = "12"
+    root: Path, *names: str, verdict: Verdict = NO_CONTAINERS, versions: str = "12", **facts: str
 ) -> NodeInRepair:
     apt = FakeApt(listed=[(name, version) for name in names for version in versions])
     node = NodeInRepair(folder_host(root, run=apt.run, run_check=apt.run_check))
     node.judge(PROVEN)
-    node.record_run(*map(row, names))
+    node.record_run(*(row(name, **facts) for name in names))
     node.judge(verdict)
     return node
 
@@ -58,14 +64,15 @@ def test_walk_through_a_wrong_guess_to_a_culprit_that_needs_a_reboot(tmp_path: P
     node.judge(NO_CONTAINERS)
     assert commands(node) == [REBOOT]
     node.reboot(NO_CONTAINERS)
-    assert "for the next suspect, libc6" in node.why()
-    assert commands(node) == ["apt-get install --no-remove runc=2"]
-    node.record_run(row("runc"))
     assert commands(node) == [f"{APT} libc6=1"]
     node.record_run(row("libc6", "2", "1"))
     node.judge(NO_CONTAINERS)
     assert commands(node) == [REBOOT]
     node.reboot(PROVEN)
+    assert sorted(node.stopped) == ["libc6@2", "runc@2"]
+    assert "undo the downgrade of runc: apt-get install --no-remove runc=2\n" in node.why()
+    node.record_run(row("runc"))
+    node.judge(PROVEN)
     assert (commands(node), node.stopped) == ([HOLD.format("libc6")], ["libc6@2"])
     node.record_run(row("libc6", "1", "3"))
     node.judge(PROVEN)
@@ -79,8 +86,8 @@ def test_last_suspect_in_vain_ends_the_walk_and_the_snapshot(tmp_path: Path) -> 
     node.judge(NO_CONTAINERS)
     assert "no package has changed" not in node.why()
     node.reboot(NO_CONTAINERS)
-    node.record_run(row("runc"))
     assert "To do: no suspect is left" in node.why()
+    assert "another cause, undo the downgrade of runc: apt-get install" in node.why()
     assert commands(node) == [REMOVE_SNAPSHOTS]
 
 
@@ -123,7 +130,17 @@ def test_stopped_version_is_not_brought_back_for_a_fault_soon_after_its_repair(
     assert "containerd: containerd 3 has failed on this node" in node.why()
     node.record_run(row("runc", "3", "2"))
     node.reboot(NO_CONTAINERS)
-    assert "for the next suspect, sed" in node.why()
+    assert commands(node) == [f"{APT} sed=2"]
+
+
+def test_only_suspect_of_an_earlier_failure_is_not_brought_back(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc", versions="123")
+    node.now = add_seconds(node.now, 86400)
+    node.record_run(row("runc", "2", "3"), row("sed"))
+    node.judge(PROVEN)
+    node.judge(NO_CONTAINERS)
+    assert "runc: runc 2 has failed on this node" in node.why()
+    assert not [line for line in commands(node) if "runc" in line]
 
 
 def test_repair_goes_on_when_a_second_failure_joins_the_first(tmp_path: Path) -> None:
@@ -210,16 +227,59 @@ def test_downgrade_that_hardly_helps_needs_verbose(
     assert commands(node, verbose=True, **inputs) == [f"{APT} sed=1"]
 
 
-def test_failed_application_gets_the_same_repair_without_a_reboot(tmp_path: Path) -> None:
-    node = upgraded(tmp_path, "runc", verdict=PROVEN)
+def with_failing_application(node: NodeInRepair, *names: str) -> NodeInRepair:
+    suspects = tuple(f"{name}@2" for name in names)
     failure = PackageFailure(
-        at=node.now, why="w", suspects=("runc@2",), losses=("a",), is_of_applications=True
+        at=node.now, why="w", suspects=suspects, losses=("a",), is_of_applications=True
     )
     node.results = replace(node.results, failures=(failure,))
-    assert commands(node) == [f"{APT} runc=1"]
+    return node
+
+
+def test_failed_application_gets_time_to_recover_in_place_of_a_reboot(tmp_path: Path) -> None:
+    node = upgraded(tmp_path, "runc", "sed", verdict=PROVEN)
+    assert commands(with_failing_application(node, "runc", "sed")) == [f"{APT} runc=1"]
     node.record_run(row("runc", "2", "1"))
     node.judge(PROVEN)
-    assert "restart the application's pods" in node.why()
+    assert commands(node) == [WATCH] == [choose_most_urgent_status(node.state()).command]
+    assert f"If new pods fail too, go on with: {APT} sed=1" in node.why()
+    node.now = add_seconds(node.now, APPLICATIONS_RECOVER_WITHIN)
+    assert commands(node) == [f"{APT} sed=1"]
+    assert choose_most_urgent_status(node.state()).command != WATCH
+    cordoned = replace(IN_SERVICE, cordoned=True, foreign=True)
+    assert "To do: uncordon this node" in node.why(delivered=cordoned)
+    assert commands(node, delivered=cordoned) == []
+
+
+@pytest.mark.parametrize("architecture", ["amd64", "x86_64"], ids=["apt", "dnf"])
+@pytest.mark.parametrize("is_of_application", [False, True])
+@pytest.mark.parametrize("culprits", ["runc", "tzdata", "runc sed", "nothing"])
+def test_pasted_lines_never_install_a_suspect_again(
+    tmp_path: Path, architecture: str, culprits: str, *, is_of_application: bool
+) -> None:
+    """With `nothing`, the damage outlasts each downgrade."""
+    names, bad = ("runc", "sed", "tzdata"), set(culprits.split())
+    sick = PROVEN if is_of_application else NO_CONTAINERS
+    node = upgraded(tmp_path, *names, verdict=sick, architecture=architecture)
+    if is_of_application:
+        with_failing_application(node, *names)
+    pasted: list[str] = []
+    while (lines := commands(node)) and not re.search("hold|versionlock", lines[0]):
+        (line,) = lines
+        pasted.append(line)
+        assert len(pasted) < 20
+        if found := re.fullmatch(r".* install .*?(\w+)[=-](\d)(\.x86_64)?", line):
+            assert found[2] == "1"
+            bad.discard(found[1])
+            node.record_run(row(found[1], "2", "1", architecture=architecture))
+        elif line == REBOOT:
+            node.reboot(sick if bad else PROVEN)
+        else:
+            node.judge(sick)
+            node.watch_applications(failing=("a",) * bool(bad))
+    assert bad == ({"nothing"} if culprits == "nothing" else set())
+    assert bool(lines) == (not bad)
+    assert {f"{name}@2" for name in {*culprits.split()} - bad} <= {*node.stopped}
 
 
 def test_no_command_is_printed_if_apt_does_not_answer(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ from trialboot.report.screens.why_screen import build_why_screen
 
 FREE = DeliveredNodeState(desired=replace(WISH, boot="boot-1"), cordoned=False, foreign=False)
 RESTART = "restart the CNI's agent"
-DOWNGRADE = "downgrade one suspect package at a time"
+DOWNGRADE = "repair the fault. No command is known for its suspects"
 FORWARDING = "sysctl net.ipv4.ip_forward"
 
 

@@ -24,8 +24,8 @@ class RepairProgress:
     """The downgrades that are in effect. `before` is the suspect version."""
     has_rebooted: bool = True
     """Whether the node has booted since the last of them."""
-    blamed: frozenset[str] = frozenset()
-    """The sources whose downgrade has ended an earlier failure."""
+    bad: frozenset[tuple[str, str]] = frozenset()
+    """The sources and versions that have caused an earlier failure."""
     suspects: frozenset[str] | None = None
     """The sources that the node has reported; None if all that have changed are suspects."""
 
@@ -35,9 +35,14 @@ class RepairProgress:
         left = (each for each in self.changed.sources if each.name not in self.tried)
         return tuple(x for x in left if self.suspects is None or x.name in self.suspects)
 
-    def is_earlier_repair(self, source: SourceChange) -> bool:
-        """Return whether a suspect is itself the downgrade that has ended an earlier failure."""
-        return source.name in self.blamed and _is_downgrade(source)
+    @property
+    def in_vain(self) -> tuple[SourceChange, ...]:
+        """The downgrades in effect, except those that have ended an earlier failure."""
+        return tuple(each for each in self.downgraded if not self.has_failed_before(each))
+
+    def has_failed_before(self, source: SourceChange) -> bool:
+        """Return whether undoing a change would bring the cause of an earlier failure back."""
+        return (source.name, source.before) in self.bad
 
 
 def find_repair_progress(
@@ -106,6 +111,15 @@ def list_downgrades_in_effect(
     """Return the downgrades from these sources' versions that no later run has replaced."""
     last = {source.name: source for _, source in list_source_changes(journal, NEVER)}
     return tuple(x for x in last.values() if (x.name, x.before) in versions and _is_downgrade(x))
+
+
+def list_downgrades_before_last(
+    journal: Journal, versions: Collection[tuple[str, str]]
+) -> tuple[SourceChange, ...]:
+    """Return those downgrades in effect that a later one of them has had to follow."""
+    in_effect = list_downgrades_in_effect(journal, versions)
+    times = {x.name: run.time for run, x in list_source_changes(journal, NEVER) if x in in_effect}
+    return tuple(each for each in in_effect if times[each.name] < max(times.values()))
 
 
 def list_source_changes(

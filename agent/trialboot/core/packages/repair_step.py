@@ -1,10 +1,12 @@
 """Chooses the next step of the repair of a node after a bad package.
 
 The operator downgrades one suspect, waits for the verdict, and reboots. If the fault is still
-there, the suspect is innocent: it is installed again, which frees it, and the next one follows.
+there, the next suspect follows. No step installs a suspect again, because no downgrade in vain
+clears one: applications recover slowly, two packages may be bad, and damage may outlast its cause.
+Only the operator can decide that, with `plan_reinstall`.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -75,12 +77,10 @@ class RebootAfterDowngrade:
 
 @dataclass(frozen=True, slots=True)
 class Reinstall:
-    """Install the suspects again whose downgrade has not helped."""
+    """Install downgraded suspects again, which frees them. It is an offer, and never a step."""
 
     downgraded: tuple[SourceChange, ...]
     command: str
-    """Empty if no package manager has installed them."""
-    following: SourceChange | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +95,6 @@ RepairStep: TypeAlias = (
     | FetchSnapshot
     | AwaitVerdict
     | RebootAfterDowngrade
-    | Reinstall
     | NoSuspectLeft
 )
 Skipped: TypeAlias = list[tuple[str, str]]
@@ -114,12 +113,9 @@ def choose_repair_step(
         return AwaitVerdict(), []
     if needs_reboot and not progress.has_rebooted:
         return RebootAfterDowngrade(progress.downgraded), []
-    in_vain = tuple(each for each in progress.downgraded if each.name not in progress.blamed)
-    if in_vain and (again := _plan_reinstall(in_vain, progress, apt)):
-        return again, []
     skipped: Skipped = []
     for source in progress.untried:
-        if is_node_change(source) and not progress.is_earlier_repair(source):
+        if is_node_change(source) and not progress.has_failed_before(source):
             return DowngradeByHand(source), skipped
         found = _plan_downgrade((source,), progress, apt)
         if not isinstance(found, str):
@@ -128,27 +124,23 @@ def choose_repair_step(
     return NoSuspectLeft(), skipped
 
 
-def _plan_reinstall(
-    in_vain: tuple[SourceChange, ...], progress: RepairProgress, apt: AptQuestions | None
-) -> RepairStep | None:
-    """Return the step that undoes the downgrades; None if they have to stay."""
+def plan_reinstall(
+    downgraded: Iterable[SourceChange], apt: AptQuestions | None
+) -> Reinstall | None:
+    """Return what undoes the downgrades of packages; None if there is no safe command."""
+    in_vain = tuple(each for each in downgraded if not is_node_change(each))
     rows = _list_rows(in_vain)
-    safe = (x for x in progress.untried if not _why_not_put_back((x,), progress))
-    following = next(safe, None)
-    if by_hand := tuple(filter(is_node_change, in_vain)):
-        return Reinstall(by_hand, "", following)
-    if why_not_only_upgraded(rows):
+    if not rows or why_not_only_upgraded(rows):
         return None
     if apt is None:
-        return Reinstall(in_vain, build_dnf_command(rows), following)
+        return Reinstall(in_vain, build_dnf_command(rows))
     arguments = [_find_argument(row, rows, apt) for row in rows]
     if not all(arguments):
         return None
     plan = apt.simulate_install(arguments)
-    if _why_refused(plan, rows):
+    if _why_refused(plan, rows) or not plan.installed:
         return None
-    command = build_apt_command(arguments, may_downgrade=False)
-    return Reinstall(in_vain, command, following) if plan.installed else AwaitVerdict()
+    return Reinstall(in_vain, build_apt_command(arguments, may_downgrade=False))
 
 
 def _plan_downgrade(
@@ -174,7 +166,7 @@ def _plan_downgrade(
 
 def _why_not_put_back(sources: Sequence[SourceChange], progress: RepairProgress) -> str:
     """Return why these suspects must not get their previous versions; empty if they may."""
-    if repair := next(filter(progress.is_earlier_repair, sources), None):
+    if repair := next(filter(progress.has_failed_before, sources), None):
         return f"{repair.name} {repair.before} has failed on this node"
     return why_not_downgraded(_list_rows(sources), progress.changed)
 

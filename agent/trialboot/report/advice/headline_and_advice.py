@@ -34,6 +34,7 @@ from trialboot.report.advice.probation_advice import advise_on_probation
 from trialboot.report.advice.status_with_advice import (
     ATTENTION,
     BLESS,
+    CLUSTER_STATUS,
     FAILING,
     FLEET,
     HELD,
@@ -140,8 +141,8 @@ def _unless_too_early(
     concerns = (Exposure.UNBOOTED, *[Exposure.PLANNED] * (found.word != READY))
     for failure in find_failed_versions(state, *concerns)[:1] if is_good else ():
         step = "reboot" if failure["here"] == Exposure.UNBOOTED else "upgrade"
-        todo = f"before you {step} this node, see what «kubectl trialboot status» advises"
-        return StatusWithAdvice(ATTENTION, describe_failed_versions(failure), todo)
+        todo = f"before you {step} this node, find out what has happened on {failure['node']}"
+        return StatusWithAdvice(ATTENTION, describe_failed_versions(failure), todo, CLUSTER_STATUS)
     return StatusWithAdvice(WAITING, checked, command=WATCH) if due and is_good else found
 
 
@@ -167,12 +168,11 @@ def _situations_at_rest(state: StateJson) -> Iterator[StatusWithAdvice]:
             ATTENTION, text, "clear up the reasons; it is checked again", VERIFY
         )
     if (fleet := state["fleet"]) and (why := fleet["reboot_waits"]):
-        todo = "repair the broken nodes first: «kubectl trialboot status» says what is wrong there"
-        yield StatusWithAdvice(ATTENTION, why, todo)
+        yield StatusWithAdvice(ATTENTION, why, "repair the broken nodes first", CLUSTER_STATUS)
     for wait in (x for x in (fleet["package_waits"] if fleet else ()) if x["stopped"]):
         text = f"the {wait['what']} waits, because {wait['package']} has failed on a node"
-        todo = "wait for a newer version, or see what «kubectl trialboot status» advises"
-        yield StatusWithAdvice(ATTENTION, text, todo)
+        todo = "wait for a newer version, or take another way out that packages.md names"
+        yield StatusWithAdvice(ATTENTION, text, todo, CLUSTER_STATUS)
     by_phase = _BY_PHASE[Phase(state["phase"])](state)
     if by_phase.word == OK:
         yield from advise_on_lack_of_room(state)

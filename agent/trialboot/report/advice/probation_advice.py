@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.status_enums import Phase
+from trialboot.report.advice.failing_work_advice import advise_on_failing_work
 from trialboot.report.advice.status_with_advice import (
     ATTENTION,
-    FLEET,
     REBOOT_IN_TURN,
     RETRY,
     ROLL_BACK,
@@ -36,9 +36,7 @@ def advise_on_probation(state: StateJson) -> Iterator[StatusWithAdvice]:
             new = boot_set_display_name(state, state["candidate"])
             todo += f"; if it is this node's turn, that reboot tries {new} first"
         yield StatusWithAdvice(ATTENTION, text, todo, REBOOT_IN_TURN, label=label)
-    if (fleet := state["fleet"]) and (why := fleet["soak_trouble"]):
-        todo = "look at this node's pods, and at what «kubectl trialboot status» advises"
-        yield StatusWithAdvice(ATTENTION, f"unhealthy since an update: {why}", todo, FLEET)
+    yield from advise_on_failing_work(state)
     crashed, probation = has_excess_crashes_on_probation(state), state["probation"]
     is_looping = probation and probation["abrupt_ends"] >= _RESET_LOOP
     if (crashed or is_looping) and state["phase"] == Phase.STEADY:

@@ -1,6 +1,6 @@
 """Words the steps of the repair of a node after a bad package, and what follows the repair."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from trialboot.core.packages.node_versions import is_node_change
@@ -21,10 +21,13 @@ from trialboot.core.packages.repair_step import (
 )
 from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, UPDATE_LISTS
 from trialboot.core.packages.suspect_packages import ChangedPackages
+from trialboot.report.advice.failing_work_advice import find_end_of_wait_for_recovery
 from trialboot.report.advice.repair_advice import RepairAdvice
 from trialboot.report.advice.status_with_advice import REBOOT_IN_TURN, WATCH, WHY
+from trialboot.report.layout.screen_layout import SuggestedCommand
 from trialboot.report.rows.common_screen_rows import (
     Row,
+    format_month_day_time,
     labeled_rows,
     text_if_in_cluster,
     truncate_value_list,
@@ -43,17 +46,15 @@ def describe_repair_step(
     skipped: Skipped,
     *,
     has_snapshots: bool,
-    is_of_application: bool,
+    reinstall: Reinstall | None,
     verbose: bool,
 ) -> RepairAdvice:
     """Return a step in words, with the suspects that were tried or are skipped."""
-    todo, commands = _describe_step(state, step, is_of_application=is_of_application)
+    todo, commands = _describe_step(state, step)
     down = {source.name for source in progress.downgraded}
     reasons = [f"{name}: {why}" for name, why in skipped]
     rows: list[Row] = [
-        *labeled_rows(
-            "downgraded", (f"{x.name} {x.before} → {x.after}" for x in progress.downgraded)
-        ),
+        *_downgrade_rows(progress.downgraded),
         *labeled_rows("did not help", filter(None, [", ".join(sorted(progress.tried - down))])),
         *labeled_rows("skipped", truncate_value_list(reasons, 3, verbose=verbose)),
     ]
@@ -62,14 +63,43 @@ def describe_repair_step(
     if isinstance(step, FetchSnapshot):
         rows.append(("snapshot", f"if it does not answer, remove it: «{REMOVE_SNAPSHOTS}»"))
     # After a downgrade, no other advice may lead the reader away from this repair.
-    if progress.tried and not is_of_application:
-        return RepairAdvice(todo, commands, rows, condition="")
+    if progress.tried:
+        offers = _offer_reinstall(reinstall, "Once you have found another cause")
+        return RepairAdvice(todo, commands, rows, condition="", offers=offers)
     return RepairAdvice(todo, commands, rows)
 
 
-def _describe_step(
-    state: StateJson, step: RepairStep, *, is_of_application: bool
-) -> tuple[str, Sequence[str]]:
+def describe_wait_for_applications(
+    state: StateJson, progress: RepairProgress, following: RepairStep
+) -> RepairAdvice | None:
+    """Return the advice while a downgrade has had no fair test by applications; otherwise None."""
+    rows = [*_downgrade_rows(progress.downgraded)]
+    if state["cluster"]["cordoned"]:
+        todo = f"uncordon this node, because its applications are judged only in service. {_AGAIN}"
+        return RepairAdvice(todo, [], rows, condition="")
+    if not (until := find_end_of_wait_for_recovery(state)):
+        return None
+    todo = (
+        f"wait until {format_month_day_time(until)} UTC at most for the applications to recover. "
+        f"If their pods do not restart by themselves, delete those on this node. {_AGAIN}"
+    )
+    hurry = [following.command] if isinstance(following, Downgrade) else []
+    offers = [SuggestedCommand(command, "If new pods fail too, go on with:") for command in hurry]
+    return RepairAdvice(todo, [WATCH], rows, condition="", offers=offers)
+
+
+def _downgrade_rows(downgraded: Sequence[SourceChange]) -> Iterable[Row]:
+    return labeled_rows("downgraded", (f"{x.name} {x.before} → {x.after}" for x in downgraded))
+
+
+def _offer_reinstall(reinstall: Reinstall | None, condition: str) -> list[SuggestedCommand]:
+    if not reinstall:
+        return []
+    label = f"{condition}, undo the downgrade of {_name(reinstall.downgraded)}:"
+    return [SuggestedCommand(reinstall.command, label)]
+
+
+def _describe_step(state: StateJson, step: RepairStep) -> tuple[str, Sequence[str]]:
     match step:
         case Downgrade() | DowngradeByHand():
             return _describe_downgrade(step)
@@ -81,10 +111,6 @@ def _describe_step(
             drain = "drain this node and " if state["cluster"]["cordoned"] is False else ""
             why = f"the downgrade of {_name(downgraded)} has not helped yet, and may need a reboot"
             return f"{drain}reboot: {why}. {_AGAIN}", [REBOOT_IN_TURN]
-        case Reinstall(downgraded, command, following):
-            return _describe_reinstall(
-                downgraded, following, is_of_application=is_of_application
-            ), [command] if command else []
         case NoSuspectLeft():
             return (
                 "no suspect is left that has a safe downgrade. Look for another cause, install "
@@ -117,21 +143,6 @@ def _describe_snapshot_step(step: AddSnapshot | FetchSnapshot) -> tuple[str, Seq
     ), step.commands
 
 
-def _describe_reinstall(
-    downgraded: Sequence[SourceChange], following: SourceChange | None, *, is_of_application: bool
-) -> str:
-    then = f"{_AGAIN}, for the next suspect, {following.name}" if following else _AGAIN
-    if is_of_application:
-        return (
-            "restart the application's pods on this node. If new pods fail too, install "
-            f"{_name(downgraded)} again, so that it does not stay stopped. {then}"
-        )
-    return (
-        f"the downgrade of {_name(downgraded)} has not helped, even with a reboot. Undo it, so "
-        f"that no innocent version stays stopped. {then}"
-    )
-
-
 def describe_hold_in_advance(step: Downgrade) -> list[Row]:
     """Return the rows on the hold, for a node that will not remember its failure."""
     command = build_hold_command(ChangedPackages(likely=step.sources))
@@ -139,7 +150,12 @@ def describe_hold_in_advance(step: Downgrade) -> list[Row]:
 
 
 def describe_end_of_repair(
-    state: StateJson, blamed: Sequence[SourceChange], held: Collection[str], *, has_snapshots: bool
+    state: StateJson,
+    blamed: Sequence[SourceChange],
+    held: Collection[str],
+    *,
+    has_snapshots: bool,
+    reinstall: Reinstall | None,
 ) -> RepairAdvice | None:
     """Return what is left to do on a node that works again; None if nothing is."""
     packages = [each for each in blamed if not is_node_change(each)]
@@ -168,7 +184,9 @@ def describe_end_of_repair(
     if is_verdict_worse(state):
         steps.insert(0, ("look for another cause of what still fails", ""))
     todo = ". Also ".join(text for text, _ in steps)
-    return RepairAdvice(todo, [command for _, command in steps if command], rows, condition="Also")
+    commands = [command for _, command in steps if command]
+    offers = _offer_reinstall(reinstall, "If only the last downgrade has helped")
+    return RepairAdvice(todo, commands, rows, condition="Also", offers=offers)
 
 
 def _name(sources: Sequence[SourceChange]) -> str:

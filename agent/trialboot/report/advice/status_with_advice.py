@@ -34,7 +34,9 @@ ROLL_BACK: Final = "trialboot roll-back REASON"
 ROLL_BACK_IN_TURN: Final = f"trialboot may-reboot && {ROLL_BACK}"
 REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
 """The only reboot that screens advise: a drain takes minutes, in which another node may fail."""
-_SHOWING: Final = frozenset({WHY, WATCH, NEXT, FLEET, VERIFY})
+CLUSTER_STATUS: Final = "kubectl trialboot status"
+"""It sends its reader to a node's `why`, which therefore never names it. So no advice circles."""
+_SHOWING: Final = frozenset({WHY, WATCH, NEXT, FLEET, VERIFY, CLUSTER_STATUS})
 """The commands that only show more."""
 
 
@@ -81,6 +83,7 @@ class StatusWithAdvice(NamedTuple):
             yield ColoredText(TextColor.STRONG, "To do", f": {self.todo}")
         if self.accept:
             yield self.accept
-        if self.command and self.command != screen:
+        leads_back = screen == WHY and self.command == CLUSTER_STATUS
+        if self.command and self.command != screen and not leads_back:
             usual = "More:" if self.command in _SHOWING else "Run:"
             yield SuggestedCommand(self.command, self.label or usual)

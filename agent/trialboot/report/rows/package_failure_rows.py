@@ -9,6 +9,7 @@ from trialboot.report.layout.screen_layout import cell_with_max_lines
 from trialboot.report.rows.common_screen_rows import (
     Row,
     boot_set_if_last_trial_failed,
+    describe_package_run,
     format_month_day_time,
     labeled_rows,
 )
@@ -37,6 +38,7 @@ def package_failure_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
             )
         lines = list_sources(each["suspects"], each["suspect_count"], verbose=verbose)
         yield from labeled_rows("", [*lines, *describe_gap(each["unknown"])])
+        yield from _run_rows(each, verbose=verbose)
 
 
 def suspect_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
@@ -50,6 +52,14 @@ def suspect_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
             yield "suspects", ", ".join(names) or "none"
             if each["applications"] or not each["lasts"]:
                 yield "", cell_with_max_lines(_describe_failure(state, each), 2 * (not verbose))
+            yield from _run_rows(each, verbose=verbose)
+
+
+def _run_rows(failure: PackageFailureJson, *, verbose: bool) -> Iterator[Row]:
+    """Yield the run that failing applications count against, because it may be days older."""
+    if (run := failure["run"]) and failure["applications"] and failure["lasts"]:
+        text = describe_package_run(run["command"], run["user"], run["time"])
+        yield "came with", cell_with_max_lines(text, 2 * (not verbose))
 
 
 def list_sources(shown: Sequence[SourceChangeJson], count: int, *, verbose: bool) -> Iterator[str]:

@@ -10,6 +10,7 @@ from trialboot.core.packages.repair_progress import (
     find_repair_progress,
     find_start_of_repair,
     find_start_of_suspects,
+    list_downgrades_before_last,
     list_downgrades_in_effect,
 )
 
@@ -37,6 +38,20 @@ def names(sources):
 def test_suspect_is_tried_once_it_was_downgraded(later, untried, downgraded):
     found = find_repair_progress((UPGRADE, *later), "3", "b", None)
     assert (names(found.untried), names(found.downgraded)) == (untried.split(), downgraded.split())
+
+
+@pytest.mark.parametrize(
+    ("later", "earlier"),
+    [
+        ((DOWN,), []),
+        ((DOWN, run(row("tzdata", "2", "1"), time="6")), ["runc"]),
+        ((DOWN, UP, run(row("tzdata", "2", "1"), time="6")), []),
+        ((run(row("runc", "2", "1"), row("tzdata", "2", "1"), time="4"),), []),
+    ],
+)
+def test_downgrade_was_a_wrong_guess_if_another_has_had_to_follow(later, earlier):
+    found = list_downgrades_before_last((UPGRADE, *later), {("runc", "2"), ("tzdata", "2")})
+    assert names(found) == earlier
 
 
 def test_downgrade_to_a_version_of_the_suspected_period_counts():

@@ -16,6 +16,7 @@ from trialboot.core.packages.repair_step import (
     NoSuspectLeft,
     RebootAfterDowngrade,
     choose_repair_step,
+    plan_reinstall,
 )
 from trialboot.core.packages.suspect_packages import ChangedPackages
 
@@ -84,7 +85,7 @@ def test_file_in_apts_cache_stands_for_a_version_that_is_not_listed():
     assert step.command == f"{APT} /runc.deb runc-doc=1"
 
 
-def test_downgrade_is_judged_then_booted_then_undone():
+def test_downgrade_is_judged_then_booted_then_followed_by_the_next():
     progress = after_downgrade(row("new", ""), row("tzdata"), has_rebooted=False)
     assert choose_repair_step(progress, Apt(), is_verdict_due=True)[0] == AwaitVerdict()
     assert choose_repair_step(progress, Apt())[0] == RebootAfterDowngrade(progress.downgraded)
@@ -92,10 +93,13 @@ def test_downgrade_is_judged_then_booted_then_undone():
         choose_repair_step(replace(progress, has_rebooted=True), Apt()),
         choose_repair_step(progress, Apt(), needs_reboot=False),
     ):
-        assert (step.command, step.following.name) == (
-            "apt-get install --no-remove runc=2",
-            "tzdata",
-        )
+        assert step.command == f"{APT} tzdata=1"
+
+
+def test_downgrades_can_be_undone_unless_they_have_ended_an_earlier_failure():
+    progress = after_downgrade(down=(*DOWN, row("sed", "2", "1")), bad=frozenset({("sed", "2")}))
+    assert choose_repair_step(progress, Apt())[0] == NoSuspectLeft()
+    assert plan_reinstall(progress.in_vain, Apt()).command == "apt-get install --no-remove runc=2"
 
 
 @pytest.mark.parametrize(
@@ -103,19 +107,18 @@ def test_downgrade_is_judged_then_booted_then_undone():
     [
         (Apt(dropped=("runc",)), {}),
         (Apt(plans={"runc=2": SimulatedInstall(removed=frozenset("a"))}), {}),
-        (Apt(), {"blamed": frozenset({"runc"})}),
+        (Apt(plans={"runc=2": SimulatedInstall()}), {}),
+        (Apt(), {"down": ()}),
         (Apt(), {"down": (row("runc", "2", "1"), row("old", "", "1", source="runc"))}),
     ],
 )
-def test_downgrade_stays_if_it_cannot_be_undone_or_has_ended_a_failure(apt, other):
-    step, _ = choose_repair_step(after_downgrade(row("tzdata"), **other), apt)
-    assert step.command == f"{APT} tzdata=1"
+def test_downgrade_stays_if_it_cannot_be_undone(apt, other):
+    assert plan_reinstall(after_downgrade(**other).downgraded, apt) is None
 
 
-@pytest.mark.parametrize("progress", [suspects(row("runc")), after_downgrade()])
-def test_command_that_was_just_run_is_not_printed_again(progress):
-    apt = Apt(plans=dict.fromkeys(("runc=1", "runc=2"), SimulatedInstall()))
-    assert choose_repair_step(progress, apt)[0] == AwaitVerdict()
+def test_command_that_was_just_run_is_not_printed_again():
+    apt = Apt(plans={"runc=1": SimulatedInstall()})
+    assert choose_repair_step(suspects(row("runc")), apt)[0] == AwaitVerdict()
 
 
 def plan(**facts):
@@ -147,9 +150,11 @@ def test_unsafe_suspect_is_skipped_with_its_reason(rows, apt, why):
     assert [(name, why in reason) for name, reason in skipped] == [("runc", True)]
 
 
-@pytest.mark.parametrize(("before", "after", "is_skipped"), [("2", "1", True), ("1", "2", False)])
-def test_downgrade_that_has_ended_a_failure_is_not_undone_as_a_suspect(before, after, is_skipped):
-    progress = replace(suspects(row("runc", before, after)), blamed=frozenset({"runc"}))
+@pytest.mark.parametrize(
+    ("before", "after", "is_skipped"), [("2", "1", True), ("2", "3", True), ("1", "2", False)]
+)
+def test_suspect_is_not_put_back_to_a_version_that_has_failed(before, after, is_skipped):
+    progress = replace(suspects(row("runc", before, after)), bad=frozenset({("runc", "2")}))
     step, skipped = choose_repair_step(progress, Apt())
     assert isinstance(step, NoSuspectLeft) is is_skipped
     assert skipped == [("runc", "runc 2 has failed on this node")] * is_skipped
@@ -187,19 +192,19 @@ def test_dnf_gets_one_suspect_unless_any_package_came_or_went():
     )
     assert choose_repair_step(suspects(runc, replace(other, after="")), None)[0] == NoSuspectLeft()
     progress = after_downgrade(down=[replace(runc, before="2", after="1")])
-    assert choose_repair_step(progress, None)[0].command == "dnf install runc-2.x86_64"
+    assert choose_repair_step(progress, None)[0] == NoSuspectLeft()
+    assert plan_reinstall(progress.downgraded, None).command == "dnf install runc-2.x86_64"
 
 
 @pytest.mark.parametrize("apt", [Apt(), None], ids=["apt", "dnf"])
 def test_k3s_is_downgraded_and_installed_again_without_a_command(apt):
     progress = suspects(k3s(), *RUNC)
     assert choose_repair_step(progress, apt)[0] == DowngradeByHand(progress.untried[0])
-    step, _ = choose_repair_step(after_downgrade(down=(k3s("v2.0", "v1.0"), *DOWN)), apt)
-    assert ([each.name for each in step.downgraded], step.command) == (["k3s"], "")
+    assert plan_reinstall(after_downgrade(down=(k3s("v2.0", "v1.0"),)).downgraded, apt) is None
 
 
 def test_k3s_is_not_led_back_to_a_version_that_has_failed():
-    progress = replace(suspects(k3s("v2.0", "v1.0")), blamed=frozenset({"k3s"}))
+    progress = replace(suspects(k3s("v2.0", "v1.0")), bad=frozenset({("k3s", "v2.0")}))
     skipped = [("k3s", "k3s v2.0 has failed on this node")]
     assert choose_repair_step(progress, Apt()) == (NoSuspectLeft(), skipped)
 

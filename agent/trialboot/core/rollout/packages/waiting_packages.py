@@ -139,8 +139,7 @@ def choose_step(
         if not failure.is_in_service:
             return Step(f"Repair {node}. Begin there with:", "trialboot why")
         if failure.applications:
-            text = f"Repair the application, or downgrade on {node}. If no suspect is to blame:"
-            return Step(text, f"kubectl trialboot retry {node}")
+            return Step(f"Applications fail on {node}. Begin there with:", "trialboot why")
         # Only that node knows the words for what it has lost.
         text = f"{node} works. If its loss is harmless, get the 'trialboot accept' command there:"
         return Step(text, "trialboot why")

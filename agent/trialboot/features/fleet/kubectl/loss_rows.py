@@ -34,4 +34,4 @@ def advise_on_harmless_losses(found: Iterable[NodeRolloutStatus]) -> Iterator[Bl
         if len(losses) < MAX_LOSSES and all(map(_PLAIN_LINE.fullmatch, losses)):
             yield SuggestedCommand(shlex.join(["trialboot", "accept", *losses]), _ON_ALL_NODES)
         else:
-            yield SuggestedCommand("trialboot status", f"On {min(names)}, run:")
+            yield SuggestedCommand("trialboot why", f"On {min(names)}, run:")

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from trialboot.core.rollout.board import Board, Gate, LastBoardAnswer, Permission
-from trialboot.core.rollout.board_entries import Failed, Undecided
+from trialboot.core.rollout.board_entries import Failed, PackagesFailed, Undecided
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import Timestamp, format_short_time
 from trialboot.core.update.update_on_board import BoardUpdate
@@ -28,6 +28,7 @@ from trialboot.features.fleet.rules.overview.rollout_overview import (
     RolloutStage,
 )
 from trialboot.report.layout.screen_layout import Block, Headline, SuggestedCommand, Table
+from trialboot.report.rows.waiting_package_rows import join_names
 from trialboot.report.to_json.board_answer_json import fleet_answer_to_json
 
 MAX_EVENTS: Final = 5
@@ -41,6 +42,8 @@ _ON_THE_NODE: Final = (
     RolloutStage.UNHEALTHY,
     RolloutStage.ROLLING_BACK,
 )
+_HAS_ITS_OWN_ADVICE: Final = (*_ON_THE_NODE, RolloutStage.SILENT, RolloutStage.GONE)
+"""The stages in which a failure of packages adds no command."""
 
 
 def render_why_screen(
@@ -52,10 +55,13 @@ def render_why_screen(
     """Return the screen. `events` are trialboot's Event objects for this node."""
     node, stage = standing.node, standing.stage
     detail = format_stage_details(standing, now)
+    reports = board.reports_by(node.name) if board else ()
+    failures = [x for x in reports if isinstance(x, PackagesFailed) and x.is_unhealthy]
     rows = (
         ("running", node.kernel),
         ("known-good", node.summary.known_good if node.summary else ""),
         ("update", format_change(standing.parts)),
+        *(("suspects", join_names(each.suspects, 16)) for each in failures),
         ("Node", "" if stage is RolloutStage.GONE else _describe_node(node)),
         ("condition", node.reason and f"{node.reason}: {node.message}"),
     )
@@ -74,7 +80,12 @@ def render_why_screen(
         *advise_on_inconclusive_trials([standing]),
         *advise_on_harmless_losses([standing]),
         *([*advise_on_blocked_drain([standing])] or [_suggested_command(standing, board)]),
+        _suggest_why_on_node(node) if failures and stage not in _HAS_ITS_OWN_ADVICE else "",
     ]
+
+
+def _suggest_why_on_node(node: ParsedNodeObject) -> Block:
+    return SuggestedCommand("trialboot why", f"On {node.name}, run:")
 
 
 def _describe_node(node: ParsedNodeObject) -> str:
@@ -126,7 +137,7 @@ def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Bloc
             return SuggestedCommand(retry, f"{label}:")
         return SuggestedCommand("sudo trialboot retry", f"{label}, on {node.name}:")
     if stage in _ON_THE_NODE:
-        return SuggestedCommand("trialboot why", f"On {node.name}, run:")
+        return _suggest_why_on_node(node)
     if stage is RolloutStage.WAITING and board and board.rules.gate is Gate.CLOSED:
         return SuggestedCommand("kubectl trialboot resume")
     showing = {

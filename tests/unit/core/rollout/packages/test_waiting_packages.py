@@ -92,7 +92,7 @@ RETRY = "kubectl trialboot retry w1"
             {"is_unhealthy": True, "is_in_service": True, "applications": True},
             "",
             "",
-            "Repair the application",
+            "Applications fail on w1. Begin there with: trialboot why",
         ),
     ],
 )

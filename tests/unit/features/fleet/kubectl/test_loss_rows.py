@@ -37,4 +37,4 @@ def test_command_for_all_nodes_is_printed(line):
 def test_odd_or_incomplete_list_gets_no_command(losses):
     text = show("why w1", *losses)
     assert "trialboot accept" not in text
-    assert "trialboot status" in text
+    assert "trialboot why" in text
