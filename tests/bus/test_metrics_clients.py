@@ -35,6 +35,10 @@ def test_observing_node_follows_its_cluster_and_rests_in_between() -> None:
         assert "IPAddressAllow=198.51.100.2/32\n" in node.host.read_text(DROP_IN)
         assert join("c", "10.0.0.3") == 0
 
+        own = node.write(DROP_IN.replace("50-trialboot-cluster", "own"), "IPAddressDeny=any\n")
+        node.wait(900, step=300)
+        assert [*own.parent.iterdir()] == [own]
+
         node.host.path(CLIENTS).unlink()
         node.start_daemon()
         node.wait(1)

@@ -16,5 +16,8 @@ SPOOL: Final = f"{STATE}/spool"
 """The package hooks leave their notes here."""
 UPGRADE_STOPS: Final = f"{STATE}/upgrade-stops.json"
 """It exists only while the board stops upgrades. The drop-in of apt or dnf looks for it."""
+CLUSTER_METRICS_SETTING: Final = (
+    "/etc/systemd/system/trialboot-metrics.socket.d/50-trialboot-cluster.conf"
+)
 PANIC_SETTING: Final = "/etc/default/grub.d/trialboot-panic.cfg"
 """While it exists, boot entries get our `panic=`. Only Debian's GRUB reads what is in it."""

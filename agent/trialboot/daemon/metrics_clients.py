@@ -2,21 +2,17 @@
 
 from typing import Final
 
-from trialboot.core.daemon_paths import RUN
+from trialboot.core.daemon_paths import CLUSTER_METRICS_SETTING, RUN
 from trialboot.core.errors import HostError
 from trialboot.core.kubernetes.address_lists import list_public_networks
-from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.daemon import journal_logging
 from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.host import Host
-from trialboot.readers.boot_time_settings import list_files_that_choose_metrics_clients
 from trialboot.records.cluster_network_records import load_cluster_networks
 from trialboot.records.fleet_records import has_seen_board
-from trialboot.writers.doctor_setting_files import DROP_INS, drop_in_exists
 
 CLIENTS: Final = f"{RUN}/metrics-clients"
 METRICS_SOCKET: Final = "trialboot-metrics.socket"
-_OWN_DROP_IN: Final = DROP_INS[DoctorSetting.CLUSTER_METRICS].path
 
 
 class MetricsClients:
@@ -30,8 +26,7 @@ class MetricsClients:
     @property
     def may_be_served(self) -> bool:
         """Whether the socket may be opened to the cluster, or is, on a node that only observes."""
-        host = self._host
-        return has_seen_board(host) or drop_in_exists(host, DoctorSetting.CLUSTER_METRICS)
+        return has_seen_board(self._host) or self._host.exists(CLUSTER_METRICS_SETTING)
 
     def publish(self) -> bool:
         """Write the server's list; return whether the socket's drop-in may have to change."""
@@ -47,8 +42,19 @@ class MetricsClients:
                 list_public_networks(networks),
                 bool(networks),  # a host can join a cluster after it was armed
                 has_seen_board(host),
-                {*list_files_that_choose_metrics_clients(host)} - {_OWN_DROP_IN},
+                _date_other_socket_files(host),
             )
         except HostError as error:
             journal_logging.log(f"who may read the metrics is looked at again later: {error}")
         return self._socket_facts != before
+
+
+def _date_other_socket_files(host: Host) -> dict[str, int]:
+    """Return when each of the socket's files in /etc was written. Raises `HostError`.
+
+    Ours is left out, or a drop-in that fails and is taken back would be written again and again.
+    """
+    folder, own = host.path("/etc/systemd"), host.path(CLUSTER_METRICS_SETTING)
+    with reraise_oserror_as(HostError):
+        files = (x for end in ("", ".d/*") for x in folder.glob(f"system*/{METRICS_SOCKET}{end}"))
+        return {str(x): x.lstat().st_mtime_ns for x in files if x != own}

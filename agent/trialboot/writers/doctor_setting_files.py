@@ -8,7 +8,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
-from trialboot.core.daemon_paths import APT_CONFIG, PANIC_SETTING, UPGRADE_STOPS
+from trialboot.core.daemon_paths import (
+    APT_CONFIG,
+    CLUSTER_METRICS_SETTING,
+    PANIC_SETTING,
+    UPGRADE_STOPS,
+)
 from trialboot.core.errors import HostError
 from trialboot.core.formats.kernel_command_line import OUR_PANIC
 from trialboot.core.kubernetes.address_lists import PRIVATE_NETWORKS
@@ -94,9 +99,7 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
         "/etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf",
         "[Socket]\nListenStream=\nListenStream=9477\n",
     ),
-    DoctorSetting.CLUSTER_METRICS: DropIn(
-        "/etc/systemd/system/trialboot-metrics.socket.d/50-trialboot-cluster.conf", _SERVE_CLUSTER
-    ),
+    DoctorSetting.CLUSTER_METRICS: DropIn(CLUSTER_METRICS_SETTING, _SERVE_CLUSTER),
     DoctorSetting.NETWORKD: DropIn(
         "/etc/systemd/networkd.conf.d/50-trialboot-keep-routes.conf",
         "[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no\n"

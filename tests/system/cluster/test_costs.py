@@ -11,6 +11,7 @@ from trialboot.core.rollout.board_answer_age import FRESH
 VERIFY = "trialboot-verify.service"
 NODE = "trialboot-node.service"
 POLL = "get /api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
+NODE_TABLE = "list /api/v1/nodes?includeObject=None"
 MOST_REQUESTS = 5
 MOST_MIB = 23.0
 AFTERMATH_SECONDS = 5
@@ -52,7 +53,9 @@ def test_verification_outside_trial_sends_few_api_requests(cluster: Cluster) -> 
     assert sent is not None, "the daemon verifies without a pause"
     print("requests of a verification at rest:", *sent, sep="\n  ")
     assert cluster.outcome(STEADY) == "sound"
-    assert 0 < len(sent) <= MOST_REQUESTS
+    tables = sum(request.startswith(NODE_TABLE) for request in sent)  # due every 15 minutes
+    assert tables <= 1
+    assert 0 < len(sent) - tables <= MOST_REQUESTS
 
 
 def test_daemon_memory_stays_within_limit(cluster: Cluster) -> None:
