@@ -4,11 +4,11 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.cluster_networks import list_cluster_networks
 from trialboot.core.kubernetes.address_lists import (
     ListedNodes,
     NodeNetworks,
 )
-from trialboot.core.kubernetes.cluster_networks import list_cluster_networks
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.host.host import Host
 from trialboot.readers.cilium_nodes import read_cilium_networks

@@ -3,12 +3,12 @@
 import pytest
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.cluster_networks import list_cluster_networks
 from trialboot.core.kubernetes.address_lists import (
     ListedNodes,
     NodeNetworks,
     list_public_networks,
 )
-from trialboot.core.kubernetes.cluster_networks import list_cluster_networks
 from trialboot.core.sample.network_facts import INET, INET6, MAIN, Network, Route, Tunnel
 
 OTHER = "10.0.0.3"
