@@ -217,8 +217,13 @@ def test_installation_that_has_failed_halfway_is_finished(operator: Operator) ->
     with pytest.raises(StopError, match="'helm upgrade' has failed"):
         operator.steps().create(BOOTS)
     assert operator.board()
+    assert not operator.steps().create(BOOTS), "the alerts must not keep the nodes unprotected"
+    assert "may not be up to date" in operator.steps().update(is_limited=False).notes[0]
+    operator.server.kubectl("delete", "--namespace=trialboot-system", "role/trialboot-fleet")
+    with pytest.raises(StopError, match="'helm upgrade' has failed"):
+        operator.steps().create(BOOTS)
     require("spec")
-    assert operator.steps().create(BOOTS)
+    assert operator.steps().update(is_limited=False).is_changed
     assert "STATUS: deployed" in operator.helm("status", "trialboot")
 
 

@@ -86,7 +86,6 @@ interval_seconds = 1
 [node]
 enabled = false
 """
-COUNTING_APT = '#!/bin/sh\n/usr/bin/apt-get "$@"; code=$?; echo >>/srv/apt-runs; exit $code\n'
 
 
 @pytest.fixture
@@ -163,11 +162,11 @@ def test_play_waits_for_dpkg_and_stops_at_a_node_that_fails(
         fcntl.lockf(lock, fcntl.LOCK_EX)
         assert "Another package manager has not ended in time" in install(2, patience=1)
         assert modes(nodes) == ["", ""]
-        write(nodes[0].place, "usr/local/bin/apt-get", COUNTING_APT).chmod(0o755)
-        log = nodes[0].place / "srv/apt-runs"
+        log = write(tmp_path, "play.log", "")
+        write(tmp_path, "ansible.cfg", f"[defaults]\nlog_path = {log}\n")
         mistake = write(tmp_path, "mistake.toml", "no_such_key = 1\n")
         playing = threads.submit(install, 2, settings=str(mistake))
-        while not (log.exists() or playing.done()):
+        while not ("waits for another" in log.read_text() or playing.done()):
             time.sleep(0.2)
         fcntl.lockf(lock, fcntl.LOCK_UN)
         said = playing.result()

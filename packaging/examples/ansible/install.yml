@@ -19,7 +19,7 @@
       package: "{{ package | default('') }}"
       libraries: "{{ libraries | default('') }}"
       settings: "{{ settings | default('') }}"
-      protection: "{{ protection | default([]) }}"
+      protection: "{{ [protection | default([])] | flatten }}"
       upgrades: "{{ (upgrades_take_turns | bool | ternary('set', 'unset')) if upgrades_take_turns is defined else '' }}"
       metrics: "{{ (metrics | bool | ternary('set', 'unset')) if metrics is defined else '' }}"
       patience: "{{ patience | default(90) }}"

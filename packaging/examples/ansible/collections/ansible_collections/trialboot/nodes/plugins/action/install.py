@@ -7,8 +7,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from ansible.module_utils.parsing.convert_bool import boolean
-
 from ..plugin_utils.deb_file import install_deb
 from ..plugin_utils.errors import StopError
 from ..plugin_utils.node_action import RECORDS, NodeAction
@@ -115,7 +113,7 @@ class ActionModule(NodeAction):
         before = self._await("daemon")
         if not before.outcome:
             self._shell.say("checks its boot, to keep it as the known-good")
-        option = f" {_ACCEPT_RISKS}" * boolean(self._choices["accept_risks"])
+        option = f" {_ACCEPT_RISKS}" * bool(self._choices["accept_risks"])
         result = self._shell.run(f"trialboot arm{option}")
         if result.code:
             advice = (

@@ -49,12 +49,13 @@ class _Release(NamedTuple):
 
     @property
     def is_ours(self) -> bool:
-        return self.labels.get(_REVISION) == str(self.revision)
+        is_marked = self.labels.get(_REVISION) == str(self.revision)
+        return is_marked and self.labels["status"] != "uninstalled"
 
     @property
     def is_unfinished(self) -> bool:
         """Whether an earlier run has failed to install it, so that the board may lack parts."""
-        return self.is_ours and self.labels["status"] not in {"deployed", "uninstalled"}
+        return self.is_ours and self.labels["status"] != "deployed"
 
 
 @dataclass(frozen=True)
@@ -75,9 +76,10 @@ class ClusterSetUp:
         with _adding_advice(f"No node was changed. {_WITHOUT_CLUSTER}"):
             self._require_nodes(boots)
             board, release = self._find("configmap"), self._read_release()
+            rights = ("role", "rolebinding") if release.is_unfinished else ()
+            if board and all(map(self._find, rights)):
+                return False
             if not release.is_unfinished:
-                if board:
-                    return False
                 self._require_no_remains()
         with _adding_advice(f"No node was changed. {_BY_HAND}"):
             self._require_version()
@@ -91,7 +93,7 @@ class ClusterSetUp:
         return True
 
     def update(self, *, is_limited: bool) -> Outcome:
-        """Upgrade the play's own release, for a newer chart or another Prometheus.
+        """Upgrade the play's own release, for a newer chart or another Prometheus, or finish it.
 
         The nodes are set up by now, so an error is only told.
         """
@@ -110,7 +112,7 @@ class ClusterSetUp:
         installed = release.labels[_CHART]
         if not chart or parse_version(chart.name) < parse_version(installed):
             return Outcome((f"The cluster keeps the Helm chart {installed}.",))
-        if release.labels[_DIGEST] == _make_digest(chart, monitoring):
+        if release.labels[_DIGEST] == _make_digest(chart, monitoring) and not release.is_unfinished:
             return Outcome((monitoring.note,))
         if is_limited:
             return Outcome(("The next run without --limit brings the Helm chart up to date.",))
@@ -149,7 +151,7 @@ class ClusterSetUp:
             )
 
     def _find(self, kind: str) -> dict[str, Any]:
-        """Return the metadata of the board, or of its Role; empty if there is none."""
+        """Return the metadata of the board, or of a right to use it; empty if there is none."""
         found = self.kubectl.ask(
             *("get", kind, _BOARD, f"--namespace={NAMESPACE}", "--ignore-not-found"),
             *("--show-managed-fields", "--output=jsonpath={.metadata}"),
