@@ -63,7 +63,7 @@ def test_good_update_arrives_after_an_accident(accident):
         (Fault.BACKEND_DOWN, 2),
         (Fault.PEERS_SILENT, 2),
         (Fault.KILLS, 2),
-        (Fault.APPS_CRASH, 4),
+        (Fault.APPS_CRASH, 3),  # the last drain's pods crash in time to refuse a fourth
     ],
 )
 def test_bad_kernel_is_stopped_and_its_firmware_arrives_with_the_next(fault, trials):
