@@ -112,7 +112,8 @@ class ClusterSetUp:
         installed = release.labels[_CHART]
         if not chart or parse_version(chart.name) < parse_version(installed):
             return Outcome((f"The cluster keeps the Helm chart {installed}.",))
-        if release.labels[_DIGEST] == _make_digest(chart, monitoring) and not release.is_unfinished:
+        is_same = release.labels[_DIGEST] == _make_digest(chart, monitoring)
+        if is_same and not release.is_unfinished:
             return Outcome((monitoring.note,))
         if is_limited:
             return Outcome(("The next run without --limit brings the Helm chart up to date.",))
