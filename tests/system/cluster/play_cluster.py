@@ -52,12 +52,17 @@ class Output(NamedTuple):
 
 @contextmanager
 def play_cluster(
-    package: Path, folder: Path, *, servers: Sequence[str], settings: str = SETTINGS
+    package: Path,
+    folder: Path,
+    *,
+    servers: Sequence[str],
+    settings: str = SETTINGS,
+    installed: Sequence[Toy] = (),
 ) -> Iterator[Cluster]:
     """Start the cluster, and set trialboot up by the manual. No node has been rebooted since."""
     keys = folder / "archive-keys"
     keys.mkdir()
-    prepare = partial(_prepare, keys=dated_archives.make_keys(keys))
+    prepare = partial(_prepare, keys=dated_archives.make_keys(keys), installed=installed)
     with ExitStack() as stack:
         stack.callback(dated_archives.stop_key_agent, keys)
         made = stack.enter_context(
@@ -80,11 +85,11 @@ def play_cluster(
         yield made
 
 
-def _prepare(place: Path, keys: Path) -> None:
+def _prepare(place: Path, keys: Path, installed: Sequence[Toy]) -> None:
     # With it each login is a session of logind's, as on an installed server.
     pam = updates.downloaded({"bookworm": ("libpam-systemd",)}) / "bookworm"
     files = [Path(shutil.copy(file, place / "srv")) for file in pam.glob("*.deb")]
-    files.append(toys.pack(Toy(KERNEL), "1.0", place / "srv"))
+    files += [toys.pack(toy, "1.0", place / "srv") for toy in (Toy(KERNEL), *installed)]
     roots.chroot_run(place, apt("install", *(f"/srv/{file.name}" for file in files)))
     updates.prepare(place)
     write(place, "etc/systemd/system/api-server.socket", _API_SOCKET)

@@ -1,6 +1,6 @@
 """Three servers get only the manual's two plays, without variables, and with a sudo password.
 
-The nodes have the shipped settings. Where a story would wait for soaks, the board has short ones.
+The nodes have the shipped settings. Only the good Friday has a shorter soak on the board.
 The stories build on each other.
 """
 
@@ -37,13 +37,14 @@ pytestmark = pytest.mark.long
 AGENT = "acme-agent"
 """A vendor's daemon, which is on none of trialboot's lists. Its version 2.0 blocks the blog."""
 RULE = "OUTPUT -p tcp --dport 8081 -j REJECT"
-GOOD_AGENT = Toy(AGENT, scripts={"postinst": f"iptables -D {RULE} 2>/dev/null || true"})
+GOOD_AGENT = Toy(AGENT, scripts={"postinst": f'[ -z "$2" ] || iptables -D {RULE} || true'})
 BAD_AGENT = Toy(AGENT, scripts={"postinst": f"iptables -A {RULE}"})
 
 
 @pytest.fixture(scope="module")
 def cluster(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with play_cluster(package, tmp_path_factory.mktemp("two"), servers=ALL, settings="") as made:
+    folder = tmp_path_factory.mktemp("two")
+    with play_cluster(package, folder, servers=ALL, settings="", installed=[GOOD_AGENT]) as made:
         blog = applications.deployment("blog")
         (container,) = blog["spec"]["template"]["spec"]["containers"]
         container["command"] = ["busybox", "httpd", "-f", "-p", "8081", "-h", "/www"]
@@ -70,7 +71,30 @@ def blog_keeps_working_pods(cluster: Cluster) -> Iterator[None]:
     assert min(counts) > 0
 
 
+def test_package_that_breaks_an_application_stays_on_the_first_server(cluster: Cluster) -> None:
+    for node in cluster.nodes.values():
+        updates.offer_toy(node, GOOD_AGENT, "1.0")
+        updates.offer_toy(node, BAD_AGENT, "2.0")
+    cluster.set_board(soak=None)
+    # trialboot knows that an application works once a check has seen it run for five minutes.
+    cluster.sleep(300)
+    cluster.wait_until_settled()
+
+    with left_alone(cluster, OTHERS), blog_keeps_working_pods(cluster):
+        output = plain_play(cluster, 2)
+    assert f"The play has stopped at {address_of(FIRST)}. Applications fail" in output.text
+    assert [row_of(output, name).split()[-1] for name in ALL] == ["STOPPED", "begun", "begun"]
+    assert ("is being drained" in output.text, cordoned(cluster)) == (False, [])
+    assert AGENT in cluster.type("kubectl trialboot status")
+
+    pasted = paste_the_repair(cluster, why_of(output))
+    assert [x for x in pasted if "apt-get install" in x and f"{AGENT}=1.0" not in x] == []
+    assert sorted(nodes_with_blog(cluster)) == [*ALL]
+    hold_on_all_nodes(cluster, package=AGENT)
+
+
 def test_good_friday_upgrades_all_and_says_when_to_come_back(cluster: Cluster) -> None:
+    cluster.set_board(soak="1m")
     for node in cluster.nodes.values():
         updates.publish(node, *updates.HARMLESS)
     old, release = cluster.known_good(FIRST), offer_kernel(cluster, faults.NONE)
@@ -87,38 +111,5 @@ def test_good_friday_upgrades_all_and_says_when_to_come_back(cluster: Cluster) -
     ]
     assert re.search(rf"Run the play again after .*, to reboot {', '.join(others)}", output.text)
     assert cordoned(cluster) == []
-
-
-def test_package_that_breaks_an_application_stays_on_the_first_server(cluster: Cluster) -> None:
-    cluster.install_on(ALL, GOOD_AGENT)
-    for node in cluster.nodes.values():
-        updates.offer_toy(node, GOOD_AGENT, "1.0")
-        updates.offer_toy(node, BAD_AGENT, "2.0")
-    # No drain brings a pod back, so the blog is spread again, as a week of releases would do.
-    cluster.server.kubectl("rollout", "restart", "deployment/blog")
-    cluster.server.kubectl("rollout", "status", "deployment/blog", "--timeout=50s")
-    cluster.wait("the blog runs on all nodes", lambda: sorted(nodes_with_blog(cluster)) == [*ALL])
-    cluster.sleep(330)
-    for name in ALL:
-        cluster.backdate_successes(name)
-    cluster.set_board(soak=None)
-
-    kernel = cluster.known_good(FIRST)
-    with left_alone(cluster, OTHERS), blog_keeps_working_pods(cluster):
-        output = plain_play(cluster, 2)
-    assert f"The play has stopped at {address_of(FIRST)}. Applications fail" in output.text
-    assert [row_of(output, name).split()[-1] for name in ALL] == ["STOPPED", "begun", "begun"]
-    assert ("is being drained" in output.text, cordoned(cluster)) == (False, [])
-    assert kernel not in cluster.type("kubectl trialboot status").splitlines()[0]
-
-    pasted = paste_the_repair(cluster, why_of(output))
-    assert [x for x in pasted if "apt-get install" in x and f"{AGENT}=1.0" not in x] == []
-    assert sorted(nodes_with_blog(cluster)) == [*ALL]
-
-    hold_on_all_nodes(cluster, package=AGENT)
-    cluster.set_board(soak="15s", servers_wait="0")
-    with shop_keeps_answering(cluster), blog_keeps_working_pods(cluster):
-        plain_play(cluster, 0)
-    assert cluster.all_run(kernel)
     for node in cluster.nodes.values():
         assert node.machine.run(("dpkg-query", "--show", AGENT)).split() == [AGENT, "1.0"]
