@@ -14,7 +14,8 @@ A class can have these class variables:
 - `LEFT_OUT`: keys that are not written while they are empty. A new field needs no entry, as
   downgrades are not promised.
 - `complete_older_record`: a static method that adds to a stored object the keys which an older
-  release did not write, where a default would be wrong. Its object has not been checked yet.
+  release did not write, where a default would be wrong, or drops those that no longer exist. Its
+  object has not been checked yet.
 """
 
 import json

@@ -174,6 +174,18 @@ def test_a_released_record_opens_whole(path: Path) -> None:
     assert_kept(json.loads(path.read_text())["value"], plain(record))
 
 
+def test_answer_of_a_board_that_had_no_budget_opens_without_that_fact(tmp_path: Path) -> None:
+    released = FOLDER / "0.10.0/soaking/run/trialboot"
+    stored = json.loads((released / "fleet.json").read_text())
+    stored["value"]["lacks_budget"] = True
+    (tmp_path / "fleet.json").write_text(json.dumps(stored))
+    found, other = (
+        records.load(folder_host(x), "/fleet.json", LastBoardAnswer) for x in (tmp_path, released)
+    )
+    assert isinstance(found, LastBoardAnswer)
+    assert found == other
+
+
 def test_each_release_has_its_folder() -> None:
     assert {folder.name for folder in FOLDER.iterdir()} == RELEASES.keys()
 

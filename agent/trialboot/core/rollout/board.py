@@ -6,6 +6,7 @@ that tries an update or has a result.
 
 from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from math import ceil
 from typing import ClassVar, Final
@@ -49,6 +50,9 @@ class Budget:
         return max(2, ceil(nodes * self.amount / 100)) if self.is_percent else self.amount
 
 
+DEFAULT_BUDGET: Final = Budget(10, is_percent=True)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BoardSettings:
     """The operator's settings on the board."""
@@ -64,9 +68,8 @@ class BoardSettings:
     """Patterns for the names of the nodes that may try an update which no node has proven."""
     recall: tuple[str, ...] = ()
     """The withdrawn parts, or their first words, such as `kernel 6.12.9-amd64`."""
-    budget: Budget | None = None
-    """None on a board without the key, where a rollout widens as it did up to 0.5.0."""
-    servers_wait: float | None = None
+    budget: Budget = DEFAULT_BUDGET
+    servers_wait: float = 86400.0
     """Seconds for which an update must have run before a majority of the control plane gets it."""
 
 
@@ -85,7 +88,7 @@ class NodeObjectFacts:
     count: int | None = None
     """The number of Nodes; None if they were not listed, so that `gone` and `down` are empty."""
     is_draining: bool = False
-    """This node holds the control plane's turn, and is cordoned."""
+    """This node holds the control plane's turn or a reservation, and is cordoned."""
 
 
 NO_NODE_FACTS: Final = NodeObjectFacts()
@@ -270,7 +273,6 @@ class LastBoardAnswer:
             "control_plane",
             "quorum_waits",
             "has_given_up",
-            "lacks_budget",
             "soak_trouble",
             "is_trouble_of_packages",
             "spacing",
@@ -333,8 +335,6 @@ class LastBoardAnswer:
     """This node is one of the first with a vital version, and asks for a reboot to test it."""
     has_given_up: bool = False
     """Reboots keep missing the update, so this node asks for no more."""
-    lacks_budget: bool = False
-    """The board has no `budget`."""
     soak_trouble: str = ""
     """What does not work on this node since its trial or upgrade, and holds that; or empty."""
     is_trouble_of_packages: bool = False
@@ -344,6 +344,11 @@ class LastBoardAnswer:
     news: BoardNews | None = None
     spacing: float = 0.0
     """Seconds until the next poll that nobody waits for. It is 0 in a small cluster."""
+
+    @staticmethod
+    def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
+        """Drop `lacks_budget`: up to 0.11.0, a board without that setting had no limit."""
+        return {key: value for key, value in stored.items() if key != "lacks_budget"}
 
 
 def is_soak_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:

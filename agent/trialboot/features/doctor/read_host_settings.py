@@ -148,6 +148,7 @@ def read_metrics_socket_status(host: Host) -> MetricsSocket | Unknown | None:
             is_active=read("Unit", "ActiveState") == "active",
             is_enabled=read("Unit", "UnitFileState") != "disabled",
             addresses=tuple(str(address) for _kind, address in read("Socket", "Listen") or ()),
+            is_for_cluster=read("Socket", "FileDescriptorName") == "cluster",
         )
     except HostError as error:
         return Unknown(str(error))

@@ -26,7 +26,7 @@ def read_node_facts(api: ApiClient, board: Board, this: OwnNodeFacts) -> NodeObj
     listed = _list_nodes(api) if must_list_nodes(board, this, now) else None
     facts = derive_node_facts(board, this, listed, now) if listed else NodeObjectFacts()
     ready = _read_control_plane(api) if this.is_control_plane else {}
-    has_turn = any(map(is_control_plane_turn, board.reports_by(this.node)))
+    has_turn = bool(this.reserved) or any(map(is_control_plane_turn, board.reports_by(this.node)))
     is_draining = has_turn and _is_cordoned(api, this.node)
     if isinstance(ready, Unknown):
         return replace(facts, servers=ready, is_draining=is_draining)

@@ -79,7 +79,6 @@ _NEWER_KEYS: Final[Mapping[str, Mapping[str, Any]]] = {
     },
     "fleet": {
         "control_plane": False,
-        "lacks_budget": False,
         "mistakes": [],
         "must_reserve": False,
         "package_waits": [],

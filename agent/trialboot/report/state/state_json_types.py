@@ -490,7 +490,6 @@ class FleetJson(TypedDict):
     storage_unread: bool
     package_waits: list[PackageWaitJson]
     has_given_up: bool
-    lacks_budget: bool
     soak_trouble: str
     trouble_of_packages: bool
     failing_applications: list[str]

@@ -72,7 +72,6 @@ def fleet_answer_to_json(
             if wait
         ],
         "has_given_up": asked.has_given_up,
-        "lacks_budget": asked.lacks_budget,
         "soak_trouble": asked.soak_trouble,
         "trouble_of_packages": asked.is_trouble_of_packages,
         "failing_applications": list(asked.failing_applications),

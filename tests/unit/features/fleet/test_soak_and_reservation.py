@@ -237,6 +237,12 @@ def test_worker_gives_an_unused_turn_back_and_its_shutdown_asks_again(worker: No
     assert worker.shut_down(4) is BoardAnswer.WAIT
 
 
+def test_drained_worker_keeps_its_turn_for_an_hour(worker: Node) -> None:
+    reserve(worker, 0)
+    worker.server.cordon_as("kubectl")
+    assert [is_trying(worker.poll(minute)) for minute in (59, 60)] == [True, False]
+
+
 def test_worker_reserves_nothing_on_the_board_while_the_gate_is_open(worker: Node) -> None:
     worker.server.change_board({"gate": "open"})
     assert reserve(worker, 0) is None

@@ -36,8 +36,8 @@ def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
         "storage_unread": False,
         "tests_new_pods": False,
         "has_given_up": False,
-        "lacks_budget": False,
         "soak_trouble": "",
+        "trouble_of_packages": False,
         "failing_applications": [],
         "spacing": 0.0,
     }

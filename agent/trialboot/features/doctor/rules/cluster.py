@@ -93,8 +93,9 @@ def check_metrics_socket(host: DoctorFacts) -> DoctorRow | None:
         return warning(f"nothing listens on {where}", remedy)
     if host.is_node and all(address.startswith(_LOCAL) for address in socket.addresses):
         text = f"served only on {where}, where the cluster's Prometheus cannot reach them"
-        return note(text, "trialboot doctor --set metrics")
-    return fine(f"served on {where}")
+        return note(text, "trialboot doctor --set cluster-metrics")
+    whom = ", only to this cluster's nodes and pods" if socket.is_for_cluster else ""
+    return fine(f"served on {where}{whom}")
 
 
 def check_automatic_upgrades(host: DoctorFacts) -> DoctorRow | None:

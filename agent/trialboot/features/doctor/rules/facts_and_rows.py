@@ -154,6 +154,7 @@ class MetricsSocket:
     is_active: bool
     is_enabled: bool
     addresses: tuple[str, ...]
+    is_for_cluster: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

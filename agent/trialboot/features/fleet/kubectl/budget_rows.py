@@ -23,8 +23,6 @@ def render_budget_rows(
 ) -> Iterator[tuple[Cell, Cell]]:
     """Yield the rows. `board` has what the Node objects show."""
     budget, size = board.rules.budget, budget_size(board)
-    if budget is None:
-        return
     users = find_users_of_budget(found, board, now)
     share = f" ({budget} of {board.nodes.count}, at least 2)" if budget.is_percent else ""
     yield "budget", f"{len(users)} of {size} in use{share}"

@@ -12,8 +12,7 @@ from trialboot.core.rollout.board import BoardSettings, Budget, Gate
 from trialboot.core.update.part import Part, PartKind
 from trialboot.core.update.recall_matching import matches_recall
 
-DEFAULT_BUDGET: Final = Budget(10, is_percent=True)
-_DEFAULT: Final = BoardSettings(budget=DEFAULT_BUDGET, servers_wait=86400.0)
+_DEFAULT: Final = BoardSettings()
 _SETTING_KEYS: Final = ("gate", "soak", "failures", "first", "recall", "budget", "servers_wait")
 _SOAK_OF_ONE_UNIT: Final = re.compile(r"([0-9]{1,6}) ?([smhd])")
 """The form of releases up to 0.3.0, which allows a space and more digits."""
@@ -166,7 +165,7 @@ def _with_careful_limit(rules: BoardSettings, name: str) -> BoardSettings:
     if name == "budget" and rules.budget != Budget(0):
         return replace(rules, budget=Budget(1))
     if name == "servers_wait":
-        return replace(rules, servers_wait=max(rules.servers_wait or 0, _CAREFUL_SOAK))
+        return replace(rules, servers_wait=max(rules.servers_wait, _CAREFUL_SOAK))
     return replace(rules, soak=max(rules.soak, _CAREFUL_SOAK)) if name == "soak" else rules
 
 

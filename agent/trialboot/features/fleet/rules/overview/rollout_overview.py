@@ -461,7 +461,7 @@ def _times_when_permission_may_change(
     delays = (
         board.rules.soak,
         summary.late,
-        board.rules.servers_wait or 0,
+        board.rules.servers_wait,
         YOUNG_SOAKS * board.rules.soak,
         DAY,
     )

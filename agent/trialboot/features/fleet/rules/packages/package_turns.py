@@ -82,7 +82,7 @@ def ask_for_reboot(
     # A pause holds no repair: the operator has put a suspect back, and may have to boot for it.
     is_repair = any(each.state in LASTING and each.put_back for each in failures)
     reasons = (
-        "its upgrade has no verdict yet" if _must_await_verdict(this.packages) else "",
+        _why_verdict_is_awaited(this.packages),
         "" if is_repair else _why_paused(board),
         turn_wait.budget if needs_place else "",
     )
@@ -90,16 +90,19 @@ def ask_for_reboot(
     return turn_wait, PackageWait(why, get_source(versions[0])) if why else None
 
 
-def _must_await_verdict(facts: PackageFacts) -> bool:
-    """Return whether a reboot might cure a fault, or its drain hide one, before anybody sees it.
+def _why_verdict_is_awaited(facts: PackageFacts) -> str:
+    """Return why a reboot might cure a fault, or its drain hide one, before anybody sees it.
 
     One sound verdict is enough, except on a node that soaks new versions and is in service.
     """
     turn = facts.turn
     if turn is None or facts.turn_state not in UNJUDGED:
-        return False
+        return ""
+    if not facts.results.sound_since:
+        return "its upgrade has no verdict yet"
     is_out_of_service = isinstance(turn.soak, Soaking) and bool(turn.soak.why)
-    return not facts.results.sound_since or (bool(turn.new) and not is_out_of_service)
+    is_watched = turn.new and not is_out_of_service
+    return "its applications are still being watched after its upgrade" if is_watched else ""
 
 
 def must_reserve_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:

@@ -31,10 +31,7 @@ from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_i
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.packages.package_reports import build_package_reports
 from trialboot.features.fleet.rules.packages.package_soak import follow_packages
-from trialboot.features.fleet.rules.packages.package_turns import (
-    decide_upgrade,
-    must_reserve_for_packages,
-)
+from trialboot.features.fleet.rules.packages.package_turns import decide_upgrade
 from trialboot.features.fleet.rules.polls.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
@@ -108,23 +105,6 @@ def must_request_reboot(
         held, control_plane=bool(this.is_control_plane)
     )
     return not is_futile and (was_missed or is_second_trial_armed(this.trial))
-
-
-def must_reserve_turn(
-    board: Board,
-    this: OwnNodeFacts,
-    held: TurnReservation | None,
-    *,
-    was_missed: bool,
-    is_armed: bool,
-    now: Timestamp,
-) -> bool:
-    """Return whether a yes of `may-reboot` needs a turn. Observe mode writes nothing."""
-    has_new_packages = must_reserve_for_packages(board, this, now)
-    is_scarce = bool(this.is_control_plane) or this.has_replicas or has_new_packages
-    if find_armed_update(this.trial):
-        return is_scarce or bool(held or was_missed)
-    return is_scarce and is_armed
 
 
 def must_read_pods_for_soak(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:

@@ -71,7 +71,7 @@ from trialboot.features.fleet.rules.turns.turn_reservation import (
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while an update waits; `RARELY` once it has failed somewhere."""
 SHORTEST_POLL_PAUSE: Final = 15.0
-_WITH_QUORUM_TURN: Final = 60.0
+_WITH_TURN: Final = 60.0
 _IN_PACKAGE_SOAK: Final = 150.0
 _IN_REPAIR: Final = 30.0
 _SOAK: Final = BoardSettings().soak
@@ -161,8 +161,8 @@ def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterat
     yield from _poll_intervals_for_packages(known, now)
     if known.asked and any(list_cluster_holds(trial, known.asked)):
         yield max(spacing, SOON)
-    if last and last.has_quorum_turn:
-        yield _WITH_QUORUM_TURN
+    if (last and last.has_quorum_turn) or reservation_time_if_still_valid(known.reservation, now):
+        yield _WITH_TURN
     if last:
         yield from _poll_intervals_for_reports(known, last, now)
 

@@ -164,7 +164,7 @@ def _obey_operator(question: _Question) -> Iterator[Permission]:
         yield BoardWaitReason.GATE_CLOSED.answer()
     if rules.gate is Gate.OPEN:
         yield Permission(answer=BoardAnswer.GO, why="the board's gate is open")
-    if rules.budget and not rules.budget.amount:
+    if not rules.budget.amount:
         yield BoardWaitReason.ZERO_BUDGET.answer()
 
 

@@ -12,7 +12,6 @@ from trialboot.core.rollout.board_entries import (
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board.board_format import NOTE_PREFIX
-from trialboot.features.fleet.rules.board.board_settings import DEFAULT_BUDGET
 from trialboot.features.fleet.rules.turns.at_risk import (
     LONGEST_TRIAL,
     OVERDUE,
@@ -25,7 +24,7 @@ from trialboot.features.fleet.rules.turns.broken_nodes import is_broken
 
 def budget_size(board: Board) -> int:
     """Return how many nodes may be at risk. If Nodes cannot be listed, entries are counted."""
-    return (board.rules.budget or DEFAULT_BUDGET).of(board.nodes.count or len(board.entries))
+    return board.rules.budget.of(board.nodes.count or len(board.entries))
 
 
 def find_nodes_at_risk(

@@ -192,7 +192,9 @@ def test_node_that_stays_cordoned_leaves_the_soak_to_another():
 def test_first_node_in_service_does_not_reboot_before_its_applications_were_seen():
     node = Node(passed_turn="", sound_since=at(52))
     node.poll(52)
-    assert node.asked.package_wait.why == "its upgrade has no verdict yet"
+    assert (
+        node.asked.package_wait.why == "its applications are still being watched after its upgrade"
+    )
     node.poll(53, seen=SoakObservation(out_of_service="it is cordoned"))
     assert node.asked.package_wait is None
 

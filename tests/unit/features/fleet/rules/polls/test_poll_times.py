@@ -54,6 +54,15 @@ def test_idle_node_polls_daily_at_node_specific_time() -> None:
     assert looks == [1.5, 2.5, 3.5, 4.5, 5.5]  # the first look was at one o'clock
 
 
+def test_node_with_a_reservation_polls_each_minute_to_give_it_back() -> None:
+    held = TurnReservation(fingerprint=NO.fingerprint, boot="b", at=at(60), is_held=True)
+    pauses = [
+        seconds_until_next_poll(replace(WAITING, reservation=each), now=at(60))
+        for each in (held, replace(held, is_held=False))
+    ]
+    assert pauses == [MINUTE, SOON]
+
+
 def test_missed_daily_poll_runs_immediately() -> None:
     assert (
         seconds_until_next_poll(IDLE, now="2026-01-01T12:00:10Z") > 0

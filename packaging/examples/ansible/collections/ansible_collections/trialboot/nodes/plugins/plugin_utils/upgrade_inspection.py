@@ -1,6 +1,5 @@
 """Finds out what a node is, before upgrade.yml changes any node."""
 
-import re
 from typing import Any, Final
 
 from .drain import refuse_losses
@@ -10,6 +9,7 @@ from .node_state import NodeState
 from .notes import Notes
 from .pods import count_working_pods
 from .progress import Progress, Records
+from .release_files import parse_version
 from .settings import Settings
 from .shell import Shell
 from .trialboot_command import Trialboot
@@ -36,7 +36,7 @@ def inspect_for_upgrade(
     whether it `wants_rollback`.
     """
     result = shell.run("trialboot --version")
-    if result.code or _parse_release(result.out) < _parse_release(_OLDEST_RELEASE):
+    if result.code or parse_version(result.out) < parse_version(_OLDEST_RELEASE):
         raise StopError(
             f"{host} has {'no trialboot' if result.code else result.out}, and this play "
             f"needs {_OLDEST_RELEASE} or newer. Run install.yml first. Nothing was changed."
@@ -78,7 +78,3 @@ def _inspect_for_drain(
     except StopError as error:
         raise StopError(f"Nothing was changed. {error}") from error
     return node.has_own_cordon
-
-
-def _parse_release(text: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", text)[:3]]
