@@ -183,7 +183,8 @@ def test_upgrade_playbook_stops_at_a_node_that_stays_away(folders, after, batche
 def test_no_server_goes_while_another_does_not_answer(folders):
     folders.add(a=SERVER | PACKAGES, b=SERVER | {"away-after": "a done"})
     said = folders.play(2)
-    assert "The play has stopped at a. The play needs b. It does not answer" in said
+    assert "a: The play needs b. It does not answer" in said
+    assert (result_of(said, "a"), result_of(said, "b")) == ("not finished", "FAILED")
     assert folders.who("reboots") == []
 
 

@@ -87,8 +87,12 @@
       rescue: &stop
         - name: Leave the node in a safe state
           trialboot.nodes.upgrade:
-            stop: "{{ ansible_failed_result.results | default([ansible_failed_result])
-              | selectattr('failed', 'defined') | selectattr('failed') | map(attribute='msg') | join(' ') }}"
+            stop: "{{ trialboot_failures | map(attribute='msg') | join(' ') }}"
+            because_of: "{{ trialboot_failures | selectattr('item', 'defined') | map(attribute='item') | list }}"
+          vars:
+            trialboot_failures: "{{ ansible_failed_result.results | default([ansible_failed_result])
+              | selectattr('failed', 'defined') | selectattr('failed') | list }}"
+          register: trialboot_left
           # A step that has stopped by itself has done that already.
           when: not ansible_failed_result.has_stopped | default(false)
 
@@ -105,7 +109,7 @@
           trialboot.nodes.upgrade:
             steps: [mark_as_failed]
           delegate_to: "{{ item }}"
-          loop: "{{ ansible_failed_result.failed_hosts | default([]) }}"
+          loop: "{{ ansible_failed_result.failed_hosts | default(trialboot_left.failed_hosts | default([])) }}"
           throttle: 1
 
         - *report

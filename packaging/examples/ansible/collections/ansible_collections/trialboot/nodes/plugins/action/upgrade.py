@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from ..plugin_utils.errors import RollbackWaitsError, StopError
+from ..plugin_utils.errors import NodesHaveFailedError, RollbackWaitsError, StopError
 from ..plugin_utils.node_action import RECORDS, NodeAction
 from ..plugin_utils.node_rollback import roll_back_if_due
 from ..plugin_utils.node_stop import mark_as_failed, stop_at_node
@@ -19,13 +19,13 @@ _STEPS: Final[Mapping[str, Callable[[NodeUpgrade], None]]] = {
 
 
 class ActionModule(NodeAction):
-    """Runs the `steps`. With `stop`, it only cleans up.
+    """Runs the `steps`. With `stop`, it only cleans up, perhaps `because_of` other hosts.
 
     Returns whether the next step takes the node `out_of_service`, and whether its reboot
     `is_put_off`. After a stop it returns the other `failed_hosts`, and whether a `rollback_waits`.
     """
 
-    _VALID_ARGS = frozenset({"steps", "stop"})
+    _VALID_ARGS = frozenset({"steps", "stop", "because_of"})
 
     def work(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Run the steps, and store the node's progress however they end."""
@@ -39,7 +39,8 @@ class ActionModule(NodeAction):
         )
         try:
             if cause := arguments.get("stop"):
-                stop_at_node(upgrade, StopError(cause))
+                names = {RECORDS.load(host).node_name for host in arguments["because_of"]}
+                stop_at_node(upgrade, NodesHaveFailedError(cause, names))
             for name in arguments.get("steps", ()):
                 _STEPS[name](upgrade)
         except StopError as error:
@@ -58,4 +59,5 @@ class ActionModule(NodeAction):
             "changed": progress.has_installed or progress.has_rebooted,
             "out_of_service": will_drain or progress.must_reboot,
             "is_put_off": progress.is_put_off,
+            "failed_hosts": progress.blamed_hosts,
         }
