@@ -75,8 +75,11 @@ def test_real_apt_removes_only_the_kernels_that_nothing_needs(tmp_path):
     automatic = "\n".join(f"Package: {name}\nAuto-Installed: 1\n" for name in unneeded)
     write(tmp_path, "var/lib/apt/extended_states", automatic)
     known_good = format_apt_config("5.15.0-101-generic").decode()
-    settings = f'Dir "{tmp_path}"; Dir::State::status "{tmp_path}/status"; Dir::Cache "/dev/null";'
-    settings += 'APT::Get::Simulate "true"; APT::VersionedKernelPackages { "linux-.*"; };'
+    settings = (
+        f'Dir "{tmp_path}"; Dir::State::status "{tmp_path}/status"; APT::Get::Simulate "true";'
+        'Dir::Cache::pkgcache ""; Dir::Cache::srcpkgcache "";'
+        'APT::VersionedKernelPackages { "linux-.*"; };'
+    )
     file = write(tmp_path, "apt.conf", f"{settings}\n{known_good}")
 
     def run(script):
