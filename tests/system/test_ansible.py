@@ -262,7 +262,7 @@ def test_upgrade_playbook_can_wait_for_the_servers(folders):
 
 def test_upgrade_playbook_says_what_fails_while_it_waits_for_a_verdict(folders):
     due = {"until-reboot": '"due_verdict": {"failing": ["no pod starts"]},'}
-    folders.add(a=due)
+    folders.add(a=due | {"life": "0 steady"})
     assert folders.play(2).count("a: waits for trialboot's verdict. So far: no pod starts") == 1
 
 
