@@ -108,6 +108,7 @@ def states() -> Iterator[dict[str, Any]]:
     yield state(trial(Phase.STEADY), is_member=True, skipped_upgrade=skipped)
     failed = {"node": "n", "why": "w", "versions": ["a@1"], "in_doubt": False, "here": "planned"}
     news = {"at": AT, "failures": [failed], "broken": ["b"], "checking": ["c"]}
+    news["rolling_back"] = ["d"]
     yield state(trial(Phase.STEADY), failing_so_far=("f",), board_news=news)
     left_out = WaitingPackage(what="upgrade", version="a@2", since=AT, cause=WaitCause.FAILED)
     waiting = WaitingPackages(packages=(left_out,), steps=(Step("t", "c"),))

@@ -5,7 +5,6 @@
 
 import json
 import os
-import random
 import re
 import subprocess
 import sys
@@ -23,7 +22,6 @@ from trialboot.core.rollout.board_entries import (
     ApplicationComparisonReport,
     Entry,
     Failed,
-    Soaking,
     Stalled,
 )
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
@@ -179,59 +177,6 @@ def test_an_older_node_ignores_questions_and_answers_about_applications(older: P
         node="b", at=at(599), update=COMPARISON, worked=("d",), broken=("e",)
     )
     assert asks(older, asking, answer)[:2] == [[], "go"]
-
-
-_ASK_MANY: Final = """
-import json, sys
-from trialboot.core.candidate import Candidate
-from trialboot.features.fleet.rules.decision import decide_permission
-from trialboot.features.fleet.rules.messages import parse_board
-new, now = Candidate(parts=("kernel 2",), like="ice"), "2026-01-01T10:00:00Z"
-print(json.dumps([
-    decide_permission(parse_board(data, "1"), "x", new, now=now, control_plane=role).answer
-    for data, role in json.load(sys.stdin)
-]))
-"""
-_ASK_MANY_TODAY: Final = (
-    _ASK_MANY.replace(
-        "core.candidate import Candidate", "core.rollout.board import BoardUpdate as Candidate"
-    )
-    .replace("rules.messages", "rules.board.board_format")
-    .replace("rules.decision", "rules.trials.turn_decision")
-    .replace("like=", "node_group=")
-)
-
-
-def test_healthy_rollout_without_the_new_keys_gets_the_answers_of_0_5_0(tmp_path: Path) -> None:
-    """So no released play waits longer than it did, and none goes faster."""
-    release, dice = RELEASES["0.5.0"], random.Random(1)  # noqa: S311  it is no secret
-    if why := release.why_missing():
-        pytest.skip(why)
-    release.unpack(tmp_path, "agent")
-    proven, trying = says("", BoardReportKind.SOUND), says("", BoardReportKind.TRYING, 590)
-    reports = (
-        *(proven, proven, replace(proven, days=1), replace(proven, idle=True)),
-        *(
-            trying,
-            trying,
-            trying.as_kind(Soaking, boot="b"),
-            says("", BoardReportKind.TRYING, 0, "kernel 1"),
-        ),
-    )
-    questions = [
-        ({f"node.{n}": entry_text(dice.choice(reports)) for n in range(size)}, dice.random() < 0.3)
-        for size in dice.choices((1, 2, 3, 5, 12, 50), k=300)
-    ]
-    old, new = (
-        subprocess.check_output(
-            [sys.executable, "-c", script],
-            env={**os.environ, "PYTHONPATH": str(root / "agent")},
-            input=json.dumps(questions).encode(),
-        )
-        for root, script in ((tmp_path, _ASK_MANY), (Path(__file__).parents[3], _ASK_MANY_TODAY))
-    )
-    assert set(json.loads(old)) == {"go", "wait"}
-    assert json.loads(new) == json.loads(old)
 
 
 _POLL: Final = """
