@@ -356,13 +356,18 @@ def _clear_suspects(
 
 
 def with_finding(results: PackageResults, found: PackageFinding) -> PackageResults:
-    """Return the results after a poll. It reports them at once, and the daemon stores them."""
+    """Return the results after a poll. It reports them at once, and the daemon stores them.
+
+    A recovery counts only once the last run has its verdict. A downgrade can help within seconds,
+    before the journal says what it has changed, and the failure would then seem to end by itself.
+    """
     results = _without_shared_losses(results, found)
     watch = results.watch
     if watch is None or watch.since != found.run:
         return results
-    failures = (_recover_by_finding(each, found) for each in results.failures)
-    results = replace(results, failures=tuple(filter(None, failures)))
+    if results.first_verdict != NEVER:
+        failures = (_recover_by_finding(each, found) for each in results.failures)
+        results = replace(results, failures=tuple(filter(None, failures)))
     new = _list_new_failing_applications(results, watch, found)
     if not new:
         return results

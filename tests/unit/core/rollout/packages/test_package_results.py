@@ -719,9 +719,24 @@ def test_failure_of_an_application_lasts_only_with_a_control(is_blamed, repair, 
     assert node.failures == [(BOTH, "open" if is_blamed else "uncertain")]
     if repair:
         node.install(**repair)
+        node.judge(SOUND)
     node.wait(900)
     node.sees()
     assert node.failures == failures
+
+
+@pytest.mark.parametrize("is_blamed", [False, True])
+def test_downgrade_that_helps_before_its_run_is_read_still_stops_the_version(is_blamed):
+    node = upgraded()
+    node.judge(SOUND)
+    node.sees("db", is_blamed=is_blamed)
+    node.install(settled=False)
+    node.sees()
+    node.journal = node.journal[:-1]
+    node.install(systemd=(2, 1))
+    node.judge(SOUND)
+    node.sees()
+    assert node.failures == [(("systemd@2",), "final")]
 
 
 def test_application_that_goes_on_failing_holds_no_later_run():
@@ -764,6 +779,7 @@ def test_applications_are_compared_with_the_time_before_the_runs_or_their_first_
 
 def test_application_that_is_back_within_minutes_leaves_no_failure():
     node = upgraded()
+    node.judge(SOUND)
     node.sees("db", is_blamed=True)
     node.sees()
     assert node.failures == []
