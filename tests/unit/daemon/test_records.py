@@ -17,11 +17,12 @@ from tests.unit.core.trial.samples import (
     judged,
 )
 from tests.unit.daemon.rig import Rig, next_boot_of
+from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.pending_update import PendingUpdateTracker
-from trialboot.records import duration_and_counter_records, node_object_records
+from trialboot.records import duration_and_counter_records, fleet_records, node_object_records
 
 UPDATED = next_boot_of(GOOD, NEW)
 BEHIND = PendingUpdate(since=AT, release="6.1-new", reason=PendingUpdateReason.FLEET, why="wait")
@@ -120,3 +121,14 @@ def test_unchanged_observation_is_not_stored_again(start) -> None:
     rig.identify(rig.runner.next_boot)
     rig.process(rig.runner.next_boot)
     assert not rig.host.exists(duration_and_counter_records.OBSERVED)
+
+
+def test_only_a_readable_record_says_that_a_board_was_seen(start) -> None:
+    host, membership = start(FRESH).host, fleet_records.MEMBERSHIP
+    assert not fleet_records.has_seen_board(host)
+    for seen in (False, True):
+        membership.save(host, BoardMembership(seen=seen))
+        assert fleet_records.has_seen_board(host) is seen
+    for file in host.root.rglob("fleet.json"):
+        file.write_text("{")
+    assert not fleet_records.has_seen_board(host)
