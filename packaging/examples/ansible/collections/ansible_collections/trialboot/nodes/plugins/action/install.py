@@ -75,9 +75,9 @@ class ActionModule(NodeAction):
         settings = files.pop(_SETTINGS, None)
         copies = [self._copy(source, target) for target, source in files.items()]
         changes = [] if self._task.check_mode else [self._install_packages(list(files))]
+        folder = {"path": str(Path(_SETTINGS).parent), "state": "directory", "mode": "0755"}
+        self.run_builtin("file", folder)
         if settings:
-            folder = {"path": str(Path(_SETTINGS).parent), "state": "directory", "mode": "0755"}
-            self.run_builtin("file", folder)
             copies.append(self._copy(settings, _SETTINGS))
         if not self._task.check_mode:
             changes += self._configure(has_settings=bool(settings))
