@@ -67,6 +67,7 @@ def test_finished_pod_has_nothing_to_lose(phase):
 def test_ready_pod_does_not_work_right_after_a_crash(code, at, works):
     container = {"lastState": {"terminated": {"exitCode": code, "finishedAt": at}}}
     assert parsed(status={"containerStatuses": [container]}).works is works
+    assert parsed("DaemonSet", status={"containerStatuses": [container]}).works
 
 
 @pytest.mark.parametrize(

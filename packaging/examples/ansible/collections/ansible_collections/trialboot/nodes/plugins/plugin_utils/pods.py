@@ -73,21 +73,24 @@ def _parse_pod(item: Mapping[str, Any], now: datetime) -> Pod:
         owner = owner.removesuffix(f"-{template}")
     keeps_running = spec["restartPolicy"] == "Always" and not metadata.get("deletionTimestamp")
     has_empty_dir = any("emptyDir" in volume for volume in spec.get("volumes", ()))
+    is_evicted = controller.get("kind") not in {"DaemonSet", "Node"}
+    status = item.get("status", {})
+    conditions = {each["type"]: each["status"] for each in status.get("conditions", ())}
+    # The node's reboot ends its own pods with an error too, and its verdict has judged them.
+    has_crashed = is_evicted and _has_just_crashed(status, now)
     return Pod(
         name=f"{namespace}/{metadata['name']}",
         node=spec.get("nodeName", ""),
         application=f"{namespace}/{owner or metadata['name']}" if keeps_running else "",
-        works=_does_pod_work(item.get("status", {}), now),
-        is_evicted=controller.get("kind") not in {"DaemonSet", "Node"},
+        works=conditions.get("Ready") == "True" and not has_crashed,
+        is_evicted=is_evicted,
         has_controller=bool(controller),
         has_own_data=has_empty_dir and namespace not in _SYSTEM_NAMESPACES,
     )
 
 
-def _does_pod_work(status: Mapping[str, Any], now: datetime) -> bool:
-    conditions = {each["type"]: each["status"] for each in status.get("conditions", ())}
+def _has_just_crashed(status: Mapping[str, Any], now: datetime) -> bool:
     ends = (x.get("lastState", {}).get("terminated") for x in status.get("containerStatuses", ()))
     times = (end.get("finishedAt") for end in ends if end and end["exitCode"])
     crashes = map(parse_time, filter(None, times))
-    has_just_crashed = any(abs((now - at).total_seconds()) < _CRASH_COUNTS for at in crashes)
-    return conditions.get("Ready") == "True" and not has_just_crashed
+    return any(abs((now - at).total_seconds()) < _CRASH_COUNTS for at in crashes)
