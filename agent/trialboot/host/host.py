@@ -18,6 +18,7 @@ from typing import Any, Final
 from trialboot.core.architecture import Architecture, lookup_architecture
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import HostError
+from trialboot.core.moment import Moment
 from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.run_programs import (
     SEARCH_PATH,
@@ -131,6 +132,10 @@ class Host:
         if not seconds:
             raise HostError("/proc/uptime does not begin with a number of seconds")
         return float(seconds[0])
+
+    def moment(self) -> Moment:
+        """Return this moment by both clocks. Raises `HostError`."""
+        return Moment(at=self.timestamp(), boot=self.boot_id(), uptime=self.uptime())
 
     def read_text(self, absolute: str) -> str:
         """Return the text of a file. Raises `HostError` with the path and the reason."""
