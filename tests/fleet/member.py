@@ -332,7 +332,8 @@ class Member(Node):
         self._must_reserve, self._is_asked = reserve, is_asked or reserve
         asked = self.asked = self._run_poll()
         self._membership = replace(self._membership, seen=True, polled_at=now)
-        self._agenda.record(self.name, "answer", asked)
+        self._agenda.record(self.name, "answer", replace(asked, recall=None, package_finding=None))
+        self._agenda.record(self.name, "orders", (asked.recall, asked.package_finding))
         self._agenda.record(self.name, "stored", (self._membership, self._last, self._reservation))
         if asked.recall and not why_recall_impossible(self.trial, asked.recall):
             self._recall(make_recall_event(asked.recall, now))

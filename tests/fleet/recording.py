@@ -18,13 +18,13 @@ class Recording:
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
-        self._last: dict[tuple[str, str], object] = {}
+        self._last: dict[tuple[str, str], str] = {}
 
     def add(self, seconds: float, name: str, what: str, value: object) -> None:
-        is_same = (name, what) in self._last and self._last[name, what] is value
-        self._last[name, what] = value
-        text = "=" if is_same else json.dumps(value, default=_to_json)
-        self._stream.write(f"{seconds:.3f} {name} {what}: {text}\n")
+        text = json.dumps(value, default=_to_json)
+        shown = "=" if self._last.get((name, what)) == text else text
+        self._last[name, what] = text
+        self._stream.write(f"{seconds:.3f} {name} {what}: {shown}\n")
 
 
 def _to_json(value: object) -> object:

@@ -10,6 +10,7 @@ from trialboot.cli import upgrade_question
 from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.record_codec import to_shallow_json
 from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageWatch,
@@ -120,7 +121,7 @@ class UpgradingMember(CommandMember):
         if is_news or was.phase is not self.trial.phase:
             write(self.root, "/proc/uptime", f"{self._agenda.seconds - self.started:.2f} 0.00\n")
             self._history.record(self.trial, None)
-        self._agenda.record(self.name, "packages", self._tracker._results)
+        self._record_packages()
         self._check_move_of_turn()
         if self._tracker._results != before:
             self._polled = ()
@@ -131,6 +132,7 @@ class UpgradingMember(CommandMember):
 
     def retries(self) -> None:
         self._advance(Retried(at=self._agenda.timestamp()))
+        self._tracker.follow_retry(self.trial)
         self._snapshot()
         self._poll_soon()
 
@@ -174,9 +176,20 @@ class UpgradingMember(CommandMember):
         elif found.upgrade_turn != self._turn:
             TURN.save(self._disk, found.upgrade_turn)
         self._turn = found.upgrade_turn
-        self._agenda.record(self.name, "packages", self._tracker._results)
-        self._agenda.record(self.name, "upgrade", (self._turn, self._request))
+        self._record_packages()
         self._check_move_of_turn()
+
+    def _record_packages(self) -> None:
+        if not self._agenda.recording:
+            return
+        facts = self._known().packages
+        results, turn = to_shallow_json(facts.results), facts.turn
+        sound_since = results.pop("sound_since")
+        del results["passed_turn"]
+        self._agenda.record(self.name, "packages", (results, facts.request))
+        terms = turn and (turn.at, turn.plan, turn.losses, turn.sound_for, turn.takers, turn.new)
+        progress = turn and (facts.turn_state.value, sound_since, turn.soak)
+        self._agenda.record(self.name, "turn", (terms, progress))
 
     def _check_move_of_turn(self) -> None:
         move = self._turn_state, self._known().packages.turn_state
