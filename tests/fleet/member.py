@@ -330,13 +330,15 @@ class Member(Node):
             self._agenda.after(5 * MINUTE, partial(self._on_timer, self._timer))
             return asked
         self._must_reserve, self._is_asked = reserve, is_asked or reserve
-        asked = self.asked = self._run_poll()
+        found = self._run_poll()
+        asked = self.asked = found.asked
+        recall = found.orders.recall
         self._membership = replace(self._membership, seen=True, polled_at=now)
-        self._agenda.record(self.name, "answer", replace(asked, recall=None, package_finding=None))
-        self._agenda.record(self.name, "orders", (asked.recall, asked.package_finding))
+        self._agenda.record(self.name, "answer", asked)
+        self._agenda.record(self.name, "orders", (recall, found.orders.finding))
         self._agenda.record(self.name, "stored", (self._membership, self._last, self._reservation))
-        if asked.recall and not why_recall_impossible(self.trial, asked.recall):
-            self._recall(make_recall_event(asked.recall, now))
+        if recall and not why_recall_impossible(self.trial, recall):
+            self._recall(make_recall_event(recall, now))
             self._stirred = self._agenda.seconds
         pause = SHORTEST_POLL_PAUSE if do_others_wait_for_own_report(self._last) else FIRST_PAUSE
         self._not_before = self._agenda.seconds + pause
@@ -350,7 +352,7 @@ class Member(Node):
             self.name, known, now, wanted=wanted, is_control_plane=self._is_server
         )
 
-    def _run_poll(self) -> LastBoardAnswer:
+    def _run_poll(self) -> PollResult:
         known, self._seen = self._known(), self._observe()
         this = replace(
             self._this_node(known),
@@ -367,7 +369,7 @@ class Member(Node):
             self._api.unmoved.add(kind)
         self._has_news = False
         self._note_open_reports()
-        return polled.result.asked
+        return polled.result
 
     def _store_poll(self, found: PollResult) -> None:
         self._reservation, self._last = found.reservation, found.poll_state

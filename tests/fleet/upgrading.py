@@ -10,17 +10,13 @@ from trialboot.cli import upgrade_question
 from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.record_codec import to_shallow_json
 from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageWatch,
     UpgradeRequest,
-    UpgradeTurn,
     continue_wait,
-    find_open_turn,
     name_version,
 )
-from trialboot.core.rollout.packages.turn_states import TURN_MOVES, TurnState
 from trialboot.core.rollout.packages.upgrade_stops import (
     UpgradeStops,
     find_remembered_stop,
@@ -40,7 +36,6 @@ from trialboot.features.fleet.rules.soaks.soak_checks import (
     SoakBaseline,
     check_workloads_during_soak,
 )
-from trialboot.records.package_result_records import TURN
 from trialboot.records.verdict_records import LAST_SOUND
 from trialboot.records.workload_records import WORK
 
@@ -53,10 +48,8 @@ class UpgradingMember(CommandMember):
     read_pods: Callable[[], tuple[ClusterView, tuple[str, ...]]]
     upgrade_pause = upgrade_question.PAUSE
     """Seconds after a no until «may-upgrade» asks again, which are more in a large cluster."""
-    _turn: UpgradeTurn | None = None
     _request: UpgradeRequest | None = None
     _learned_at = NEVER
-    _turn_state = TurnState.NONE
 
     def _start_daemon(self) -> None:
         agenda = self._agenda
@@ -92,12 +85,10 @@ class UpgradingMember(CommandMember):
             ),
             settled=True,
         )
-        self._runs.journal += (run,)
         self.learns(self.read_pods()[0])  # as the last routine verification has
         self._store_work()
-        self._check_move_of_turn()
+        self._runs.journal += (run,)
         self._tracker.follow_journal()
-        self._check_move_of_turn()
         self._poll_soon()
 
     @property
@@ -115,15 +106,14 @@ class UpgradingMember(CommandMember):
             LAST_SOUND.save(self._disk, event)
         if event.verdict.outcome is Outcome.WORSE:
             self._store_work()
-        before, was = self._tracker._results, self.trial
+        before, was = self._read_packages(), self.trial
         super()._advance(self._tracker.follow_verdict(self.trial, event))
         is_news = was.judged is None or was.judged.outcome is not event.verdict.outcome
         if is_news or was.phase is not self.trial.phase:
             write(self.root, "/proc/uptime", f"{self._agenda.seconds - self.started:.2f} 0.00\n")
             self._history.record(self.trial, None)
         self._record_packages()
-        self._check_move_of_turn()
-        if self._tracker._results != before:
+        if self._read_packages() != before:
             self._polled = ()
 
     def _store_work(self) -> None:
@@ -143,10 +133,14 @@ class UpgradingMember(CommandMember):
         self.wake()
 
     def _known(self) -> LocalFleetState:
-        results, now = self._tracker._results, self._agenda.timestamp()
-        turn = self._turn and find_open_turn(self._turn, results, self.trial, NEVER, now)
-        packages = PackageFacts(results=results, turn=turn, request=self._request)
-        return replace(super()._known(), packages=packages)
+        return replace(super()._known(), packages=self._read_packages())
+
+    def _read_packages(self) -> PackageFacts:
+        tracker = self._tracker
+        if tracker._turn.turn:
+            tracker.follow_journal()  # as in each turn of the daemon
+        turn = tracker._turn.turn
+        return PackageFacts(results=tracker._results, turn=turn, request=self._request)
 
     def _list_own_losses(self) -> list[str]:
         return [digest for digest, _ in self._tracker._results.onsets]
@@ -168,38 +162,24 @@ class UpgradingMember(CommandMember):
         return kind if kind == self.name else (kind, self._tracker._results)
 
     def _store_poll(self, found: PollResult) -> None:
-        self._check_move_of_turn()
         super()._store_poll(found)
-        self._tracker.follow_poll(found.asked)
-        if found.upgrade_turn is None and self._turn:
-            TURN.remove(self._disk)
-        elif found.upgrade_turn != self._turn:
-            TURN.save(self._disk, found.upgrade_turn)
-        self._turn = found.upgrade_turn
+        self._tracker.follow_poll(found.orders)
         self._record_packages()
-        self._check_move_of_turn()
 
     def _record_packages(self) -> None:
         if not self._agenda.recording:
             return
-        facts = self._known().packages
-        results, turn = to_shallow_json(facts.results), facts.turn
-        sound_since = results.pop("sound_since")
-        del results["passed_turn"]
-        self._agenda.record(self.name, "packages", (results, facts.request))
+        facts = self._read_packages()
+        self._agenda.record(self.name, "packages", (facts.results, facts.request))
+        turn = facts.turn
         terms = turn and (turn.at, turn.plan, turn.losses, turn.sound_for, turn.takers, turn.new)
-        progress = turn and (facts.turn_state.value, sound_since, turn.soak)
+        progress = turn and (turn.state, turn.sound_since, turn.soak)
         self._agenda.record(self.name, "turn", (terms, progress))
-
-    def _check_move_of_turn(self) -> None:
-        move = self._turn_state, self._known().packages.turn_state
-        assert move[0] is move[1] or move in TURN_MOVES, f"{self.name}: no such move: {move}"
-        self._turn_state = move[1]
 
     def _note_open_reports(self) -> None:
         super()._note_open_reports()
         has_failure = any(each.losses for each in self._tracker._results.failures)
-        self._is_open = self._is_open or self._turn is not None or has_failure
+        self._is_open = self._is_open or bool(self._tracker._turn.turn) or has_failure
 
     def ask_for_upgrade(self, versions: Mapping[str, int]) -> bool:
         """Ask once, as «may-upgrade» does."""

@@ -221,19 +221,15 @@ def test_documented_phase_diagram_matches_transition_table() -> None:
     compare_block(ROOT / "docs/dev/architecture.md", "phases", draw_states("steady", moves))
 
 
-def test_documented_diagram_of_a_package_failure_matches_its_table() -> None:
+@pytest.mark.parametrize(("name", "table"), [("failure", FAILURE_MOVES), ("turn", TURN_MOVES)])
+def test_documented_diagram_of_a_package_state_matches_its_table(name, table) -> None:
     labels = defaultdict(list)
-    for state, row in FAILURE_MOVES.items():
+    for state, row in table.items():
         for event, after in row.items():
             if after is not state:
                 labels[state.value, after.value].append(event.value)
     moves = ((*pair, ", or ".join(events)) for pair, events in labels.items())
-    compare_block(ROOT / "docs/dev/architecture.md", "failure", draw_states("none", moves))
-
-
-def test_documented_diagram_of_a_package_turn_matches_its_table() -> None:
-    moves = ((one.value, other.value, label) for (one, other), label in TURN_MOVES.items())
-    compare_block(ROOT / "docs/dev/architecture.md", "turn", draw_states("none", moves))
+    compare_block(ROOT / "docs/dev/architecture.md", name, draw_states("none", moves))
 
 
 def test_documented_diagram_of_nodes_at_risk_matches_its_table() -> None:

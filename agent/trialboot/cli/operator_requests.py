@@ -28,7 +28,7 @@ def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
     state = add_missing_state_keys(json.loads(call_daemon(host, "Status")))
     trial = read_trial(host)
-    packages = with_retry(load_package_facts(host, trial).results, trial).failures
+    packages = with_retry(load_package_facts(host).results, trial).failures
     call_daemon(host, "Retry")
     for each in packages:
         print_message_to_stderr(

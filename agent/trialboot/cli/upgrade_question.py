@@ -25,8 +25,7 @@ from trialboot.host.host import Host
 from trialboot.readers.package_hook_notes import read_package_hook_notes
 from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
 from trialboot.readers.upgrade_plan import read_upgrade_plan
-from trialboot.records import trial_records
-from trialboot.records.fleet_records import LAST_ANSWER
+from trialboot.records.fleet_records import LAST_ANSWER, load_poll_orders
 from trialboot.records.package_result_records import DONE, REQUEST, STOPS, load_package_facts
 
 SHORTEST_PAUSE, PAUSE = 10.0, 120.0
@@ -100,14 +99,23 @@ def ask_board(host: Host, versions: tuple[str, ...] | Unknown, taker: str) -> An
             break  # a poll takes no turn for so old a question
         if not isinstance(asked, LastBoardAnswer) or asked == before:
             continue
-        if asked.upgrade_asked_at == request.at or asked.permission.answer is BoardAnswer.OFF:
-            if (wait := asked.upgrade_wait) is None:
-                return Answer("it is this node's turn", is_yes=True)
-            pause = max(SHORTEST_PAUSE, min(PAUSE, asked.soak), asked.spacing)
-            return Answer(wait.why, is_stopped=wait.is_stopped, pause=pause)
-        if asked.permission.answer is BoardAnswer.AWAY:
-            return Answer(f"the rollout board is not reached: {asked.permission.why}")
+        if not load_poll_orders(host).grant and (answer := _find_answer(asked, request)):
+            return answer
+    if load_poll_orders(host).grant:
+        return Answer("the daemon has not stored this node's turn")
     return Answer("the rollout board was not read in time")
+
+
+def _find_answer(asked: LastBoardAnswer, request: UpgradeRequest) -> Answer | None:
+    """Return what a poll says to a question; None if it has begun before that."""
+    if asked.upgrade_asked_at == request.at or asked.permission.answer is BoardAnswer.OFF:
+        if (wait := asked.upgrade_wait) is None:
+            return Answer("it is this node's turn", is_yes=True)
+        pause = max(SHORTEST_PAUSE, min(PAUSE, asked.soak), asked.spacing)
+        return Answer(wait.why, is_stopped=wait.is_stopped, pause=pause)
+    if asked.permission.answer is BoardAnswer.AWAY:
+        return Answer(f"the rollout board is not reached: {asked.permission.why}")
+    return None
 
 
 def _store_question(host: Host, versions: tuple[str, ...] | Unknown, taker: str) -> UpgradeRequest:
@@ -147,6 +155,6 @@ def give_turn_back(host: Host, taker: str) -> None:
     # Until the daemon has taken a run's notes, the turn would look unused.
     if read_package_hook_notes(host).notes:
         return
-    facts = load_package_facts(host, trial_records.read_trial(host))
+    facts = load_package_facts(host)
     if at := find_turn_to_give_back(facts, taker):
         DONE.save(host, at)

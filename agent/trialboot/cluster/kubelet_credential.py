@@ -164,7 +164,7 @@ def _has_unreported_failure(host: Host) -> bool:
         (desired and not isinstance(desired, Unknown) and desired.cordoned)
         or trial.condemned
         or trial.outcome is Outcome.WORSE
-        or package_result_records.load_package_facts(host, trial).results.failures
+        or package_result_records.load_package_facts(host).results.failures
     )
 
 

@@ -14,8 +14,9 @@ from trialboot.core.rollout.armed_update import (
     find_fleet_refusal,
     has_board_answer_for_update,
 )
-from trialboot.core.rollout.board import LastBoardAnswer
+from trialboot.core.rollout.board import LastBoardAnswer, Recall
 from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
+from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Decision
@@ -67,8 +68,8 @@ class FleetPollScheduler:
         scheduler.add_worker(
             Worker(FLEET, self.due, self._on_worker_ended, is_needed=self._is_poll_needed)
         )
-        self.on_poll: Callable[[], object] = lambda: None
-        """Called after each poll, before its answer is published."""
+        self.on_poll: Callable[[PollOrders], object] = lambda _orders: None
+        """Gets the orders of each poll, before its answer is published."""
         self._boot = boot
         self._present = present
         self._known: tuple[object, ...] = ()
@@ -102,14 +103,15 @@ class FleetPollScheduler:
 
     def _on_worker_ended(self, result: str) -> None:
         """Plan the next poll; a failed one is retried with growing pauses."""
-        self.on_poll()
+        orders = fleet_records.load_poll_orders(self._host)
+        self.on_poll(orders)
         is_member = self._read_local_state().membership.seen or bool(
             self._current_config.fleet.lock
         )
         if result == "done":
             self._pause = FIRST_PAUSE
             self._publisher.clear_trouble("fleet")
-            self._handle_board_errors_and_recall()
+            self._handle_board_errors_and_recall(orders.recall)
         elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
         is_short = result == "done" and (
@@ -189,11 +191,10 @@ class FleetPollScheduler:
         is_asked = self.is_member or self.needs_fleetlock_slot
         return read_last_fleet_answer(self._host) if is_asked else None
 
-    def _handle_board_errors_and_recall(self) -> None:
+    def _handle_board_errors_and_recall(self, recall: Recall | None) -> None:
         """Report mistakes on the board, and pass a recall on to the trial."""
         asked, trial = self.last_answer, self._present()[0].trial
         self._publisher.set_trouble("rollout board", "; ".join(asked.mistakes) if asked else "")
-        recall = asked.recall if asked else None
         why = why_recall_impossible(trial, recall) if recall else ""
         what = f"{recall.part} is recalled" if recall and recall.part else "its soak stays bad"
         self._publisher.set_trouble(

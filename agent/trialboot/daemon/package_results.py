@@ -1,4 +1,4 @@
-"""Keeps the record of what package runs have done to this node. It needs no network."""
+"""Keeps the records of this node's package runs and of its turn. It needs no network."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -9,7 +9,6 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.packages.package_failures import (
     has_turn_brought_loss,
     weaken_if_packages_explain,
@@ -18,26 +17,32 @@ from trialboot.core.rollout.packages.package_failures import (
     with_package_verdict,
 )
 from trialboot.core.rollout.packages.package_results import (
+    PackageFacts,
     PackageResults,
-    UpgradeTurn,
+    end_turn_if_retried,
     with_accepted_losses,
     with_retry,
 )
+from trialboot.core.rollout.packages.upgrade_turn import end_if_unused, with_last_run, with_orders
+from trialboot.core.rollout.poll_orders import PollOrders
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.history import add_changed_packages, add_restarted_services
 from trialboot.daemon.package_runs import PackageRuns
+from trialboot.daemon.upgrade_turn import UpgradeTurnRecord
 from trialboot.features.history.history_file import HISTORY
 from trialboot.host.host import Host
 from trialboot.records.accepted_loss_records import load_accepted_losses
-from trialboot.records.package_result_records import RESULTS, TURN, load_package_facts
+from trialboot.records.fleet_records import ORDERS
+from trialboot.records.package_result_records import DONE, RESULTS
 from trialboot.records.workload_records import load_known_workloads
 
 
 class PackageResultTracker:
-    """Follows the journal of package runs, the verdicts, accepted losses and retries."""
+    """Follows the journal of package runs, the verdicts, polls, accepted losses and retries."""
 
     def __init__(
         self, host: Host, runs: PackageRuns, verify: DueTime, on_change: Callable[[], object]
@@ -45,6 +50,7 @@ class PackageResultTracker:
         """`on_change` is called when something has changed that the Node's summary shows."""
         self._host, self._runs, self._verify, self._on_change = host, runs, verify, on_change
         self._journal: Journal | None = None
+        self._turn = UpgradeTurnRecord(host)
         stored = RESULTS.load(host)
         if isinstance(stored, Unknown):
             with suppress(StoreError):
@@ -59,7 +65,7 @@ class PackageResultTracker:
         return self._results.are_new_pods_untested
 
     def follow_journal(self) -> None:
-        """Store the versions that new package runs have installed in this boot."""
+        """Store what new package runs have installed, and whether they have used the turn."""
         if self._journal is not self._runs.journal:
             self._journal = journal = self._runs.journal
             host, work = self._host, load_known_workloads(self._host).usual
@@ -68,11 +74,20 @@ class PackageResultTracker:
                     self._results, journal, host.boot_id(), work=work, now=host.timestamp()
                 )
             )
+        turn = self._turn.turn and with_last_run(self._turn.turn, self._results.last_run)
+        if turn:
+            done = DONE.load(self._host)
+            given_back = Timestamp(done) if isinstance(done, str) else NEVER
+            turn = end_if_unused(turn, given_back, self._host.timestamp())
+        self._turn.change(turn)
 
-    def follow_poll(self, asked: LastBoardAnswer | None) -> None:
-        """Store what a poll has seen of the applications, and what other nodes have answered."""
-        if asked and asked.package_finding:
-            self._store(with_finding(self._results, asked.package_finding))
+    def follow_poll(self, orders: PollOrders) -> None:
+        """Store what a poll has found and granted. Only then `may-upgrade` gets its yes."""
+        if orders.finding:
+            self._store(with_finding(self._results, orders.finding))
+        self._turn.change(with_orders(self._turn.turn, orders.soak, orders.grant))
+        if self._turn.is_stored:
+            ORDERS.remove(self._host)
 
     def follow_accepted_losses(self) -> None:
         """Mark failures as accepted, before a new baseline deletes the accepted losses."""
@@ -82,37 +97,37 @@ class PackageResultTracker:
     def follow_retry(self, trial: Trial) -> None:
         """Delete the failures and end the turn, if the operator has withdrawn them."""
         if trial.forgiven_at != self._results.last_retry:
-            turn = TURN.load(self._host)
-            self._store(
-                with_retry(self._results, trial, turn if isinstance(turn, UpgradeTurn) else None)
-            )
+            facts = PackageFacts(results=self._results, turn=self._turn.turn)
+            self._turn.change(end_turn_if_retried(facts, trial))
+            self._store(with_retry(self._results, trial))
 
     def follow_verdict(
         self, trial: Trial, judgement: Judgement, next_boot: NextBoot | None = None
     ) -> Judgement:
         """Store what a verdict says of the packages, and return it with its suspects."""
         self.follow_journal()
+        self.follow_retry(trial)
         self.follow_accepted_losses()
-        journal, turn = self._runs.journal, load_package_facts(self._host, trial).turn
+        journal, turn = self._runs.journal, self._turn.turn
         judgement = add_restarted_services(self._host, journal, judgement)
         is_half = next_boot is None or bool(list_half_installed_packages(next_boot.condition))
-        self._store(
-            with_package_verdict(
-                self._results,
-                turn,
-                trial,
-                judgement,
-                journal,
-                is_half_installed=is_half,
-                last_start=load_known_workloads(self._host).last_start,
-            )
+        results, after = with_package_verdict(
+            self._results,
+            turn,
+            trial,
+            judgement,
+            journal,
+            is_half_installed=is_half,
+            last_start=load_known_workloads(self._host).last_start,
         )
-        if turn and self._results.sound_since:
-            self._verify.mark(turn.sound_for)
+        self._store(results)
+        self._turn.change(after)
+        if after and after.sound_since:
+            self._verify.mark(after.sound_for)
         return replace(
             add_changed_packages(self._host, journal, judgement, trial, self._results.failures),
             verdict=weaken_if_packages_explain(self._results, judgement.verdict),
-            had_turn=has_turn_brought_loss(self._results, turn, judgement.verdict),
+            had_turn=has_turn_brought_loss(turn, judgement.verdict),
         )
 
     def _store(self, results: PackageResults) -> None:

@@ -10,6 +10,7 @@ from typing import Final
 
 from trialboot.config import Mode
 from trialboot.core.errors import HostError, StoreError, TrialbootError
+from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.trial.actions import Keep, Repair
 from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -248,11 +249,11 @@ class Daemon:
 
     # --- workers that have ended
 
-    def _pass_on_news_of_poll(self) -> None:
+    def _pass_on_news_of_poll(self, orders: PollOrders) -> None:
         """Update the Node for a new wait, and request a snapshot if firmware has failed."""
         self._news.follow_poll()
         asked, before = self._fleet.last_answer, self._waits
-        self._packages.follow_poll(asked)
+        self._packages.follow_poll(orders)
         waits = (asked.storage_waits, asked.package_wait, asked.upgrade_wait) if asked else ()
         waiting = load_waiting_packages(self._host)
         all_waits = (*waits, waiting.packages, waiting.newer)

@@ -11,19 +11,17 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFailure,
     PackageResults,
     UpgradeRequest,
-    UpgradeTurn,
-    find_open_turn,
 )
 from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
-from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.state import Trial
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
+from trialboot.core.timestamp import Timestamp
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
 RESULTS: Final = Record(f"{STATE}/package-results.json", PackageResults)
 """The daemon's."""
 TURN: Final = Record(f"{STATE}/upgrade-turn.json", UpgradeTurn)
-"""The fleet worker's."""
+"""The daemon's."""
 STOPS: Final = Record(UPGRADE_STOPS, UpgradeStops)
 """The fleet worker's."""
 REQUEST: Final = Record(f"{STATE}/upgrade-request.json", UpgradeRequest)
@@ -32,20 +30,20 @@ DONE: Final = Record(f"{RUN}/upgrade-done.json", Timestamp)
 """The time of the last turn that `may-upgrade` has given back."""
 
 
-def load_package_facts(host: Host, trial: Trial) -> PackageFacts:
+def load_package_facts(host: Host) -> PackageFacts:
     """Return these records. One that cannot be read counts as missing."""
-    results, turn, request, done = (each.load(host) for each in (RESULTS, TURN, REQUEST, DONE))
-    results = results if isinstance(results, PackageResults) else PackageResults()
-    open_turn = None
-    # 0.9.0 named no takers, and left the copy of a turn that it had deleted.
-    if isinstance(turn, UpgradeTurn) and (turn.takers or host.exists(TURN)):
-        done_at = Timestamp(done) if isinstance(done, str) else NEVER
-        open_turn = find_open_turn(turn, results, trial, done_at, host.timestamp())
+    results, request = RESULTS.load(host), REQUEST.load(host)
     return PackageFacts(
-        results=results,
-        turn=open_turn,
+        results=results if isinstance(results, PackageResults) else PackageResults(),
+        turn=load_upgrade_turn(host),
         request=request if isinstance(request, UpgradeRequest) else None,
     )
+
+
+def load_upgrade_turn(host: Host) -> UpgradeTurn | None:
+    """Return this node's turn; None if it has none, or the record cannot be read."""
+    turn = TURN.load(host)
+    return turn if isinstance(turn, UpgradeTurn) else None
 
 
 def load_package_failures(host: Host) -> tuple[PackageFailure, ...]:

@@ -154,7 +154,7 @@ def _store_known_losses(host: Host, judgement: Judgement, seen: NodeSample) -> N
     (newest, *older), lost = kept, names_of_broken_items(judgement.verdict.checks)
     trial = trial_records.read_trial(host)
     came_with_boot = newest.boot != judgement.boot and _runs_known_good_never_sound(host, trial)
-    if came_with_boot and not _may_packages_be_to_blame(host, trial, newest, lost):
+    if came_with_boot and not _may_packages_be_to_blame(host, newest, lost):
         BASELINES.save(host, (with_known_losses(newest, lost, seen.network), *older))
 
 
@@ -167,9 +167,7 @@ def _runs_known_good_never_sound(host: Host, trial: Trial) -> bool:
     return trial.running.boot_set == good and EVERY_CHECK not in list_passed_checks(trial)
 
 
-def _may_packages_be_to_blame(
-    host: Host, trial: Trial, baseline: Baseline, lost: set[str]
-) -> bool:
+def _may_packages_be_to_blame(host: Host, baseline: Baseline, lost: set[str]) -> bool:
     """Return whether a loss counts against a package run, or the daemon has yet to decide that.
 
     A sound verdict would pass for the node's recovery from those packages.
@@ -177,7 +175,7 @@ def _may_packages_be_to_blame(
     # The rollout's classes are a tenth of a verification's imports, and a sound node needs none.
     from trialboot.records.package_result_records import load_package_facts  # noqa: PLC0415
 
-    results = load_package_facts(host, trial).results
+    results = load_package_facts(host).results
     journal = empty_if_unknown(JOURNAL.load(host) or ())
     unbooted = (run for run in journal if run.time > (results.booted_run or NEVER))
     is_open = select_shippers_of_services(unbooted, lost)

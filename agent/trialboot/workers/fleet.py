@@ -16,8 +16,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.rollout.armed_update import find_armed_update, has_board_answer_for_update
 from trialboot.core.rollout.board import Board, BoardMembership, LastBoardAnswer, Permission
-from trialboot.core.rollout.packages.package_results import UpgradeTurn
 from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.held_back_firmware import FirmwareFailure
@@ -70,7 +70,7 @@ from trialboot.records import (
     trial_records,
 )
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
-from trialboot.records.package_result_records import TURN, save_upgrade_stops
+from trialboot.records.package_result_records import save_upgrade_stops
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.records.waiting_package_records import POLLED
 from trialboot.records.workload_records import load_known_workloads
@@ -161,7 +161,8 @@ def _act_on_board(
         return None
     result, settled = polled.result, polled.after
     _store_reservation(host, held, result.reservation)
-    _store_upgrade_turn(host, this.packages.turn, result.upgrade_turn)
+    if result.orders != PollOrders():
+        fleet_records.ORDERS.save(host, result.orders)
     # This query is not urgent, and a waiting node sends enough requests already.
     policies = fleet_records.load_fleet_membership(host).has_policies
     if policies is not True and find_armed_update(trial) is None:
@@ -232,13 +233,6 @@ def _store_reservation(
         RESERVATION.remove(host)
     elif after and after != before:
         RESERVATION.save(host, after)
-
-
-def _store_upgrade_turn(host: Host, before: UpgradeTurn | None, after: UpgradeTurn | None) -> None:
-    if after is None:
-        TURN.remove(host)
-    elif after != before:
-        TURN.save(host, after)
 
 
 def _query_admission_policy_support(api: ApiClient) -> bool | None:

@@ -273,7 +273,7 @@ def _read_node_summary(
         why_no_more_reboots=why_stop_requesting_reboots(read_reservation(host, trial)),
         behind=duration_and_counter_records.load_pending_update(host),
         asked=read_last_fleet_answer(host),
-        packages=load_package_facts(host, trial),
+        packages=load_package_facts(host),
         waiting=load_waiting_packages(host),
     )
     if isinstance(failing := DUE_VERDICT.load(host), tuple):

@@ -85,7 +85,7 @@ class NodeInRepair:
         results = with_package_runs(
             self.results, self.journal, event.boot, work=None, now=self.now
         )
-        self.results = with_package_verdict(results, None, self.trial, event, self.journal)
+        self.results, _ = with_package_verdict(results, None, self.trial, event, self.journal)
 
     def reboot(self, verdict: Verdict) -> None:
         self.boots += 1

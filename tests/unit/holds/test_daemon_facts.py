@@ -16,7 +16,8 @@ from tests.unit.report.states import WISH, blocked_drain
 from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.packages.transaction import HalfInstalledPackage, PackageRunState, Transaction
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, PackageWait, Permission
-from trialboot.core.rollout.packages.package_results import UpgradeTurn
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
+from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Keep
 from trialboot.core.trial.events import Judgement
@@ -24,7 +25,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.daemon.process import Daemon
 from trialboot.host.idle_lock import is_daemon_idle
 from trialboot.records import fleet_records, node_object_records, trial_records
-from trialboot.records.package_result_records import RESULTS, TURN
+from trialboot.records.package_result_records import TURN
 from trialboot.report.state_file import read_state
 from trialboot.writers.reboot_required_file import FLAG
 
@@ -285,7 +286,8 @@ def test_interrupted_run_keeps_its_turn_only_while_a_package_is_half_installed(
         settled=True,
     )
     daemon._snapshots.runs.journal = (run,)
-    TURN.save(host, UpgradeTurn(at=now, plan=("sed@2",), takers=("timer",), sound_for=0))
+    turn = UpgradeTurn(at=now, plan=("sed@2",), takers=("timer",), sound_for=0)
+    daemon._packages.follow_poll(PollOrders(grant=turn))
     for _ in range(2):
         daemon._judging.add_suspects(Judgement(boot=BOOT, at=now, verdict=SOUND))
-    assert (RESULTS.load(host).passed_turn == now) is has_passed
+    assert (TURN.load(host) is None) is has_passed

@@ -5,6 +5,7 @@ but for the cache of hashes.
 """
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,13 +25,15 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.core.rollout.may_reboot_polls import MayRebootPolls
+from trialboot.core.rollout.packages.older_upgrade_turn import OlderTurnProgress
 from trialboot.core.rollout.packages.package_results import (
     PackageResults,
     UpgradeRequest,
-    UpgradeTurn,
 )
 from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
+from trialboot.core.rollout.packages.turn_states import TurnState
 from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.rollout.packages.waiting_packages import WaitingPackages
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import Phase
@@ -48,6 +51,7 @@ from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_machine.drill import DrillOrder
 from trialboot.core.update.host_snapshot import BootedSet, StartedLoaderPrograms
 from trialboot.core.update.used_modules import UsedModule
+from trialboot.daemon.upgrade_turn import UpgradeTurnRecord
 from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.rules.polls.storage_reads import VolumeReading
 from trialboot.features.fleet.rules.soaks.soak_checks import SoakBaseline
@@ -60,6 +64,7 @@ from trialboot.host import records
 from trialboot.records import node_object_records, trial_records
 from trialboot.records.earlier_verification_records import UsualKernelErrors
 from trialboot.records.failures_of_older_release import FirmwareOfFailedUpdate
+from trialboot.records.package_result_records import RESULTS, TURN
 from trialboot.records.worker_trouble import Trouble
 
 RECORDS: Final = FOLDER / "0.1.0"
@@ -171,7 +176,28 @@ def assert_kept(stored: Any, read: Any) -> None:
 @pytest.mark.parametrize("path", FILES, ids=name_of)
 def test_a_released_record_opens_whole(path: Path) -> None:
     record = records.load(folder_host(path.parent), f"/{path.name}", _kind_of(path))
-    assert_kept(json.loads(path.read_text())["value"], plain(record))
+    stored, read = json.loads(path.read_text())["value"], plain(record)
+    if isinstance(record, PackageResults):  # the turn takes two of its keys over
+        progress = records.load(folder_host(path.parent), f"/{path.name}", OlderTurnProgress)
+        read = plain(progress) | read
+    assert_kept(stored, read)
+
+
+@each("path", "*/var/lib/trialboot/upgrade-turn.json")
+def test_turn_that_was_under_way_goes_on(path: Path, tmp_path: Path) -> None:
+    shutil.copytree(path.parents[3], tmp_path, dirs_exist_ok=True)
+    host = folder_host(tmp_path)
+    turn = UpgradeTurnRecord(host).turn
+    assert turn.state is (TurnState.VERIFYING if host.exists(RESULTS) else TurnState.GRANTED)
+    assert_kept(json.loads(path.read_text())["value"], plain(turn))
+    assert TURN.load(host) == UpgradeTurnRecord(host).turn == turn
+
+
+def test_turn_that_0_9_0_has_deleted_does_not_come_back_from_its_copy(tmp_path: Path) -> None:
+    shutil.copytree(FOLDER / "0.9.0/failed-packages", tmp_path, dirs_exist_ok=True)
+    host = folder_host(tmp_path)
+    host.path(TURN).unlink()
+    assert UpgradeTurnRecord(host).turn is TURN.load(host) is None
 
 
 def test_answer_of_a_board_that_had_no_budget_opens_without_that_fact(tmp_path: Path) -> None:

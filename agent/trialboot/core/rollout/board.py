@@ -257,7 +257,7 @@ class PackageFinding:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LastBoardAnswer:
-    """The last answer, for people and metrics."""
+    """The last answer, for commands, people and metrics. The daemon's part is `PollOrders`."""
 
     STORED_AS: ClassVar[str] = "Asked"
     STORED_KEYS: ClassVar[dict[str, str]] = {"permission": "leave", "update": "candidate"}
@@ -265,7 +265,6 @@ class LastBoardAnswer:
         {
             "soak",
             "mistakes",
-            "recall",
             "return_turn",
             "must_reserve",
             "reserved_at",
@@ -285,7 +284,6 @@ class LastBoardAnswer:
             "package_wait",
             "upgrade_wait",
             "upgrade_asked_at",
-            "package_finding",
             "failing_applications",
             "tests_new_pods",
         }
@@ -302,7 +300,6 @@ class LastBoardAnswer:
     """As in `BoardSettings`."""
     mistakes: tuple[str, ...] = ()
     """As `Board.unread`."""
-    recall: Recall | None = None
     return_turn: Permission | None = None
     """Whether it is this node's turn for the reboot in `Trial.wants_reboot`; None without one."""
     must_reserve: bool = False
@@ -330,7 +327,6 @@ class LastBoardAnswer:
     upgrade_wait: PackageWait | None = None
     upgrade_asked_at: Timestamp = NEVER
     """`upgrade_wait` answers the question that `may-upgrade` asked at this time."""
-    package_finding: PackageFinding | None = None
     tests_new_pods: bool = False
     """This node is one of the first with a vital version, and asks for a reboot to test it."""
     has_given_up: bool = False
@@ -347,8 +343,9 @@ class LastBoardAnswer:
 
     @staticmethod
     def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
-        """Drop `lacks_budget`: up to 0.11.0, a board without that setting had no limit."""
-        return {key: value for key, value in stored.items() if key != "lacks_budget"}
+        """Drop the keys of 0.11.0 that are gone. The next poll repeats the orders among them."""
+        gone = {"lacks_budget", "recall", "package_finding"}
+        return {key: value for key, value in stored.items() if key not in gone}
 
 
 def is_soak_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:

@@ -45,7 +45,7 @@ def read_local_fleet_state(
         last=last if isinstance(last, PollState) else None,
         share=jitter_fraction(_read_machine_or_boot_id(host)),
         reservation=read_reservation(host, trial),
-        packages=load_package_facts(host, trial),
+        packages=load_package_facts(host),
         has_failing_application=work.has_failing_application,
         failures_changed_at=work.failures_changed_at,
         has_waiting_packages=bool(load_waiting_packages(host).packages),

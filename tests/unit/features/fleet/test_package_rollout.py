@@ -24,10 +24,8 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verdict import Check, CheckAnswer
-from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.features.fleet.rules.board.board_format import parse_board
 from trialboot.features.fleet.rules.packages.package_soak import CANARY_AWAITED
-from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
 from trialboot.records.fleet_records import LAST_ANSWER
 from trialboot.records.package_result_records import STOPS
 from trialboot.records.verdict_records import LAST_SOUND
@@ -55,9 +53,6 @@ class Member(Node):
         self.host = replace(self.host, monotonic=self.clock.monotonic)
         self.restart_tracker()
 
-    def restart_tracker(self):
-        self.tracker = PackageResultTracker(self.host, self.runs, self.verify, lambda: None)
-
     def join(self):
         self.server.cluster.report_boot(self.name, HERE)
         add_working_pod(self.server.cluster.pods, self.pod, self.name, self.host.timestamp())
@@ -76,8 +71,7 @@ class Member(Node):
         if verdict == SOUND:
             LAST_SOUND.save(self.host, found)
         found = self.tracker.follow_verdict(TRIAL, found)
-        poll_worker.work(self.host)
-        self.tracker.follow_poll(read_last_fleet_answer(self.host))
+        self.poll()
         return found
 
     def run_apt(self, before, after, *names):

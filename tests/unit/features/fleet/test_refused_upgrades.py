@@ -9,7 +9,6 @@ from dataclasses import replace
 import pytest
 
 from tests.fakes.folder import write
-from tests.unit.core.trial.samples import SOUND
 from tests.unit.features.fleet.member_host import configure
 from tests.unit.features.fleet.upgrading_node import FAILED, STOPPED, node
 from trialboot.cli import commands
@@ -17,7 +16,6 @@ from trialboot.config import PATH
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.rollout.board_entries import UPGRADE, Upgrading
-from trialboot.core.rollout.packages.package_results import UpgradeTurn
 from trialboot.features.fleet.rules.board.board_format import serialize_entry
 from trialboot.host.records import backup_copy_path
 from trialboot.records.fleet_records import LAST_ANSWER
@@ -160,7 +158,7 @@ def test_operator_ends_a_wait_even_without_the_daemon(node, way_out):
 def test_node_that_takes_no_turns_remembers_no_stop(node, settings):
     node.hears(PAUSED)
     write(node.host.root, PATH, settings)
-    poll_worker.work(node.host)
+    node.poll()
     assert not node.host.exists(STOPS)
 
 
@@ -199,7 +197,7 @@ def test_two_questions_in_one_second_do_not_share_an_answer(node):
 def test_turn_is_taken_after_the_clock_was_set_back(node):
     DONE.save(node.host, "2031-01-01T00:00:00Z")
     assert node.ask() == 0
-    poll_worker.work(node.host)
+    node.poll()
     assert node.reports == [Upgrading]
 
 
@@ -208,18 +206,18 @@ def test_returned_turn_stays_deleted(node):
     assert TURN.load(node.host) is None
 
 
-def test_turn_that_0_9_0_has_deleted_does_not_come_back_from_its_copy(node):
-    TURN.save(node.host, UpgradeTurn(at=node.host.timestamp(), plan=("curl@2",)))
-    node.host.path(TURN).unlink()
-    node.install("1", "2")
-    node.judge(SOUND)
-    assert (node.reports, TURN.load(node.host)) == ([], None)
+def test_yes_waits_until_the_daemon_has_stored_the_turn(node):
+    node.poll = lambda: poll_worker.work(node.host)
+    assert node.ask() == 3
+    assert "the daemon has not stored this node's turn" in node.out
+    del node.poll
+    assert (node.ask(), TURN.load(node.host).plan) == (0, ("systemd@2",))
 
 
 def test_lost_turn_comes_back_from_its_copy(node):
     node.ask()
     node.host.path(TURN).unlink()
-    poll_worker.work(node.host)
+    node.poll()
     assert node.reports == [Upgrading]
 
 

@@ -18,6 +18,7 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.config import Config, FleetConfig, NodeConfig
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, Permission, Recall
+from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.board_polling import FleetPollScheduler
@@ -43,6 +44,7 @@ class FleetDesk(Desk):
         self.config = Config()
         self.more: dict[str, Any] = {}
         """Further fields of the worker's answer."""
+        self.orders = PollOrders()
         self.recalls: list[tuple[str, ...]] = []
         self.decision = Decision(trial=trials.STEADY)
         self.next_boot = replace(NEXT_BOOT, parts=NEW.parts, node_group=NEW.node_group)
@@ -72,6 +74,7 @@ class FleetDesk(Desk):
         records.save(
             self.host, POLL_STATE, PollState(boot=trials.HERE, requests_reboot=self.calls)
         )
+        fleet_records.ORDERS.save(self.host, self.orders)
         before = fleet_records.load_fleet_membership(self.host)
         self.remembers(replace(before, seen=self.seen, polled_at=now))
 
@@ -303,7 +306,7 @@ def test_invalid_board_setting_is_reported_until_corrected(desk: FleetDesk) -> N
 
 
 def test_recall_is_applied_or_reported_as_impossible(desk: FleetDesk) -> None:
-    desk.more = {"recall": Recall(fingerprint=CLAIM.fingerprint, part="kernel 2")}
+    desk.orders = PollOrders(recall=Recall(fingerprint=CLAIM.fingerprint, part="kernel 2"))
     desk.decision = Decision(trial=flat_replace(BLESSED, previous=None))
     desk.later(20)
     (trouble,) = desk.publisher.trouble_lines

@@ -33,6 +33,7 @@ from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import fleet_records, next_and_past_boot_records, trial_records
 from trialboot.records.baseline_records import BASELINES
+from trialboot.records.fleet_records import load_poll_orders
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.verification.remember_pods import remember_workloads
 from trialboot.workers import ask_fleet as ask_worker
@@ -138,7 +139,7 @@ def test_reset_in_the_soak_gives_the_update_up_at_the_first_poll(soaking: Node) 
     )
     next_and_past_boot_records.ENDS.save(soaking.at(10), BootEnds(boot="next", ends=(reset,)))
     soaking.poll(10)
-    assert "a hang or a power cut" in read_last_fleet_answer(soaking.at(10)).recall.trouble
+    assert "a hang or a power cut" in load_poll_orders(soaking.at(10)).recall.trouble
 
 
 def test_waiting_node_reports_what_its_verification_has_seen(control_plane: Node) -> None:

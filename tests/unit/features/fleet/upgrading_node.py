@@ -19,6 +19,7 @@ from trialboot.daemon.event_loop import DueTime
 from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.records import verdict_records
+from trialboot.records.fleet_records import load_poll_orders
 from trialboot.workers import fleet as poll_worker
 
 TRIAL = replace(STEADY, judged=SOUND)
@@ -50,9 +51,20 @@ class Node(Screen):
         remembers(self.host, TRIAL)
         write(self.host.root, "/var/lib/dpkg/status", "")
         write(self.host.root, "/usr/bin/unattended-upgrade", "")
-        poll_worker.work(self.host)
         self.runs, self.verify = SimpleNamespace(journal=()), DueTime(self.host)
+        self.restart_tracker()
+        self.poll()
+
+    def restart_tracker(self):
         self.tracker = PackageResultTracker(self.host, self.runs, self.verify, lambda: None)
+
+    def poll(self):
+        """Run the worker, with what the daemon does before and after it."""
+        self.tracker.follow_journal()
+        try:
+            poll_worker.work(self.host)
+        finally:
+            self.tracker.follow_poll(load_poll_orders(self.host))
 
     def daemon_runs(self):
         return True
@@ -72,7 +84,7 @@ class Node(Screen):
             raise HostError("the daemon does not answer")
         self.polls += 1
         try:
-            poll_worker.work(self.host)
+            self.poll()
         except (TrialbootError, OSError):  # the daemon only starts the worker
             return
 
@@ -92,7 +104,7 @@ class Node(Screen):
 
     def hears(self, board):
         self.server.change_board(board)
-        poll_worker.work(self.host)
+        self.poll()
 
     def install(self, before, after):
         self.clock.sleep(60)
@@ -109,7 +121,7 @@ class Node(Screen):
         if verdict == SOUND:
             verdict_records.LAST_SOUND.save(self.host, found)
         found = self.tracker.follow_verdict(TRIAL, found)
-        poll_worker.work(self.host)
+        self.poll()
         return found
 
     @property

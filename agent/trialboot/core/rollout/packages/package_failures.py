@@ -34,12 +34,9 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFailure,
     PackageResults,
     PackageWatch,
-    UpgradeTurn,
-    find_turn_progress,
     get_source,
     list_versions,
     name_version,
-    with_retry,
     withdraw_failures,
 )
 from trialboot.core.rollout.packages.package_watch import update_watch
@@ -49,6 +46,8 @@ from trialboot.core.rollout.packages.suspect_runs import (
     select_suspect_runs,
     was_cut_short,
 )
+from trialboot.core.rollout.packages.turn_states import UNJUDGED, UPGRADED
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_verdict
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.events import Judgement
@@ -78,11 +77,9 @@ def list_losses(verdict: Verdict | None) -> set[str]:
     return names_of_broken_items(verdict.checks) if is_worse else {NO_VERDICT}
 
 
-def has_turn_brought_loss(
-    results: PackageResults, turn: UpgradeTurn | None, verdict: Verdict
-) -> bool:
+def has_turn_brought_loss(turn: UpgradeTurn | None, verdict: Verdict) -> bool:
     """Return whether a package run has used a turn, and the node has a new loss since."""
-    if turn is None or not find_turn_progress(turn, results).has_run:
+    if turn is None or turn.state not in UPGRADED:
         return False
     return not list_losses(verdict).issubset(turn.losses)
 
@@ -107,7 +104,7 @@ def with_package_runs(
     own = tuple(run for run in journal if run.boot == boot)
     watch = update_watch(results, journal, boot, work=work, now=now)
     if last != results.last_run:
-        results = replace(results, last_run=last, sound_since=NEVER, first_verdict=NEVER)
+        results = replace(results, last_run=last, first_verdict=NEVER)
     installed = list_versions(list_changed_packages(own, NEVER, last).rows)
     return replace(
         results,
@@ -169,20 +166,19 @@ def with_package_verdict(
     *,
     is_half_installed: bool = False,
     last_start: Timestamp = NEVER,
-) -> PackageResults:
-    """Return the results after a verdict. In a trial only the known-good's verdict counts.
+) -> tuple[PackageResults, UpgradeTurn | None]:
+    """Return the results and the turn after a verdict. In a trial only the known-good's counts.
 
     `last_start` is when a container has last started on the node.
     """
     results = with_losses_of_older_verdict(results, list_losses(trial.judged))
     if trial.phase is Phase.TRIAL or is_network_drill_active(trial):
-        return results
+        return results, turn
     # What a run has changed is known only after its end, which another verdict follows.
     if not all(run.settled for run in journal[-1:]):
-        return replace(results, sound_since=NEVER)
+        return results, turn and with_verdict(turn, event.at, is_sound=False)
     verdict, losses = event.verdict, list_losses(event.verdict)
     is_blind = NO_VERDICT in losses or is_verdict_without_api_server(verdict)
-    results = with_retry(results, trial)
     results = with_losses_that_older_release_missed(results, losses, is_blind=is_blind)
     new = _find_new_losses(results, turn, verdict)
     runs = select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
@@ -203,29 +199,12 @@ def with_package_verdict(
     # A run that has only failed may fail each night, so it must not keep its turn for good.
     is_unfinished = is_half_installed and any(map(was_cut_short, journal[-1:]))
     has_failed = any(each.state in NODE_FAILS for each in results.failures)
-    if is_blind or has_failed or is_unfinished:
-        return replace(results, sound_since=NEVER)
-    return _with_sound_verdict(results, turn, event, journal)
-
-
-def _with_sound_verdict(
-    results: PackageResults, turn: UpgradeTurn | None, event: Judgement, journal: Journal
-) -> PackageResults:
-    """Pass a turn once the node has been without a new loss for long enough since its upgrade."""
-    if turn:
-        progress = find_turn_progress(turn, results)
-        if not progress.has_run:
-            return replace(results, sound_since=NEVER)
-        since = min(results.sound_since, event.at)  # the clock may have been set back
-        has_lasted = since and seconds_between(since, event.at) >= turn.sound_for
-        if not (progress.has_passed or has_lasted):
-            return replace(results, sound_since=since or event.at)
-    return replace(
-        results,
-        failures=tuple(_clear_suspects(results.failures, journal, event.boot)),
-        sound_since=NEVER,
-        passed_turn=turn.at if turn else results.passed_turn,
-    )
+    is_sound = not (is_blind or has_failed or is_unfinished)
+    turn = turn and with_verdict(turn, event.at, is_sound=is_sound)
+    if is_sound and not (turn and turn.state in UNJUDGED):
+        failures = tuple(_clear_suspects(results.failures, journal, event.boot))
+        results = replace(results, failures=failures)
+    return results, turn
 
 
 def _find_new_losses(

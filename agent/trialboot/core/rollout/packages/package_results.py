@@ -1,4 +1,4 @@
-"""Defines what a node knows of its package runs and its turn. See `name_version` for versions."""
+"""Defines what a node knows of its package runs. See `name_version` for versions."""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -8,7 +8,6 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.accepted_losses import list_losses_not_accepted
 from trialboot.core.kubernetes.remembered_pods import UsualApplicationHealth
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
-from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.packages.failure_states import (
     APPLICATIONS_FAIL,
     BLAMING,
@@ -17,19 +16,11 @@ from trialboot.core.rollout.packages.failure_states import (
     FailureState,
     find_next_failure_state,
 )
-from trialboot.core.rollout.packages.turn_states import (
-    STATE_BY_PROGRESS,
-    UPGRADED,
-    TurnProgress,
-    TurnState,
-)
+from trialboot.core.rollout.packages.turn_states import TurnEvent, TurnState
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.state import Trial
 
-SOUND_FOR: Final = 300.0
-"""Seconds for which a node must be sound after its upgrade, unless the board's soak is shorter."""
-UNUSED_UPGRADE_TURN_LASTS: Final = 7200.0
-"""Seconds from a yes to the package run, which include the download."""
 ASKER_WAITS: Final = 120.0
 """Seconds for which `may-upgrade` may still be there to use a yes."""
 RUN_STAYS_SUSPECT: Final = 1800.0
@@ -146,9 +137,6 @@ class PackageResults:
     watch: PackageWatch | None = None
     are_new_pods_untested: bool = False
     """The node has had pods, and none has started since the packages of this boot."""
-    sound_since: Timestamp = NEVER
-    """In a turn: the first verdict after the last run of a series without a new loss."""
-    passed_turn: Timestamp = NEVER
     last_retry: Timestamp | None = None
     """The retry that was applied last. None until the first look at it, and up to 0.9.0."""
     are_old_losses_unknown: bool = False
@@ -158,8 +146,9 @@ class PackageResults:
 
     @staticmethod
     def complete_older_record(stored: Mapping[str, object]) -> Mapping[str, object]:
-        """Add `last_judged_by`, which releases up to 0.10.0 do not write."""
-        return {"last_judged_by": "0.10.0" if "first_verdict" in stored else "0.9.0", **stored}
+        """Add `last_judged_by`, new in 0.11.0, and leave `OlderTurnProgress` to the turn."""
+        own = {key: x for key, x in stored.items() if key not in {"passed_turn", "sound_since"}}
+        return {"last_judged_by": "0.10.0" if "first_verdict" in stored else "0.9.0", **own}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -190,23 +179,6 @@ class UpgradeRequest:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class UpgradeTurn:
-    """The board's permission for an upgrade."""
-
-    at: Timestamp
-    plan: tuple[str, ...]
-    losses: tuple[str, ...] = ()
-    """What the node lacked before."""
-    sound_for: float = SOUND_FOR
-    takers: tuple[str, ...] = ()
-    """Who has had a yes in this turn, as in `UpgradeRequest`. 0.9.0 did not record that."""
-    new: tuple[str, ...] = ()
-    """The versions that this node is the first to get, until their soak has ended."""
-    soak: Entry | None = None
-    """That soak, once it has begun."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class PackageFacts:
     """All that a poll needs to know of packages."""
 
@@ -224,21 +196,7 @@ class PackageFacts:
     @property
     def turn_state(self) -> TurnState:
         """Where its turn stands."""
-        return find_turn_state(self.turn, self.results)
-
-
-def find_turn_progress(turn: UpgradeTurn, results: PackageResults) -> TurnProgress:
-    """Return what has happened in a turn, by the daemon's record."""
-    return TurnProgress(
-        has_run=results.last_run >= turn.at,
-        has_passed=results.passed_turn == turn.at,
-        has_soak=bool(turn.new),
-    )
-
-
-def find_turn_state(turn: UpgradeTurn | None, results: PackageResults) -> TurnState:
-    """Return the state of a turn."""
-    return STATE_BY_PROGRESS[find_turn_progress(turn, results)] if turn else TurnState.NONE
+        return self.turn.state if self.turn else TurnState.NONE
 
 
 def find_end_of_wait_for_applications(failure: PackageFailure, last_run: Timestamp) -> Timestamp:
@@ -278,22 +236,6 @@ def continue_wait(before: UpgradeRequest | None, request: UpgradeRequest) -> Upg
     return replace(request, since=before.since or before.at, later=later)
 
 
-def find_open_turn(
-    turn: UpgradeTurn,
-    results: PackageResults,
-    trial: Trial,
-    done_at: Timestamp,
-    now: Timestamp,
-) -> UpgradeTurn | None:
-    """Return a turn unless it has ended. `done_at` is when an upgrade last reported its end."""
-    state, was_retried = find_turn_state(turn, results), turn.at < trial.forgiven_at <= now
-    if state is TurnState.NONE or was_retried:
-        return None
-    is_given_back = done_at >= turn.at
-    has_expired = abs(seconds_between(turn.at, now)) >= UNUSED_UPGRADE_TURN_LASTS
-    return turn if state in UPGRADED or not (is_given_back or has_expired) else None
-
-
 def find_turn_to_give_back(facts: PackageFacts, taker: str) -> Timestamp:
     """Return the time of the turn that is this taker's alone; empty if there is none.
 
@@ -315,10 +257,8 @@ def with_accepted_losses(results: PackageResults, subjects: Collection[str]) -> 
     return replace(results, failures=tuple(failures))
 
 
-def with_retry(
-    results: PackageResults, trial: Trial, turn: UpgradeTurn | None = None
-) -> PackageResults:
-    """Return the results without the failures and the turn that a new retry has withdrawn.
+def with_retry(results: PackageResults, trial: Trial) -> PackageResults:
+    """Return the results without the failures that a new retry has withdrawn.
 
     It withdraws all of them, whatever their dates, because the clock may have been wrong. Only
     without `last_retry` must the dates tell what came before that retry.
@@ -327,11 +267,14 @@ def with_retry(
     if at in {NEVER, before}:
         return replace(results, last_retry=before or at)
     withdrawn = [each for each in results.failures if before is not None or each.at <= at]
-    return replace(
-        withdraw_failures(results, withdrawn, FailureEvent.RETRY),
-        passed_turn=turn.at if turn and before is not None else results.passed_turn,
-        last_retry=at,
-    )
+    return replace(withdraw_failures(results, withdrawn, FailureEvent.RETRY), last_retry=at)
+
+
+def end_turn_if_retried(facts: PackageFacts, trial: Trial) -> UpgradeTurn | None:
+    """Return the turn, unless there is a retry that the results have yet to follow."""
+    before = facts.results.last_retry
+    is_new = before is not None and trial.forgiven_at not in {NEVER, before}
+    return facts.turn.after(TurnEvent.RETRY) if facts.turn and is_new else facts.turn
 
 
 def withdraw_failures(

@@ -24,17 +24,22 @@ from trialboot.core.rollout.packages.package_failures import (
     with_package_verdict,
 )
 from trialboot.core.rollout.packages.package_results import (
-    UNUSED_UPGRADE_TURN_LASTS,
+    PackageFacts,
     PackageResults,
     UpgradeRequest,
-    UpgradeTurn,
     continue_wait,
-    find_open_turn,
+    end_turn_if_retried,
     name_version,
     split_version,
     with_accepted_losses,
     with_retry,
     withdraw_failures,
+)
+from trialboot.core.rollout.packages.upgrade_turn import (
+    UNUSED_UPGRADE_TURN_LASTS,
+    UpgradeTurn,
+    end_if_unused,
+    with_last_run,
 )
 from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.timestamp import add_seconds
@@ -61,16 +66,18 @@ class Node:
 
     def __init__(self, trial=STEADY):
         self.trial, self.now, self.boot, self.work = trial, START, HERE, None
-        self.results, self.journal, self.turn = PackageResults(), (), None
+        self.results, self.journal, self.turn = PackageResults(last_retry=""), (), None
 
     def wait(self, seconds=60):
         self.now = add_seconds(self.now, seconds)
 
     def take_turn(self, *losses):
-        self.turn = UpgradeTurn(at=self.now, plan=(), losses=losses)
+        self.turn = UpgradeTurn(
+            at=self.now, plan=(), losses=losses, last_run=self.results.last_run
+        )
 
     def open_turn(self, done_at=""):
-        return self.turn and find_open_turn(self.turn, self.results, self.trial, done_at, self.now)
+        return self.turn and end_if_unused(self.turn, done_at, self.now)
 
     def install(self, *, settled=True, **versions):
         self.wait()
@@ -86,6 +93,7 @@ class Node:
         self.results = with_package_runs(
             self.results, self.journal, self.boot, work=self.work, now=self.now
         )
+        self.turn = self.turn and with_last_run(self.turn, self.results.last_run)
 
     def reboot(self):
         self.wait(3600)
@@ -108,7 +116,7 @@ class Node:
     def judge(self, verdict, **more):
         self.wait()
         event = Judgement(boot=self.boot, at=self.now, verdict=verdict)
-        self.results = with_package_verdict(
+        self.results, self.turn = with_package_verdict(
             self.results, self.open_turn(), self.trial, event, self.journal, **more
         )
 
@@ -260,7 +268,7 @@ def test_accepting_the_loss_withdraws_the_failure(loss, failures):
 def test_retry_withdraws_a_failure_for_good_although_the_loss_stays():
     node = upgraded(has_turn=True)
     node.judge(NO_RAID)
-    node.trial = replace(STEADY, forgiven_at=node.now)
+    retry(node)
     node.judge(NO_RAID)
     assert (node.failures, node.open_turn()) == ([], None)
 
@@ -270,7 +278,8 @@ MONTH = 30 * 86400
 
 def retry(node):
     node.trial = replace(STEADY, forgiven_at=node.now)
-    node.results = with_retry(node.results, node.trial, node.turn)
+    node.turn = end_turn_if_retried(PackageFacts(results=node.results, turn=node.turn), node.trial)
+    node.results = with_retry(node.results, node.trial)
 
 
 def test_retry_withdraws_the_failure_and_the_turn_of_a_clock_that_was_ahead():
@@ -308,8 +317,8 @@ def test_dates_decide_what_the_last_retry_under_0_9_0_has_withdrawn(seconds, fai
     node = upgraded(has_turn=True)
     node.judge(NO_ROUTES)
     trial = replace(STEADY, forgiven_at=add_seconds(node.now, seconds))
-    node.results = with_retry(replace(node.results, last_retry=None), trial, node.turn)
-    assert (node.failures, node.results.passed_turn) == (failures, "")
+    node.results = with_retry(replace(node.results, last_retry=None), trial)
+    assert node.failures == failures
 
 
 def test_trial_record_that_is_lost_and_restored_is_no_retry():
@@ -443,12 +452,12 @@ def test_turn_outlasts_any_new_loss_but_not_an_older_one():
 
 def test_only_a_new_loss_after_a_run_in_a_turn_is_that_of_the_turn():
     node = Node()
-    assert not has_turn_brought_loss(node.results, None, NO_ROUTES)
+    assert not has_turn_brought_loss(None, NO_ROUTES)
     node.take_turn("raids")
-    assert not has_turn_brought_loss(node.results, node.turn, NO_ROUTES)
+    assert not has_turn_brought_loss(node.turn, NO_ROUTES)
     node.install(vim=(1, 2))
-    assert has_turn_brought_loss(node.results, node.turn, NO_ROUTES)
-    assert not has_turn_brought_loss(node.results, node.turn, NO_RAID)
+    assert has_turn_brought_loss(node.turn, NO_ROUTES)
+    assert not has_turn_brought_loss(node.turn, NO_RAID)
 
 
 def test_turn_without_a_run_ends_only_with_the_upgrade_or_after_hours():

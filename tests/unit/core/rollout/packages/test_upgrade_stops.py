@@ -6,7 +6,6 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     UpgradeRequest,
-    UpgradeTurn,
     find_turn_to_give_back,
 )
 from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade, is_skip_recent
@@ -15,6 +14,7 @@ from trialboot.core.rollout.packages.upgrade_stops import (
     find_remembered_stop,
     select_versions_to_leave_out,
 )
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import NEVER, add_seconds
 
 AT, LATER = "2026-01-01T00:00:00Z", "2026-01-01T00:09:00Z"

@@ -22,8 +22,8 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFailure,
     PackageResults,
     UpgradeRequest,
-    UpgradeTurn,
 )
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_orders
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.packages.package_reports import digest_version
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
@@ -81,6 +81,12 @@ def this(facts, trial=HEALTHY, **more):
 def poll(on, facts, trial=HEALTHY, *, now=NOW, renews=True, **more):
     node = this(facts, trial, **more)
     return decide_poll(on, node, None, renews=renews, boot=HERE, clock=now, now=now)
+
+
+def turn_after(on, facts, trial=HEALTHY, **more):
+    """Return the turn that the daemon stores after a poll."""
+    orders = poll(on, facts, trial, **more).orders
+    return with_orders(facts.turn, orders.soak, orders.grant)
 
 
 def wait(on, facts, trial=HEALTHY, **more):

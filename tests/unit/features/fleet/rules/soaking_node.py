@@ -20,8 +20,9 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageResults,
     PackageWatch,
-    UpgradeTurn,
 )
+from trialboot.core.rollout.packages.turn_states import TurnState
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_orders
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
 from trialboot.features.fleet.rules.packages.package_soak import (
     list_new_versions,
@@ -35,12 +36,14 @@ WORKED, FAILING = (
     learn_usual_application_health(view(*x), at(50)) for x in (apps("d"), broken("d"))
 )
 DB = WORKED.applications[0].digest
-TURN = UpgradeTurn(at=at(50), plan=PLAN, takers=("",), new=PLAN)
+TURN = UpgradeTurn(
+    at=at(50), plan=PLAN, takers=("",), new=PLAN, state=TurnState.SOAKING, last_run=at(51)
+)
+VERIFYING = replace(TURN, state=TurnState.VERIFYING)
+UNUSED = replace(TURN, state=TurnState.GRANTED)
 WATCH = PackageWatch(since=at(51), versions=PLAN, before=WORKED)
 VITAL = replace(WATCH, vital=("systemd@2",))
-RESULTS = PackageResults(
-    last_run=at(51), unbooted=PLAN, recent=PLAN, watch=WATCH, passed_turn=TURN.at
-)
+RESULTS = PackageResults(last_run=at(51), unbooted=PLAN, recent=PLAN, watch=WATCH)
 
 
 class Node:
@@ -62,11 +65,15 @@ class Node:
         found = poll(
             self.board, self.facts, self.trial, now=at(minute), renews=False, upgraded=seen, **more
         )
-        results, finding = self.facts.results, found.asked.package_finding
+        results, finding = self.facts.results, found.orders.finding
         results = with_finding(results, finding) if finding else results
-        self.facts = PackageFacts(results=results, turn=found.upgrade_turn)
+        turn = with_orders(self.facts.turn, found.orders.soak, found.orders.grant)
+        self.facts = PackageFacts(results=results, turn=turn)
         self.board, self.asked = self.board.with_entry("x", found.entry), found.asked
         return [type(each) for each in self.board.reports_by("x")]
+
+    def passes_verdicts(self):
+        self.facts = replace(self.facts, turn=replace(self.facts.turn, state=TurnState.SOAKING))
 
     @property
     def failure(self):

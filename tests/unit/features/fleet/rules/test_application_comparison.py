@@ -78,10 +78,12 @@ def canary(*entries, failing="d", past=None, now=NOW):
     return poll(canary_with(failing, past), *entries, now=now)
 
 
+def result_of(this, *entries):
+    return decide_poll(shipped(*entries), this, None, renews=False, boot="b", clock=NOW, now=NOW)
+
+
 def answer_of(this, *entries):
-    return decide_poll(
-        shipped(*entries), this, None, renews=False, boot="b", clock=NOW, now=NOW
-    ).asked
+    return result_of(this, *entries).asked
 
 
 def is_held(*entries):
@@ -329,9 +331,9 @@ def test_application_that_has_worked_nowhere_is_not_reported():
 def test_application_that_has_worked_on_any_node_holds_the_update_without_a_rollback(own):
     updated = this_node(BLESSED, node="a", work=KnownWorkloads(worked=(DB,)))
     answer = build_comparison_report(board(ASKING), updated, NOW)
-    found, asked = canary(own, answer), answer_of(canary_with(), own, answer)
+    found, polled = canary(own, answer), result_of(canary_with(), own, answer)
     assert (type(found), found.blamed, is_held(found)) == (type(own), (), True)
-    assert (asked.soak_trouble, asked.recall) == (f"{FALL}d", None)
+    assert (polled.asked.soak_trouble, polled.orders.recall) == (f"{FALL}d", None)
     assert not is_held(canary(found, failing=""))
 
 

@@ -12,6 +12,8 @@ from tests.unit.features.fleet.rules.soaking_node import (
     FAILING,
     RESULTS,
     TURN,
+    UNUSED,
+    VERIFYING,
     VITAL,
     WATCH,
     Node,
@@ -47,10 +49,10 @@ def ask(on, facts=SOAKS, trial=HEALTHY):
         (fresh(*(replace(EMPTY, node=x, all_fail=True) for x in "ab")), {}, TURN, False),
         (fresh(), {"watch": WATCH}, TURN, False),
         (fresh(), {"unbooted": ()}, TURN, False),
-        (fresh(), {"last_run": at(10)}, TURN, False),
+        (fresh(), {}, UNUSED, False),
         (fresh(), {}, replace(TURN, new=("tzdata@2",)), False),
         (fresh(), {}, None, False),
-        (fresh(rules=replace(TWO, soak=0)), {"passed_turn": ""}, TURN, False),
+        (fresh(rules=replace(TWO, soak=0)), {}, VERIFYING, False),
         (fresh(replace(EMPTY, unmounted=("a",), unmounted_at=at(1))), {}, TURN, False),
     ],
 )
@@ -62,7 +64,7 @@ def test_only_the_first_two_nodes_ask_for_one_reboot_with_a_vital_version(on, re
 def test_reboot_is_due_only_while_nothing_holds_it():
     asked = ask(fresh())
     assert is_reboot_due_for_new_pods(HEALTHY, asked)
-    unjudged = replace(SOAKS, results=replace(SOAKS.results, passed_turn=""))
+    unjudged = replace(SOAKS, turn=VERIFYING)
     held = (
         (HEALTHY, ask(fresh(), unjudged)),
         (HEALTHY, ask(fresh(rules=replace(TWO, gate=Gate.CLOSED)))),
@@ -128,9 +130,9 @@ def test_soak_in_which_all_applications_fail_proves_nothing():
 
 
 def test_reboot_has_a_whole_soak_after_the_verdict():
-    node = Node(watch=VITAL, passed_turn="")
+    node = Node(VERIFYING, watch=VITAL)
     node.poll(52)
-    node.facts = replace(node.facts, results=replace(node.facts.results, passed_turn=TURN.at))
+    node.passes_verdicts()
     for minute in (58, 87):
         node.poll(minute)
     assert is_reboot_due_for_new_pods(HEALTHY, node.asked)
@@ -138,13 +140,14 @@ def test_reboot_has_a_whole_soak_after_the_verdict():
 
 def test_poll_before_the_versions_of_a_run_are_known_does_not_shorten_that_soak():
     node = Node(
-        watch=replace(WATCH, versions=()), unbooted=(), recent=(), passed_turn="", first_verdict=""
+        VERIFYING, watch=replace(WATCH, versions=()), unbooted=(), recent=(), first_verdict=""
     )
     node.poll(52)
     known = replace(node.facts.results, watch=VITAL, unbooted=RESULTS.unbooted, recent=PLAN)
     node.facts = replace(node.facts, results=known)
     node.poll(54)
-    node.facts = replace(node.facts, results=replace(known, passed_turn=TURN.at))
+    node.facts = replace(node.facts, results=known)
+    node.passes_verdicts()
     for minute in (58, 87):
         node.poll(minute)
     assert is_reboot_due_for_new_pods(HEALTHY, node.asked)

@@ -95,7 +95,7 @@ def test_another_node_can_say_that_it_has_worked_under_the_kernel(work, turn, is
 def test_kernel_stays_free_after_the_next_run_but_no_run_frees_it_from_an_older_failure():
     watch = replace(RESULTS.watch, since=at(190), released=(DB,))
     for work, is_free in ((UNDER_KERNEL, True), (SINCE_THE_RUN, False)):
-        results = with_finding(RESULTS, poll(work).asked.package_finding)
+        results = with_finding(RESULTS, poll(work).orders.finding)
         found = poll(work, results=replace(results, watch=watch, last_run=watch.since))
         assert ("kernel" not in list_held(found)) == is_free
 

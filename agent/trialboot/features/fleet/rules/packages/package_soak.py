@@ -30,13 +30,12 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageWatch,
     UpgradeRequest,
-    UpgradeTurn,
-    find_turn_state,
 )
 from trialboot.core.rollout.packages.turn_states import (
     UPGRADED,
     TurnState,
 )
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_soak
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.features.fleet.rules.application_comparison import (
     compare_with_nodes_without_update,
@@ -260,18 +259,18 @@ def _end_soak(facts: PackageFacts, seen: SoakObservation | None) -> PackageFacts
     if turn is None:
         return facts
     if any(each.at >= turn.at for each in results.failures):
-        turn = replace(turn, new=(), soak=None)
-    elif isinstance(turn.soak, Proven):
+        return replace(facts, turn=with_soak(turn, None))
+    if isinstance(turn.soak, Proven):
         # That includes what apt has kept back, or each node would soak for it each night.
         did_all_fail = bool(seen and seen.do_all_fail)
         facts = replace(facts, proven=turn.new, was_idle=turn.soak.idle, did_all_fail=did_all_fail)
-        turn = replace(turn, new=(), soak=None)
-    return replace(facts, turn=None if find_turn_state(turn, results) is TurnState.NONE else turn)
+        return replace(facts, turn=with_soak(turn, None))
+    return facts
 
 
 def _advance_soak(
     board: Board, this: OwnNodeFacts, turn: UpgradeTurn, now: Timestamp
-) -> UpgradeTurn:
+) -> UpgradeTurn | None:
     """Return a turn after one more poll. A node that stays cordoned leaves the soak to another."""
     results, soak = this.packages.results, min(board.rules.soak, LONGEST_SOAK)
     if not turn.new or this.packages.turn_state not in UPGRADED:
@@ -291,9 +290,8 @@ def _advance_soak(
     has_begun = has_passed or report.boot
     if (may_reboot or is_installing) and not has_begun:
         after = replace(after, boot="")
-    if isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR:
-        return replace(turn, new=(), soak=None)
-    return replace(turn, soak=after)
+    is_overdue = isinstance(after, Soaking) and abs(seconds_between(after.at, now)) >= soak + HOUR
+    return with_soak(turn, None if is_overdue else after)
 
 
 def with_notes_on_packages(

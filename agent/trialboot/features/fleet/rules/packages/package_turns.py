@@ -23,14 +23,13 @@ from trialboot.core.rollout.packages.package_failures import list_losses
 from trialboot.core.rollout.packages.package_results import (
     ASKER_WAITS,
     RUN_STAYS_SUSPECT,
-    SOUND_FOR,
     PackageFacts,
     UpgradeRequest,
-    UpgradeTurn,
     get_source,
 )
 from trialboot.core.rollout.packages.turn_states import UNJUDGED
 from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.upgrade_turn import SOUND_FOR, UpgradeTurn
 from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
@@ -98,7 +97,7 @@ def _why_verdict_is_awaited(facts: PackageFacts) -> str:
     turn = facts.turn
     if turn is None or facts.turn_state not in UNJUDGED:
         return ""
-    if not facts.results.sound_since:
+    if not turn.sound_since:
         return "its upgrade has no verdict yet"
     is_out_of_service = isinstance(turn.soak, Soaking) and bool(turn.soak.why)
     is_watched = turn.new and not is_out_of_service
@@ -150,23 +149,23 @@ def _has_own_failure(this: OwnNodeFacts) -> bool:
 
 def decide_upgrade(
     board: Board, this: OwnNodeFacts, *, clock: Timestamp, now: Timestamp
-) -> tuple[PackageFacts, PackageWait | None]:
-    """Answer `may-upgrade`: return the facts with any new turn, and why the node waits."""
-    facts, request = this.packages, this.packages.request
+) -> tuple[UpgradeTurn | None, PackageWait | None]:
+    """Answer `may-upgrade`: return the turn that it is granted, or why the node waits."""
+    request = this.packages.request
     age = abs(seconds_between(request.at, clock)) if request else REQUEST_LASTS
     if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
-        return facts, None
+        return None, None
     if wait := _find_stop_of_upgrade(board, this.node, request.plan, now):
-        return facts, wait
+        return None, wait
     plan, is_still_asking = request.known_plan, age < ASKER_WAITS
     # A node that has failed may need these versions, and could not show that they work.
     new = () if _has_own_failure(this) or this.trial.broken else list_new_versions(board, plan)
     reasons = _list_reasons_to_wait(board, this, request, new, now, is_asking=is_still_asking)
     if why := next(filter(None, reasons), ""):
-        return facts, PackageWait(why, get_source(plan[0]) if plan else "unknown")
+        return None, PackageWait(why, get_source(plan[0]) if plan else "unknown")
     if not is_still_asking:
-        return facts, None
-    return replace(facts, turn=_grant_turn(board, this, request, new)), None
+        return None, None
+    return _grant_turn(board, this, request, new), None
 
 
 def _list_reasons_to_wait(
@@ -196,24 +195,15 @@ def _list_reasons_to_wait(
 def _grant_turn(
     board: Board, this: OwnNodeFacts, request: UpgradeRequest, new: Sequence[str]
 ) -> UpgradeTurn:
-    """Return a new turn, or the node's own with this upgrade too. A passed one is judged anew."""
-    facts = this.packages
-    before = facts.turn or UpgradeTurn(
+    return UpgradeTurn(
         at=request.at,
-        plan=(),
+        plan=request.known_plan,
         losses=tuple(sorted(list_losses(this.trial.judged))),
         sound_for=min(SOUND_FOR, board.rules.soak),
+        takers=(request.taker,),
+        new=tuple(new) if this.trial.is_of_armed_host else (),
+        last_run=this.packages.results.last_run,
     )
-    turn = replace(
-        before,
-        at=before.at if facts.turn_state in UNJUDGED else request.at,
-        plan=tuple(dict.fromkeys((*request.known_plan, *before.plan))),
-        takers=tuple(sorted({*before.takers, request.taker})),
-    )
-    added = [version for version in new if version not in before.plan]
-    if added and this.trial.is_of_armed_host:  # the soak begins again
-        return replace(turn, new=(*turn.new, *added), soak=None)
-    return turn
 
 
 def _find_stop_of_upgrade(

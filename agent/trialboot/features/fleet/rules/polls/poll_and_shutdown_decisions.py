@@ -9,7 +9,8 @@ from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, 
 from trialboot.core.rollout.board_entries import Entry, PackageReport, Passed, Soaking
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL
-from trialboot.core.rollout.packages.package_results import UpgradeTurn
+from trialboot.core.rollout.packages.upgrade_turn import SoakProgress, UpgradeTurn, with_orders
+from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
@@ -64,9 +65,9 @@ class PollResult:
 
     entry: Entry | None
     asked: LastBoardAnswer
+    orders: PollOrders
     poll_state: PollState
     reservation: TurnReservation | None
-    upgrade_turn: UpgradeTurn | None
 
 
 def collect_own_node_facts(
@@ -148,13 +149,16 @@ def decide_poll(
     # After a reset its report stays, so that each poll finds this until the daemon has acted.
     seen = None if interrupted else this.observed
     this = _with_soak_compared(board, this, seen, now)
+    turn = this.packages.turn
     this, finding = follow_packages(board, this, clock=clock, now=now)
+    soak = _find_soak_progress(turn, this.packages.turn)
     if finding:  # it counts in this poll's own answers
         this = _with_soak_compared(board, this, seen, now)
         rest = (e for e in board.reports_by(this.node) if not isinstance(e, PackageReport))
         own = build_package_reports(board, this.node, this.packages, trial)
         board = board.with_entry(this.node, merge_reports_into_entry(*own, *rest))
-    packages, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
+    grant, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
+    packages = replace(this.packages, turn=with_orders(turn, soak, grant))
     this = replace(this, packages=packages)
     found = decide_entry_and_permission(board, this, now=now)
     renews = renews and not this.is_storage_unread
@@ -177,7 +181,6 @@ def decide_poll(
         entries=list_reports_on_parts(settled, subject.parts) if subject else (),
         soak=board.rules.soak,
         mistakes=board.unread,
-        recall=recall,
         reserved_at=clock if found.reserved_at else this.reserved,
         control_plane=bool(this.is_control_plane),
         storage_unknown=this.volumes.why if isinstance(this.volumes, Unknown) else "",
@@ -185,7 +188,6 @@ def decide_poll(
         has_replicas=this.has_replicas,
         upgrade_wait=upgrade_wait,
         upgrade_asked_at=packages.request.at if packages.request else NEVER,
-        package_finding=finding,
         soak_trouble=trouble,
         is_trouble_of_packages=trouble != of_update,
         failing_applications=next(filter(None, reported), ()),
@@ -193,10 +195,18 @@ def decide_poll(
     return PollResult(
         entry=found.entry,
         asked=asked,
+        orders=PollOrders(recall=recall, finding=finding, soak=soak, grant=grant),
         poll_state=build_state_for_next_poll(settled, this, found, boot=boot, now=now),
         reservation=update_reservation(held, trial, this.reserved),
-        upgrade_turn=packages.turn,
     )
+
+
+def _find_soak_progress(
+    before: UpgradeTurn | None, after: UpgradeTurn | None
+) -> SoakProgress | None:
+    if before is None or after == before:
+        return None
+    return SoakProgress(versions=before.new, report=after.soak if after else None)
 
 
 def _with_soak_compared(

@@ -22,7 +22,7 @@ from trialboot.core.rollout.board_entries import (
     Trying,
     Upgrading,
 )
-from trialboot.core.rollout.packages.package_results import UNUSED_UPGRADE_TURN_LASTS
+from trialboot.core.rollout.packages.upgrade_turn import UNUSED_UPGRADE_TURN_LASTS
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
 

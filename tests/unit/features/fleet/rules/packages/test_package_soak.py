@@ -18,6 +18,7 @@ from tests.unit.features.fleet.rules.package_polls import (
     fleet,
     poll,
     this,
+    turn_after,
     upgrading,
     wait,
 )
@@ -27,6 +28,8 @@ from tests.unit.features.fleet.rules.soaking_node import (
     FAILING,
     RESULTS,
     TURN,
+    UNUSED,
+    VERIFYING,
     VITAL,
     WATCH,
     WORKED,
@@ -77,13 +80,13 @@ def asks(*, hours=0.0, taker=""):
 
 
 def test_first_node_soaks_and_later_ones_do_not():
-    assert set(poll(fresh(), ASKS).upgrade_turn.new) == set(PLAN)
-    assert poll(fleet(), ASKS).upgrade_turn.new == ()
+    assert set(turn_after(fresh(), ASKS).new) == set(PLAN)
+    assert turn_after(fleet(), ASKS).new == ()
 
 
 def test_only_node_of_a_cluster_and_node_without_a_known_good_do_not_soak():
-    assert poll(fresh(count=1), ASKS).upgrade_turn.new == ()
-    assert poll(fresh(), ASKS, Trial(judged=HEALTHY.judged)).upgrade_turn.new == ()
+    assert turn_after(fresh(count=1), ASKS).new == ()
+    assert turn_after(fresh(), ASKS, Trial(judged=HEALTHY.judged)).new == ()
 
 
 def test_first_node_goes_alone_but_not_for_more_than_a_day():
@@ -106,7 +109,7 @@ def test_nobody_waits_for_a_first_node_that_has_failed():
 def test_node_that_has_failed_neither_waits_for_the_first_node_nor_soaks():
     failure = PackageFailure(at=at(5), why="no GPU", suspects=("vim@2",), losses=("gpu",))
     facts = replace(ASKS, results=PackageResults(failures=(failure,)))
-    assert poll(fresh(upgrading("a")), facts).upgrade_turn.new == ()
+    assert turn_after(fresh(upgrading("a")), facts).new == ()
 
 
 def test_version_is_new_again_after_an_inconclusive_failure():
@@ -170,9 +173,9 @@ def test_soak_of_a_day_lasts_three_hours_for_packages():
     assert node.has_proof
 
 
-@pytest.mark.parametrize("results", [{"passed_turn": ""}, {"last_run": at(10), "passed_turn": ""}])
-def test_soak_needs_a_run_and_its_verdicts(results):
-    node = Node(**results)
+@pytest.mark.parametrize("turn", [VERIFYING, UNUSED])
+def test_soak_needs_a_run_and_its_verdicts(turn):
+    node = Node(turn)
     assert node.poll(52) == node.poll(90) == [Upgrading]
 
 
@@ -190,7 +193,7 @@ def test_node_that_stays_cordoned_leaves_the_soak_to_another():
 
 
 def test_first_node_in_service_does_not_reboot_before_its_applications_were_seen():
-    node = Node(passed_turn="", sound_since=at(52))
+    node = Node(replace(VERIFYING, sound_since=at(52)))
     node.poll(52)
     assert (
         node.asked.package_wait.why == "its applications are still being watched after its upgrade"
@@ -201,8 +204,7 @@ def test_first_node_in_service_does_not_reboot_before_its_applications_were_seen
 
 def test_further_upgrade_in_a_soak_is_judged_anew():
     facts = PackageFacts(results=RESULTS, turn=replace(TURN, at=at(10)), request=ASKS.request)
-    facts = replace(facts, results=replace(RESULTS, passed_turn=at(10)))
-    assert poll(fresh(), facts).upgrade_turn.at == NOW
+    assert turn_after(fresh(), facts).at == NOW
 
 
 def test_application_that_crashes_ends_the_soak_and_stops_the_versions():

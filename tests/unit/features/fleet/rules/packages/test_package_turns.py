@@ -19,6 +19,7 @@ from tests.unit.features.fleet.rules.package_polls import (
     fleet,
     poll,
     this,
+    turn_after,
     upgrading,
     wait,
     with_failures,
@@ -43,9 +44,9 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageResults,
     UpgradeRequest,
-    UpgradeTurn,
 )
 from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Check, CheckAnswer
@@ -81,7 +82,7 @@ BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboo
 def test_yes_is_on_the_board_and_remembers_what_the_node_lacked():
     lacking = replace(WORSE, checks=(Check(name="raids", answer=CheckAnswer.FAIL),))
     found = poll(fleet(rules=replace(TWO, soak=60)), ASKS, replace(STEADY, judged=lacking))
-    assert found.upgrade_turn == UpgradeTurn(
+    assert found.orders.grant == UpgradeTurn(
         at=NOW, plan=PLAN, losses=("raids",), sound_for=60, takers=("",)
     )
     assert (found.entry, found.asked.upgrade_asked_at) == (upgrading("x", 20), NOW)
@@ -95,7 +96,7 @@ def test_reboot_with_new_packages_is_on_the_board_once_it_is_reserved():
 def test_reboot_waits_for_the_first_verdict_on_an_upgrade():
     upgraded = replace(HAS, turn=TURN)
     assert wait(fleet(), upgraded).why == "its upgrade has no verdict yet"
-    assert wait(fleet(), replace(upgraded, results=replace(HAS.results, sound_since=NOW))) is None
+    assert wait(fleet(), replace(upgraded, turn=replace(TURN, sound_since=NOW))) is None
 
 
 @BOTH_WAYS
@@ -103,7 +104,7 @@ def test_no_more_nodes_go_than_the_budget(facts):
     rebooting = Rebooting(node="b", at=NOW, update=REBOOT, boot="b")
     assert wait(fleet(upgrading("a")), facts) is None
     found = poll(fleet(upgrading("a"), rebooting), facts)
-    assert (found.entry, found.upgrade_turn) == (None, None)
+    assert (found.entry, found.orders.grant) == (None, None)
     waits = found.asked.upgrade_wait or found.asked.package_wait
     assert waits.why == "the budget is in use by b (rebooting), a (upgrading): 2 of 2"
     assert (waits.package, waits.is_stopped) == ("tzdata", False)
@@ -129,7 +130,7 @@ def test_nodes_that_only_lack_load_delay_no_upgrade():
 
 def test_node_that_has_its_turn_or_is_broken_may_fetch_its_fix():
     full = (upgrading("a"), upgrading("b"))
-    assert poll(fleet(*full), replace(ASKS, turn=TURN)).upgrade_turn == TURN
+    assert turn_after(fleet(*full), replace(ASKS, turn=TURN)) == TURN
     assert wait(fleet(*full), replace(ASKS, turn=TURN)) is None
     broken = Broken(node="x", at=at(0), update=REBOOT, why="no runc")
     faulty = replace(STEADY, judged=WORSE, broken="no runc")
@@ -296,7 +297,7 @@ def test_upgrade_waits_for_the_operator_and_for_a_verdict(rules, trial, why):
 
 
 def test_old_question_takes_no_turn_and_waits_only_for_some_days():
-    assert poll(fleet(), ASKS, now=at(30)).upgrade_turn is None
+    assert turn_after(fleet(), ASKS, now=at(30)) is None
     assert wait(fleet(failed("a")), ASKS, now=at(30)).is_stopped
     assert wait(fleet(failed("a")), ASKS, now=add_seconds(NOW, 3 * DAY)) is None
 
@@ -305,9 +306,9 @@ def test_second_question_joins_an_open_turn_unless_the_rollout_is_paused():
     request = UpgradeRequest(at=NOW, plan=("curl@2", "tzdata@2"), taker="timer")
     facts = PackageFacts(request=request, turn=TURN)
     joined = replace(TURN, plan=("curl@2", *PLAN), takers=("", "timer"))
-    assert poll(fleet(upgrading("a"), upgrading("b")), facts).upgrade_turn == joined
+    assert turn_after(fleet(upgrading("a"), upgrading("b")), facts) == joined
     paused = poll(fleet(rules=replace(TWO, gate=Gate.CLOSED)), facts)
-    assert (paused.upgrade_turn, "paused" in paused.asked.upgrade_wait.why) == (facts.turn, True)
+    assert (paused.orders.grant, "paused" in paused.asked.upgrade_wait.why) == (None, True)
 
 
 @pytest.mark.parametrize(
@@ -328,7 +329,7 @@ def test_node_remembers_a_pause_and_stopped_versions(on, stops):
 def test_unknown_plan_takes_a_turn_unless_a_version_is_stopped(days):
     now = add_seconds(NOW, days * DAY)
     blind = PackageFacts(request=UpgradeRequest(at=now, plan=Unknown("no python3-apt")))
-    assert poll(fleet(), blind, now=now).upgrade_turn
+    assert turn_after(fleet(), blind, now=now)
     assert wait(fleet(failed("a")), blind, now=now).why.endswith("is not known: no python3-apt")
     assert wait(fleet(upgrading("a"), upgrading("b")), blind, now=now).package == "unknown"
 
@@ -382,7 +383,7 @@ def seconds_to_poll(on, facts, later=None):
         asked=found.asked,
         last=found.poll_state,
         share=0.9,
-        packages=later or replace(facts, turn=found.upgrade_turn),
+        packages=later or replace(facts, turn=found.orders.grant or facts.turn),
     )
     return seconds_until_next_poll(known, now=NOW)
 
@@ -419,5 +420,5 @@ def test_server_that_works_with_a_loss_uses_none_of_the_budget():
 def test_stopped_k3s_holds_no_upgrade_even_if_its_plan_is_unknown():
     on = fleet(replace(failed("a"), suspects=("k3s@v1.36.3+k3s1",)))
     blind = PackageFacts(request=UpgradeRequest(at=NOW, plan=Unknown("no python3-apt")))
-    assert poll(on, blind).upgrade_turn
+    assert turn_after(on, blind)
     assert find_upgrade_stops(on) is None

@@ -15,8 +15,8 @@ from trialboot.core.rollout.board_entries import UPGRADE, Soaking, Upgrading
 from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     UpgradeRequest,
-    UpgradeTurn,
 )
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.storage_reads import (

@@ -139,15 +139,15 @@ RESETS = {
 
 @pytest.mark.parametrize(("own", "end", "in_doubt"), RESETS.values(), ids=RESETS)
 def test_whether_a_reset_ends_the_soak_and_failure_is_inconclusive(own, end, in_doubt):
-    recall = poll(this_node(BLESSED, ends=(end,)), 81, own).asked.recall
+    recall = poll(this_node(BLESSED, ends=(end,)), 81, own).orders.recall
     assert (recall and recall.in_doubt) is in_doubt
 
 
 def test_reset_is_found_at_each_poll_unless_there_is_no_fallback():
     this = this_node(BLESSED, ends=(RESET,), observed=SoakObservation())
-    assert poll(this, 82, poll(this, 81, BEFORE).entry).asked.recall
+    assert poll(this, 82, poll(this, 81, BEFORE).entry).orders.recall
     found = poll(replace(this, trial=without_previous_known_good(BLESSED)), 81, BEFORE)
-    assert (found.asked.recall, found.entry.at) == (None, at(81))
+    assert (found.orders.recall, found.entry.at) == (None, at(81))
 
 
 def test_reset_after_the_soak_restarts_the_age_of_a_success():
@@ -189,8 +189,8 @@ FOLLOWERS = {
 
 @pytest.mark.parametrize(("entries", "follows"), FOLLOWERS.values(), ids=FOLLOWERS)
 def test_whether_a_node_without_load_goes_back_with_a_broken_one(entries, follows):
-    assert bool(poll(this_node(BLESSED, observed=EMPTY), 101, *entries).asked.recall) is follows
-    assert not poll(this_node(BLESSED, observed=SoakObservation()), 101, *entries).asked.recall
+    assert bool(poll(this_node(BLESSED, observed=EMPTY), 101, *entries).orders.recall) is follows
+    assert not poll(this_node(BLESSED, observed=SoakObservation()), 101, *entries).orders.recall
 
 
 def test_broken_node_is_drained_after_the_one_that_would_get_its_pods():

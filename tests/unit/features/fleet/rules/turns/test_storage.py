@@ -28,8 +28,8 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFailure,
     PackageResults,
     UpgradeRequest,
-    UpgradeTurn,
 )
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
@@ -205,11 +205,11 @@ def test_upgrade_waits_for_storage_without_a_turn(trial, volume, more, why):
     found = upgrade(volume, trial, **more)
     wait = found.asked.upgrade_wait
     assert why in wait.why
-    assert (wait.package, wait.is_stopped, found.upgrade_turn) == ("systemd", False, None)
+    assert (wait.package, wait.is_stopped, found.orders.grant) == ("systemd", False, None)
 
 
 def test_upgrade_needs_no_right_to_read_longhorn():
-    assert upgrade(Unknown("no right")).upgrade_turn
+    assert upgrade(Unknown("no right")).orders.grant
 
 
 def test_open_gate_overrules_an_error_for_reboot_and_upgrade():
@@ -222,7 +222,7 @@ def test_upgrade_that_nobody_awaits_any_more_shows_only_a_real_hold():
     left = PackageFacts(request=replace(ASKS.request, at=add_seconds(at(1), -3600)))
     assert upgrade(DEGRADED, packages=left, is_storage_unread=True).asked.upgrade_wait
     found = upgrade(WHOLE, packages=left, is_storage_unread=True)
-    assert (found.asked.upgrade_wait, found.upgrade_turn) == (None, None)
+    assert (found.asked.upgrade_wait, found.orders.grant) == (None, None)
 
 
 def test_earlier_turn_does_not_cover_a_volume_that_has_lost_a_replica_since():
@@ -232,8 +232,8 @@ def test_earlier_turn_does_not_cover_a_volume_that_has_lost_a_replica_since():
 
 
 def test_broken_node_may_install_its_fix_with_the_last_replica():
-    assert upgrade(DEGRADED, BROKEN).upgrade_turn
-    assert upgrade(Unknown("500"), BROKEN, is_storage_failing=True).upgrade_turn
+    assert upgrade(DEGRADED, BROKEN).orders.grant
+    assert upgrade(Unknown("500"), BROKEN, is_storage_failing=True).orders.grant
 
 
 @pytest.mark.parametrize(
@@ -243,7 +243,7 @@ def test_broken_node_may_install_its_fix_with_the_last_replica():
 def test_node_with_a_loss_may_replace_its_suspect_with_the_last_replica(suspect, losses, may):
     failure = PackageFailure(at=at(0), why="no route", suspects=(suspect,), losses=losses)
     packages = replace(ASKS, results=PackageResults(failures=(failure,)))
-    assert bool(upgrade(DEGRADED, packages=packages).upgrade_turn) is may
+    assert bool(upgrade(DEGRADED, packages=packages).orders.grant) is may
 
 
 def test_turn_for_an_upgrade_holds_the_upgrade_and_the_reboot_of_the_other_replica():
