@@ -222,7 +222,7 @@ def test_poll_of_an_older_node_reads_the_reports_on_packages(tmp_path: Path, ver
     )
     entries = {
         "proof": notes,
-        "soak": joined(upgrading("new"), notes),
+        "soak": joined(replace(upgrading("new"), proven=("abc123",)), notes),
         "crash": joined(crash, notes),
         "blamed crash": joined(replace(crash, blamed=("d",)), notes),
         "recovery": replace(failed("new", inconclusive_count=1), failing=("d",)),

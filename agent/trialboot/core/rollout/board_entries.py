@@ -47,7 +47,7 @@ class StoredEntry:
         | {"local", "idle", "rechecked", "days", "doubted", "unwell", "relapsed", "depends_on"}
         | {"since", "failing", "blamed", "worked", "broken", "contents", "vacant", "serves"}
         | {"blamed_before", "suspects", "complete", "applications", "proven", "wanted"}
-        | {"unnamed", "overflows", "all_fail", "unmounted", "unmounted_at"}
+        | {"unnamed", "overflows", "all_fail", "unmounted", "unmounted_at", "after"}
     )
 
     node: str
@@ -92,6 +92,7 @@ class StoredEntry:
     all_fail: bool = False
     unmounted: tuple[str, ...] = ()
     unmounted_at: Timestamp = NEVER
+    after: tuple[str, ...] = ()
     earlier: tuple[Entry, ...] = ()
 
 
@@ -331,6 +332,8 @@ class ApplicationComparisonReport(Entry):
     proven: tuple[str, ...] = ()
     """The digests of the package versions that have passed their soak here, `since` that time."""
     since: Timestamp = NEVER
+    after: tuple[str, ...] = ()
+    """The digests of their failures that were on the board then. Releases up to 0.11.0 omit it."""
     idle: bool = False
     """That soak had no load, as in `Proven`."""
     all_fail: bool = False
@@ -390,6 +393,12 @@ class PackageReport(Entry):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Upgrading(PackageReport):
     """The node has a turn for an upgrade, and has not been sound for long enough after it."""
+
+    proven: tuple[str, ...] = ()
+    """The digests of those versions that it does not soak. Releases up to 0.11.0 omit it.
+
+    The note of the node that has soaked them lasts only until its next soak.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,7 +5,7 @@ a poll finds. It lasts until the node has recovered, and may outlast that:
 
 - A failure that lasts stops its suspects on all nodes.
 - A `repaired` one stops the suspects that were put back.
-- An `inconclusive` one stops nothing by itself. Two of them stop a version that both suspect.
+- An `inconclusive` one stops nothing by itself. Those of two nodes stop what both suspect.
 
 `package_failures.py` finds the events, and `PackageFailure.after` applies this table. One verdict
 can bring two events, a loss and then a recovery: a node in `node_blames` has recovered as soon as

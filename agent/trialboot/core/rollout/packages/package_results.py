@@ -38,6 +38,8 @@ APPLICATIONS_RECOVER_WITHIN: Final = 1200.0
 """Seconds after a repair: the kubelet's longest back-off, ten minutes without a crash, a poll."""
 MAX_FAILING: Final = 16
 """The most digests that a report asks about at a time: entries are small."""
+UNKNOWN_VERSIONS: Final = "unknown"
+"""Stands for the versions of an upgrade that has no plan. They are always new."""
 _LASTING_STATES: Final = {(x in APPLICATIONS_FAIL, x in BLAMING): x for x in LASTING}
 
 
@@ -183,6 +185,11 @@ class UpgradeRequest:
         """The plan; empty if it is not known."""
         return () if isinstance(self.plan, Unknown) else self.plan
 
+    @property
+    def versions(self) -> tuple[str, ...]:
+        """The plan, or `UNKNOWN_VERSIONS` in its place."""
+        return self.known_plan or (UNKNOWN_VERSIONS,)
+
     def measure_wait(self, versions: Collection[str]) -> float:
         """Return the seconds for which the node has waited for each of these versions."""
         joined = (at for version, at in self.later if version in versions)
@@ -270,10 +277,10 @@ def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
 
 def continue_wait(before: UpgradeRequest | None, request: UpgradeRequest) -> UpgradeRequest:
     """Return a question with the time for which the one before it has waited for each version."""
-    if before is None or isinstance(before.plan, Unknown):
+    if before is None:
         return request
-    plan, joined = request.known_plan, dict(before.later)
-    joined |= dict.fromkeys({*plan}.difference(before.plan), request.at)
+    plan, joined = request.versions, dict(before.later)
+    joined |= dict.fromkeys({*plan}.difference(before.versions), request.at)
     later = tuple((version, joined[version]) for version in plan if version in joined)
     return replace(request, since=before.since or before.at, later=later)
 

@@ -25,7 +25,7 @@ from trialboot.core.rollout.packages.package_results import (
     UpgradeTurn,
 )
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.packages.package_reports import digest_version
+from trialboot.features.fleet.rules.packages.package_reports import digest_failure, digest_version
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
 )
@@ -66,6 +66,7 @@ PROOF = ApplicationComparisonReport(
     update=COMPARISON,
     proven=tuple(map(digest_version, (*PLAN, "curl@2"))),
     since=at(6),
+    after=(digest_failure(failed("a")),),
 )
 
 

@@ -67,10 +67,9 @@ def test_further_failures_are_reported_and_free_no_older_stop(last):
     assert not is_stopped(on, "vim@2")
 
 
-@pytest.mark.parametrize(("suspects", "stops"), [("abcd", False), ("aacd", True)])
-def test_inconclusive_failures_that_share_a_report_stop_what_has_failed_twice(suspects, stops):
-    on = report(*(replace(FAILURE, suspects=(f"{x}@2",), in_doubt=True) for x in suspects))
-    assert is_stopped(on, "a@2") is stops
+def test_inconclusive_failures_that_share_a_report_count_once():
+    on = report(*(replace(FAILURE, suspects=(f"{x}@2",), in_doubt=True) for x in "aacd"))
+    assert not is_stopped(on, "a@2")
 
 
 def test_replaced_versions_make_room_before_any_others():

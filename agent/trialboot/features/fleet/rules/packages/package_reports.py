@@ -8,16 +8,20 @@ from trialboot.core.rollout.board import ENOUGH, Board
 from trialboot.core.rollout.board_entries import (
     PACKAGES_FAILED,
     UPGRADE,
+    ApplicationComparisonReport,
+    Entry,
     PackageReport,
     PackagesFailed,
-    Passed,
+    Soaking,
     Upgrading,
 )
 from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL, LASTING, FailureState
 from trialboot.core.rollout.packages.package_results import (
     MAX_FAILING,
+    UNKNOWN_VERSIONS,
     PackageFacts,
     PackageFailure,
+    UpgradeTurn,
     with_retry,
 )
 from trialboot.core.text.safe_text import shorten_text
@@ -39,12 +43,23 @@ def build_package_reports(
 ) -> Iterator[PackageReport]:
     """Yield a node's turn for an upgrade, and its failures that no retry has withdrawn."""
     if turn := facts.turn:
-        named = _fit(dict.fromkeys((*turn.new, *turn.plan)))
-        is_whole = bool(turn.plan) and len(named) == len(turn.plan)
-        yield Upgrading(node=node, at=turn.at, update=UPGRADE, suspects=named, complete=is_whole)
+        yield _build_report_on_turn(node, turn)
     for failure in _join_oldest_failures(with_retry(facts.results, trial).failures):
         report = build_report_on_failure(node, failure)
         yield from () if _is_hold_told_enough(board, report) else (report,)
+
+
+def _build_report_on_turn(node: str, turn: UpgradeTurn) -> Upgrading:
+    versions = dict.fromkeys((*turn.new, *turn.plan))
+    named = _fit(version for version in versions if version != UNKNOWN_VERSIONS)
+    return Upgrading(
+        node=node,
+        at=turn.at,
+        update=UPGRADE,
+        suspects=named,
+        complete=0 < len(named) == len(versions),
+        proven=tuple(sorted({*map(digest_version, {*named}.difference(turn.new))})),
+    )
 
 
 def _join_oldest_failures(failures: Sequence[PackageFailure]) -> Sequence[PackageFailure]:
@@ -64,7 +79,7 @@ def _join_oldest_failures(failures: Sequence[PackageFailure]) -> Sequence[Packag
         is_complete=all(each.is_complete for each in old),
         losses=old[-1].losses,
         stops_work=any(each.losses and each.stops_work for each in old),
-        in_doubt=all(each.in_doubt for each in old) and len({*named}) == len(named),
+        in_doubt=all(each.in_doubt for each in old),
     )
     return (joined, *apart)
 
@@ -140,24 +155,54 @@ def _fit(versions: Iterable[str]) -> tuple[str, ...]:
 
 
 def list_package_failures(board: Board) -> list[PackagesFailed]:
-    """Return all failures of packages. A Node deleted in its turn is an inconclusive one."""
-    return [
-        each
-        if isinstance(each, PackagesFailed)
-        else each.as_kind(
-            PackagesFailed, inconclusive_count=1, why="its Node was deleted in its turn"
-        )
-        for each in board.reports
-        if isinstance(each, PackagesFailed)
-        or (isinstance(each, Upgrading) and _was_deleted_in_turn(board, each))
-    ]
+    """Return all failures of packages. A Node deleted in its turn is an inconclusive one.
+
+    Autoscalers delete healthy nodes, so that counts against no version that has passed a soak.
+    """
+    reports = board.reports
+    failures = [each for each in reports if isinstance(each, PackagesFailed)]
+    turns = list(_list_turns_of_deleted_nodes(reports, board.nodes.gone))
+    passed = collect_passed_digests(list_soak_notes(reports)) if turns else set()
+    for turn in turns:
+        new = (x for x in turn.suspects if digest_version(x) not in turn.proven)
+        if suspects := tuple(x for x in new if digest_version(x) not in passed):
+            why = "its Node was deleted in its turn"
+            failures.append(
+                turn.as_kind(PackagesFailed, suspects=suspects, inconclusive_count=1, why=why)
+            )
+    return failures
 
 
-def _was_deleted_in_turn(board: Board, turn: Upgrading) -> bool:
-    """Return whether a deletion counts against a turn. After a trial it counts against that."""
-    return turn.node in board.nodes.gone and not any(
-        isinstance(each, Passed) and each.at > turn.at for each in board.reports_by(turn.node)
-    )
+def _list_turns_of_deleted_nodes(
+    reports: Sequence[Entry], gone: Collection[str]
+) -> Iterator[Upgrading]:
+    """Yield the turns that a deletion counts against. In an update's soak it counts there."""
+    authors = {*gone} - {each.node for each in reports if isinstance(each, Soaking)}
+    return (each for each in reports if isinstance(each, Upgrading) and each.node in authors)
+
+
+def list_soak_notes(reports: Iterable[Entry]) -> list[ApplicationComparisonReport]:
+    """Return the reports that name soaked versions."""
+    return [x for x in reports if isinstance(x, ApplicationComparisonReport) and x.proven]
+
+
+def collect_passed_digests(notes: Iterable[ApplicationComparisonReport]) -> set[str]:
+    """Return the digests of the versions that have passed by these soaks.
+
+    It takes two soaks without load: the last drain has usually left one node empty. A soak in
+    which all applications failed proves nothing.
+    """
+    passed: set[str] = set()
+    soaked: set[str] = set()
+    for note in (each for each in notes if not each.all_fail):
+        passed.update(soaked.intersection(note.proven) if note.idle else note.proven)
+        soaked.update(note.proven)
+    return passed
+
+
+def digest_failure(failure: PackagesFailed) -> str:
+    """Return the name by which a soak's note refers to a failure."""
+    return digest_version(f"{failure.node} {failure.at}")
 
 
 def find_failures_by_version(
@@ -177,5 +222,9 @@ def is_suspect(version: str, failure: PackagesFailed) -> bool:
 
 
 def is_version_stopped(failures: Collection[PackagesFailed]) -> bool:
-    """Return whether these failures of a version stop it: a conclusive one, or any two."""
-    return len(failures) > 1 or any(not each.inconclusive_count for each in failures)
+    """Return whether these failures of a version stop it: a conclusive one, or two nodes'.
+
+    One fault can cost a node a mount and an application, and each of them has its own report.
+    """
+    is_repeated = len({each.node for each in failures}) > 1
+    return is_repeated or any(not each.inconclusive_count for each in failures)

@@ -27,6 +27,7 @@ from trialboot.core.rollout.packages.failure_states import (
 from trialboot.core.rollout.packages.package_failures import with_finding
 from trialboot.core.rollout.packages.package_results import (
     ASKER_WAITS,
+    UNKNOWN_VERSIONS,
     PackageFacts,
     PackageWatch,
     UpgradeRequest,
@@ -48,9 +49,11 @@ from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.packages.package_reports import (
     MAX_DIGESTS,
     build_report_on_failure,
+    collect_passed_digests,
+    digest_failure,
     digest_version,
     is_suspect,
-    list_package_failures,
+    list_soak_notes,
 )
 from trialboot.features.fleet.rules.soaks.failing_volumes import (
     find_node_whose_volumes_hold_drains,
@@ -71,34 +74,28 @@ _FAILING_AGENTS: Final = "agents"
 
 
 def list_new_versions(board: Board, plan: Iterable[str]) -> tuple[str, ...]:
-    """Return the versions that no node has soaked since their last failure. One node is alone.
-
-    It takes two soaks without load: the last drain has usually left one node empty. A soak in
-    which all applications failed proves nothing.
-    """
+    """Return the versions that have not passed since their last failure. One node is alone."""
     if board.nodes.count == 1:
         return ()
-    soaks = _find_soaks(board, sorted(plan, key=digest_version))
-    counting = {version: [x for x in some if not x.all_fail] for version, some in soaks.items()}
-    return tuple(
-        version
-        for version, some in counting.items()
-        if len(some) < _FIRST_NODES and all(each.idle for each in some)
-    )
+    soaks = _find_soaks(board, sorted(plan, key=digest_version)).items()
+    return tuple(x for x, some in soaks if digest_version(x) not in collect_passed_digests(some))
 
 
 def _find_soaks(
     board: Board, versions: Iterable[str]
 ) -> dict[str, list[ApplicationComparisonReport]]:
-    """Return for each version the reports of its soaks since its last failure."""
-    failures = list_package_failures(board)
-    notes = [x for x in board.reports if isinstance(x, ApplicationComparisonReport) and x.proven]
-    found = {}
-    for version in versions:
-        failed = max((each.at for each in failures if is_suspect(version, each)), default=NEVER)
+    """Return for each version the reports of the soaks that have ended after all its failures."""
+    notes, found = list_soak_notes(board.reports), {}
+    for version, failed in _name_failures(board, versions).items():
         digest = digest_version(version)
-        found[version] = [x for x in notes if x.since > failed and digest in x.proven]
+        found[version] = [x for x in notes if digest in x.proven and failed.issubset(x.after)]
     return found
+
+
+def _name_failures(board: Board, versions: Iterable[str]) -> dict[str, set[str]]:
+    """Return for each version the digests of the failures that nodes have reported."""
+    failures = [each for each in board.reports if isinstance(each, PackagesFailed)]
+    return {x: {digest_failure(e) for e in failures if is_suspect(x, e)} for x in versions}
 
 
 def is_reboot_wanted_for_new_pods(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -131,7 +128,7 @@ def why_other_node_goes_first(
     }
     for turn in others:
         if isinstance(turn, Upgrading) and turn.node not in failed:
-            has_them = not (turn.complete and {*new}.isdisjoint(turn.suspects))
+            has_them = not turn.complete or _may_share(new, map(digest_version, turn.suspects))
             if has_them and abs(seconds_between(turn.at, now)) < DAY:
                 return BoardWaitReason.TRYING.describe(turn.node)
     waited = request.measure_wait(new)
@@ -149,10 +146,15 @@ def why_other_node_goes_first(
     return "the workers have an hour to go before the control plane" if is_early else ""
 
 
-def _find_waiting_worker(board: Board, node: str, new: Iterable[str]) -> str:
-    digests, others = {*map(digest_version, new)}, board.reports_by_others(node)
-    notes = (each for each in others if isinstance(each, ApplicationComparisonReport))
-    return next((each.node for each in notes if digests.intersection(each.wanted)), "")
+def _find_waiting_worker(board: Board, node: str, new: Sequence[str]) -> str:
+    others = board.reports_by_others(node)
+    notes = (x for x in others if isinstance(x, ApplicationComparisonReport) and x.wanted)
+    return next((each.node for each in notes if _may_share(new, each.wanted)), "")
+
+
+def _may_share(new: Sequence[str], digests: Iterable[str]) -> bool:
+    """Return whether one of a node's new versions may be among another node's."""
+    return UNKNOWN_VERSIONS in new or not {*digests}.isdisjoint(map(digest_version, new))
 
 
 def must_read_pods_for_packages(board: Board, this: OwnNodeFacts, now: Timestamp) -> bool:
@@ -264,7 +266,8 @@ def _end_soak(facts: PackageFacts, seen: SoakObservation | None) -> PackageFacts
     elif isinstance(turn.soak, Proven):
         # That includes what apt has kept back, or each node would soak for it each night.
         did_all_fail = bool(seen and seen.do_all_fail)
-        facts = replace(facts, proven=turn.new, was_idle=turn.soak.idle, did_all_fail=did_all_fail)
+        proven = tuple(version for version in turn.new if version != UNKNOWN_VERSIONS)
+        facts = replace(facts, proven=proven, was_idle=turn.soak.idle, did_all_fail=did_all_fail)
         turn = replace(turn, new=(), soak=None)
     return replace(facts, turn=None if find_turn_state(turn, results) is TurnState.NONE else turn)
 
@@ -305,14 +308,20 @@ def with_notes_on_packages(
         # The vital ones first, so that the nodes which soak the rest of a large run do not reboot.
         vital = facts.results.watch.vital if facts.results.watch else ()
         proven = _digest_versions(sorted(facts.proven, key=lambda version: version not in vital))
+        failures = set().union(*_name_failures(board, facts.proven).values())
         report = replace(
-            report, proven=proven, since=now, idle=facts.was_idle, all_fail=facts.did_all_fail
+            report,
+            proven=proven,
+            since=now,
+            after=tuple(sorted(failures)[:MAX_DIGESTS]),
+            idle=facts.was_idle,
+            all_fail=facts.did_all_fail,
         )
     wanted: tuple[str, ...] = ()
     is_waiting = request and abs(seconds_between(request.at, now)) < 5 * ASKER_WAITS
     is_worker_without_turn = not (facts.turn or this.is_control_plane)
     if request and is_waiting and is_worker_without_turn:
-        new = list_new_versions(board, request.known_plan)
+        new = list_new_versions(board, request.versions)
         wanted = () if _find_waiting_worker(board, this.node, new) else new
     failing = this.upgraded.questions if this.upgraded else ()
     unmounted = (one for seen in (this.observed, this.upgraded) if seen for one in seen.unmounted)

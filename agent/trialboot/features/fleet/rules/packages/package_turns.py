@@ -156,14 +156,14 @@ def decide_upgrade(
     age = abs(seconds_between(request.at, clock)) if request else REQUEST_LASTS
     if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
         return facts, None
-    if wait := _find_stop_of_upgrade(board, this.node, request.plan, now):
+    if wait := _find_stop_of_upgrade(board, this.node, request, now):
         return facts, wait
-    plan, is_still_asking = request.known_plan, age < ASKER_WAITS
+    plan, is_still_asking = request.versions, age < ASKER_WAITS
     # A node that has failed may need these versions, and could not show that they work.
     new = () if _has_own_failure(this) or this.trial.broken else list_new_versions(board, plan)
     reasons = _list_reasons_to_wait(board, this, request, new, now, is_asking=is_still_asking)
     if why := next(filter(None, reasons), ""):
-        return facts, PackageWait(why, get_source(plan[0]) if plan else "unknown")
+        return facts, PackageWait(why, get_source(plan[0]))
     if not is_still_asking:
         return facts, None
     return replace(facts, turn=_grant_turn(board, this, request, new)), None
@@ -187,8 +187,9 @@ def _list_reasons_to_wait(
         yield turn_wait.servers
         yield turn_wait.budget
     yield turn_wait.storage
-    if not {*new} <= {*(turn.plan if turn else ())}:
-        yield why_other_node_goes_first(board, this, request, new, now)
+    if not {*new} <= {*((*turn.plan, *turn.new) if turn else ())}:
+        why = why_other_node_goes_first(board, this, request, new, now)
+        yield why and _with_unknown_plan(why, request)
     if is_asking and this.is_storage_unread and not _may_need_fix(this, plan):
         yield "Longhorn's volumes have not been read for this upgrade yet"
 
@@ -212,21 +213,20 @@ def _grant_turn(
     )
     added = [version for version in new if version not in before.plan]
     if added and this.trial.is_of_armed_host:  # the soak begins again
-        return replace(turn, new=(*turn.new, *added), soak=None)
+        return replace(turn, new=tuple(dict.fromkeys((*turn.new, *added))), soak=None)
     return turn
 
 
 def _find_stop_of_upgrade(
-    board: Board, node: str, plan: Sequence[str] | Unknown, now: Timestamp
+    board: Board, node: str, request: UpgradeRequest, now: Timestamp
 ) -> PackageWait | None:
     """Return the failure that an upgrade waits for, or whose versions it has to leave out.
 
     A new hold is only waited for: the node that an application has come from may yet lift it.
     """
-    known = () if isinstance(plan, Unknown) else plan
     if why := _why_any_version_is_suspect(board, node):
-        return PackageWait(why, get_source(known[0]) if known else "unknown", is_stopped=True)
-    found = find_failures_by_version(board, known or _list_suspects(board))
+        return PackageWait(why, get_source(request.versions[0]), is_stopped=True)
+    found = find_failures_by_version(board, request.known_plan or _list_suspects(board))
     patience = min(board.rules.soak, RUN_STAYS_SUSPECT)
     settled = {
         version: [x for x in some if not _is_new_hold(x, patience, now)]
@@ -235,10 +235,14 @@ def _find_stop_of_upgrade(
     wait = _find_stop(settled)
     if not wait and (wait := _find_stop(found)):
         wait = replace(wait, is_stopped=False)
-    if wait and isinstance(plan, Unknown):
-        blind = f"what the upgrade would install is not known: {plan.why}"
-        return replace(wait, why=f"{wait.why}; {blind}")
-    return wait
+    return wait and replace(wait, why=_with_unknown_plan(wait.why, request))
+
+
+def _with_unknown_plan(why: str, request: UpgradeRequest) -> str:
+    """Return a reason to wait, and say so if it applies because the plan is not known."""
+    if isinstance(request.plan, Unknown):
+        return f"{why}; what the upgrade would install is not known: {request.plan.why}"
+    return why
 
 
 def _why_any_version_is_suspect(board: Board, node: str = "") -> str:

@@ -12,7 +12,6 @@ from tests.unit.features.fleet.rules.package_polls import (
     HEALTHY,
     NOW,
     PLAN,
-    PROOF,
     TWO,
     failed,
     fleet,
@@ -43,6 +42,7 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFailure,
     PackageResults,
     UpgradeRequest,
+    continue_wait,
 )
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
@@ -114,9 +114,15 @@ def test_version_is_new_again_after_an_inconclusive_failure():
     assert list_new_versions(on, PLAN) == ("systemd@2",)
 
 
-def test_soak_after_an_inconclusive_failure_counts_although_its_report_is_older():
-    failure = replace(failed("a", 1), at=at(7))
-    assert list_new_versions(fresh(failure, replace(PROOF, since=at(8))), PLAN) == ()
+@pytest.mark.parametrize("minute", [0, 900], ids=["clock behind", "clock ahead"])
+def test_only_a_soak_that_ends_after_a_failure_counts_whatever_their_times(minute):
+    failure, before, after = replace(failed("a", 1), at=at(minute)), Node(), Node()
+    after.board = fresh(failure)
+    for node in (before, after):
+        node.poll(52)
+        node.poll(82)
+    assert list_new_versions(before.board.with_entry("a", failure), PLAN) == ("systemd@2",)
+    assert after.has_proof
 
 
 def test_first_names_the_canary_of_packages_for_six_hours():
@@ -149,6 +155,49 @@ def test_server_lets_a_waiting_worker_go_first():
 def test_timer_of_a_server_waits_an_hour_for_those_of_the_workers(facts, nodes, waits):
     on = fresh(**{"servers": frozenset("x"), **nodes})
     assert bool(wait(on, facts, is_control_plane=True)) is waits
+
+
+def asks_blindly(*hours):
+    """Return the last of the questions that a node without a plan has asked so many hours ago."""
+    request = None
+    for ago in hours:
+        question = UpgradeRequest(at=add_seconds(NOW, -ago * HOUR), plan=Unknown("apt has failed"))
+        request = continue_wait(request, question)
+    return PackageFacts(request=request)
+
+
+def test_unknown_plan_waits_for_each_turn_and_says_why():
+    assert wait(fleet(upgrading("a")), asks_blindly(0)).why == (
+        "a tries it first; what the upgrade would install is not known: apt has failed"
+    )
+
+
+def test_unknown_plan_waits_six_hours_for_the_canary_but_not_again_in_its_turn():
+    on = fleet(rules=replace(TWO, first=("canary",)))
+    assert "«first» names canary" in wait(on, asks_blindly(5, 2, 0)).why
+    turn = poll(on, asks_blindly(6, 2, 0)).upgrade_turn
+    assert poll(on, replace(asks_blindly(0), turn=turn)).upgrade_turn == turn
+    assert wait(on, replace(asks_blindly(0), turn=turn)) is None
+
+
+@pytest.mark.parametrize("worker", [ASKS, asks_blindly(0)])
+def test_server_with_an_unknown_plan_lets_a_waiting_worker_go_first(worker):
+    offer = replace(poll(fresh(upgrading("a")), worker).entry, node="w")
+    assert "w waits with it too" in wait(fresh(offer), asks_blindly(0), is_control_plane=True).why
+
+
+@pytest.mark.parametrize("turn", [None, replace(TURN, plan=("vim@2",), new=())])
+def test_others_wait_for_a_node_whose_plan_is_unknown(turn):
+    entry = poll(fresh(), replace(asks_blindly(0), turn=turn)).entry
+    assert entry.suspects == (turn.plan if turn else ())
+    assert wait(fresh(replace(entry, node="a")), ASKS).why == "a tries it first"
+
+
+def test_unknown_plan_soaks_and_frees_no_later_one():
+    turn = poll(fresh(), asks_blindly(0)).upgrade_turn
+    node = Node(replace(turn, at=TURN.at))
+    assert node.poll(52) == node.poll(81) == [Upgrading]
+    assert node.poll(82) == []
 
 
 # --- the soak -----------------------------------------------------------------------------------

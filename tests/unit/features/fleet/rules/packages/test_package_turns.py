@@ -13,6 +13,7 @@ from tests.unit.features.fleet.rules.package_polls import (
     HEALTHY,
     NOW,
     PLAN,
+    PROOF,
     TURN,
     TWO,
     failed,
@@ -38,6 +39,7 @@ from trialboot.core.rollout.board_entries import (
     Failed,
     Proven,
     Rebooting,
+    Soaking,
 )
 from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
@@ -56,6 +58,7 @@ from trialboot.features.fleet.rules.board.board_format import (
 )
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
+from trialboot.features.fleet.rules.packages.package_reports import digest_version
 from trialboot.features.fleet.rules.packages.package_turns import (
     find_upgrade_stops,
     must_reserve_for_packages,
@@ -78,13 +81,18 @@ REPLACED = replace(FAILURE, suspects=("systemd@1", "tzdata@2"))
 BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])
 
 
+def following(node, minute):
+    """Return the turn of a node whose versions have passed their soak."""
+    return replace(upgrading(node, minute), proven=tuple(sorted(map(digest_version, PLAN))))
+
+
 def test_yes_is_on_the_board_and_remembers_what_the_node_lacked():
     lacking = replace(WORSE, checks=(Check(name="raids", answer=CheckAnswer.FAIL),))
     found = poll(fleet(rules=replace(TWO, soak=60)), ASKS, replace(STEADY, judged=lacking))
     assert found.upgrade_turn == UpgradeTurn(
         at=NOW, plan=PLAN, losses=("raids",), sound_for=60, takers=("",)
     )
-    assert (found.entry, found.asked.upgrade_asked_at) == (upgrading("x", 20), NOW)
+    assert (found.entry, found.asked.upgrade_asked_at) == (following("x", 20), NOW)
 
 
 def test_reboot_with_new_packages_is_on_the_board_once_it_is_reserved():
@@ -148,11 +156,18 @@ def test_servers_go_one_at_a_time():
 
 @BOTH_WAYS
 @pytest.mark.parametrize("failures", [[failed("a")], [failed("a", 1), failed("b", 1)]])
-def test_a_conclusive_failure_or_any_two_stop_a_version(facts, failures):
+def test_a_conclusive_failure_or_those_of_two_nodes_stop_a_version(facts, failures):
     waits = wait(fleet(*failures), facts)
     assert waits.why == "systemd@2 has failed on a: no routes"
     assert (waits.package, waits.is_stopped) == ("systemd", True)
     assert wait(fleet(*failures, rules=replace(TWO, gate=Gate.OPEN)), facts) is None
+
+
+@BOTH_WAYS
+def test_two_symptoms_on_one_node_are_one_inconclusive_failure(facts):
+    application = replace(failed("a", 1), at=at(6), applications=True, blamed=("0123abcd",))
+    on = fleet(replace(failed("a", 1), earlier=(application,)))
+    assert (wait(on, facts), find_upgrade_stops(on)) == (None, None)
 
 
 @BOTH_WAYS
@@ -208,10 +223,32 @@ def test_version_whose_list_of_suspects_is_cut_off_is_marked():
 
 
 def test_node_that_is_deleted_in_its_turn_is_an_inconclusive_failure():
-    assert wait(fleet(upgrading("a"), gone=frozenset("a")), ASKS) is None
-    on = fleet(upgrading("a"), failed("b", 1), gone=frozenset("ab"))
+    assert wait(fleet(upgrading("a"), proof=(), gone=frozenset("a")), ASKS) is None
+    on = fleet(upgrading("a"), failed("b", 1), proof=(), gone=frozenset("ab"))
     assert wait(on, ASKS).is_stopped
     assert find_obsolete_entries(on, add_seconds(NOW, 30 * DAY)) == []
+
+
+@pytest.mark.parametrize(
+    ("soak", "stopped"),
+    [
+        (PROOF, ()),
+        (replace(PROOF, proven=(digest_version("tzdata@2"),)), ("systemd@2",)),
+        (replace(PROOF, idle=True), ("systemd@2", "tzdata@2")),
+    ],
+)
+def test_deleted_nodes_stop_only_what_has_not_passed_its_soak(soak, stopped):
+    on = fleet(upgrading("a"), upgrading("b"), proof=(soak,), gone=frozenset("ab"))
+    assert (find_upgrade_stops(on) or UpgradeStops()).versions == stopped
+
+
+def test_deleted_nodes_stop_nothing_once_the_note_of_the_soak_is_replaced():
+    turns = (replace(poll(fleet(), ASKS).entry, node=name) for name in "ab")
+    assert wait(fleet(*turns, proof=(), gone=frozenset("ab")), ASKS) is None
+
+
+def test_deleted_node_is_no_second_failure_of_a_version_that_has_passed_its_soak():
+    assert wait(fleet(upgrading("a"), failed("b", 1), gone=frozenset("a")), ASKS) is None
 
 
 @pytest.mark.parametrize(
@@ -238,7 +275,7 @@ def test_trial_keeps_the_nodes_reports_on_packages():
     claim = LastTakenTurn(fingerprint=WAITING.candidate.boot_set.fingerprint, update=NEW, at=NOW)
     facts = PackageFacts(results=PackageResults(failures=(FAILURE,)), turn=TURN)
     _, entry = decide_shutdown(fleet(), this(facts, WAITING), claim)
-    assert {upgrading("x", 10), failed("x")} < set(entry.all_reports)
+    assert {following("x", 10), failed("x")} < set(entry.all_reports)
 
 
 @pytest.mark.parametrize(
@@ -403,10 +440,11 @@ def test_loss_that_a_working_server_has_not_accepted_holds_no_upgrade():
     assert wait(fleet(replace(turn, is_in_service=True)), ASKS, is_control_plane=True) is None
 
 
-@pytest.mark.parametrize(("minute", "is_stopped"), [(5, True), (20, False)])
-def test_node_that_is_deleted_after_a_later_trial_counts_against_no_package(minute, is_stopped):
-    soak = Proven(node="a", at=at(minute), update=NEW)
-    on = fleet(replace(upgrading("a"), earlier=(soak,)), failed("b", 1), gone=frozenset("ab"))
+@pytest.mark.parametrize("minute", [5, 20])
+@pytest.mark.parametrize(("kind", "is_stopped"), [(Proven, True), (Soaking, False)])
+def test_deletion_in_the_soak_of_a_kernel_counts_against_no_package(minute, kind, is_stopped):
+    turn = replace(upgrading("a"), earlier=(kind(node="a", at=at(minute), update=NEW),))
+    on = fleet(turn, failed("b", 1), proof=(), gone=frozenset("ab"))
     assert bool(find_upgrade_stops(on)) is is_stopped
 
 
