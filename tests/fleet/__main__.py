@@ -18,10 +18,12 @@ from typing import Final
 from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
+from tests.fleet.mishaps import MISHAPS, parse_mishaps
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.recording import list_differences
 from tests.fleet.runs import (
     REBOOTERS,
+    WITH_MISHAPS,
     Variant,
     load_results,
     parse_flaky_service,
@@ -107,6 +109,7 @@ def _list_variants(asked: argparse.Namespace, *, is_year: bool) -> list[Variant]
             rebooter=one,
             leaves_out=not asked.skip_whole,
             flaky=tuple(asked.flaky),
+            mishaps=asked.mishaps,
             recordings=asked.record,
         )
         for one in ([asked.rebooter] if asked.rebooter else usual)
@@ -150,9 +153,10 @@ def _print_summary(file: Path) -> None:
 
 
 def _print_comparison(old: Path, new: Path) -> None:
-    """Compare the variants that both files have, or else the only one of each."""
+    """Compare equal variants, and those with mishaps to those without; or else the only two."""
     before, after = load_results(old), load_results(new)
-    pairs = [(one, one) for one in before if one in after]
+    pairs = [(one, one) for one in before if one in after and old != new]
+    pairs += [(x, y) for x in before for y in after if y.startswith(f"{x}{WITH_MISHAPS}")]
     if not pairs and len(before) == len(after) == 1:
         pairs = [(*before, *after)]
     if not pairs:
@@ -186,6 +190,13 @@ def _parse_arguments() -> argparse.Namespace:
         type=parse_flaky_service,
         metavar="FAULT=PERCENT",
         help="a service fails in so many boots: WAIT_ONLINE, DAEMON or SSH",
+    )
+    parser.add_argument(
+        "--mishaps",
+        default=(),
+        type=parse_mishaps,
+        metavar="NAME,...",
+        help=f"add these to each world: {', '.join(MISHAPS)}",
     )
     parser.add_argument(
         "--only",

@@ -103,7 +103,7 @@ class Prometheus:
         if self._pages.get(host, (None,))[0] != inputs:
             state: Any = build_state_json(node._list_facts(node.asked))
             state["cluster"]["cordoned"] = not host.is_in_service
-            state |= {"now": self._site.agenda.now().timestamp(), "is_kured_paused": False}
+            state |= {"now": node.clock.now().timestamp(), "is_kured_paused": False}
             self._pages[host] = inputs, dict(_read_metrics(state, host.name))
         return self._pages[host][1]
 

@@ -4,6 +4,7 @@ from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from tests.fleet.clocks import OwnClock
 from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.board import Board, NodeObjectFacts
 from trialboot.core.rollout.board_entries import Entry, Failed
@@ -33,7 +34,13 @@ class Api:
     is_away: Callable[[], bool]
     has_room: Callable[[str], bool]
     """Whether a broken node may cordon itself, or is cordoned by kured."""
+    clock: OwnClock
     board: Board = field(default_factory=lambda: parse_board({}, ""))
+    is_board_missing: bool = False
+    """Nodes find no board, which comes back as it was."""
+    lost: dict[str, Entry | None] = field(default_factory=dict)
+    """The entries that a restore has replaced, until their nodes poll again."""
+    is_restoring: bool = False
     runs_on_servers: bool = True
     """A server has stopped its own API server when its shutdown asks."""
     ready: dict[str, bool] = field(default_factory=dict)
@@ -72,6 +79,15 @@ class Api:
             for member in self.members:
                 member.hear_of(news)
         return True
+
+    def restore(self, entries: Iterable[Entry]) -> None:
+        """Replace all entries with those of a backup."""
+        old, self.is_restoring = {one.node: one for one in entries}, True
+        for name in sorted({*old, *(one.node for one in self.board.entries)}):
+            present = self.board.entry_for_node(name)
+            if self.write(name, old.get(name)):
+                self.lost.setdefault(name, present)
+        self.is_restoring = False
 
     def read(self, this: OwnNodeFacts, now: Timestamp) -> Board:
         """Return the board, with what a node would look up of the other Nodes."""

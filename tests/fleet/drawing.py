@@ -84,6 +84,8 @@ class MixedLayout(Layout):
     """At any time some application is broken that has worked before."""
     flaky: tuple[tuple[Fault, float], ...] = ()
     """Faults of services, each with the share of all boots that have it. No seed draws them."""
+    added_mishaps: tuple[str, ...] = ()
+    """Keys of `MISHAPS`. No seed draws them either."""
 
     @property
     def reboots_for_packages(self) -> bool:

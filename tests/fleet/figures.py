@@ -11,6 +11,8 @@ LAWS: Final[Mapping[str, str]] = {
     "untold": "an update breaks an application for six hours, and no alert fires",
     "budget": "one version that the checks can see breaks more nodes in all than the budget",
     "again": "a node installs again, by itself, the stopped version that broke it",
+    "stopped": "a node installs or tries a stopped version, even if the board has lost the stop",
+    "soak": "a soak is confirmed before its true time is over",
     "unrelated": "an unrelated fix takes over two nights, although the budget has room",
     "change": "a harmless change stops a good package",
     "innocent": "one harmless change, accident or broken application stops a good update",
@@ -75,6 +77,8 @@ class Row(NamedTuple):
 ROWS: Final = (
     UNTOLD := Row("worlds in which an update breaks an application, and no alert fires"),
     NODES_HIT := Row("nodes that a bad update breaks", _nodes),
+    STOPPED_STARTS := Row("times that a node installs or tries a stopped version", _nodes),
+    SHORT_SOAKS := Row("soaks that are confirmed before their true time is over", _nodes),
     KEEP_BAD_KERNEL := Row("nodes that keep a bad kernel until a good one comes out", _nodes),
     NODES_WITH_CRASHES := Row("nodes that get a package which crashes all applications", _counts),
     PACKAGE_HOURS := Row("hours until 20 nodes have a good package", _hours),

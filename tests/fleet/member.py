@@ -12,6 +12,7 @@ from typing import Final
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.answer_sizes import board_bytes, table_bytes
 from tests.fleet.api import Api, list_digests
+from tests.fleet.clocks import OwnClock
 from tests.fleet.node import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
@@ -82,6 +83,7 @@ from trialboot.features.fleet.rules.turns.broken_nodes import is_report_on_boot_
 from trialboot.features.fleet.rules.turns.storage import is_reboot_a_repair
 
 _AWAY: Final = Permission(answer=BoardAnswer.AWAY, why="the API server does not answer")
+_NO_BOARD: Final = Permission(answer=BoardAnswer.OFF, why="this cluster has no board")
 
 
 def _is_pending(report: Entry) -> bool:
@@ -148,10 +150,12 @@ class Member(Node):
         self.asked: LastBoardAnswer | None = None
         self._reading: VolumeReading | None = None
         self._has_flag = self.is_undrainable = False
-        self.booted = self._agenda.timestamp() if self._boots > 1 else NEVER
-        """The first boot has begun long before the simulation."""
         self._api.members[self] = None
         self._not_before = self._stirred = self._agenda.seconds
+
+    def date_boot(self, clock: OwnClock) -> Timestamp:
+        """Return when this boot began. The first has begun long before the simulation."""
+        return clock.count_back_to(self.started) if self._boots > 1 else NEVER
 
     def hangs(self) -> None:
         self._timer += 1
@@ -217,7 +221,7 @@ class Member(Node):
         before, running = self.work, self.running.boot_set.fingerprint
         now = self._agenda.timestamp()
         self.work = update_known_workloads(
-            before, view, running, given_up, now, booted=self.booted
+            before, view, running, given_up, now, booted=self.date_boot(self.clock)
         )
         new = (
             list_application_results(before.usual).items()
@@ -312,7 +316,7 @@ class Member(Node):
         entry = self._last.entry if self._last else None
         if not (isinstance(entry, Soaking) and entry.boot):
             return 0.0
-        return self._api.board.rules.soak - seconds_between(entry.at, self._agenda.timestamp())
+        return self._api.board.rules.soak - seconds_between(entry.at, self.read_server_time())
 
     # --- the workers ----------------------------------------------------------------------------
 
@@ -330,8 +334,9 @@ class Member(Node):
             self._agenda.after(5 * MINUTE, partial(self._on_timer, self._timer))
             return asked
         self._must_reserve, self._is_asked = reserve, is_asked or reserve
-        asked = self.asked = self._run_poll()
-        self._membership = replace(self._membership, seen=True, polled_at=now)
+        is_seen = not self._api.is_board_missing
+        asked = self.asked = self._run_poll() if is_seen else self._find_no_board(asked)
+        self._membership = replace(self._membership, seen=is_seen, polled_at=now)
         self._agenda.record(self.name, "answer", replace(asked, recall=None, package_finding=None))
         self._agenda.record(self.name, "orders", (asked.recall, asked.package_finding))
         self._agenda.record(self.name, "stored", (self._membership, self._last, self._reservation))
@@ -342,6 +347,10 @@ class Member(Node):
         self._not_before = self._agenda.seconds + pause
         self._schedule()
         return asked
+
+    def _find_no_board(self, asked: LastBoardAnswer) -> LastBoardAnswer:
+        self._last, self._polled = PollState(boot=self.boot), ()
+        return replace(asked, permission=_NO_BOARD)
 
     def _this_node(self, known: LocalFleetState) -> OwnNodeFacts:
         wanted = (find_armed_update(self.trial) and known.wanted) or Unknown("nothing is armed")
@@ -359,6 +368,7 @@ class Member(Node):
             is_undrainable=self.is_undrainable,
         )
         polled = run_poll(self, self._api.board, this, known.reservation, self.boot)
+        self._api.lost.pop(self.name, None)
         self._store_poll(polled.result)
         self._polled = (self.trial, self._seen, self._api.board.rules)
         if self._api.write(self.name, polled.result.entry):
@@ -382,7 +392,7 @@ class Member(Node):
         )
         api.counting.pop(self, None)
         if isinstance(last, Proven) and last.days < RECENT_DAYS:
-            age = seconds_between(max(last.at, last.since), self._agenda.timestamp())
+            age = seconds_between(max(last.at, last.since), self.read_server_time())
             api.counting[self] = self._agenda.seconds + DAY - age % DAY + RARELY
 
     @property
@@ -394,8 +404,8 @@ class Member(Node):
         asked, trial = self._ask_for_trial(), self.trial
         is_plain = not asked or asked.permission.answer in {BoardAnswer.WAIT, BoardAnswer.FAILED}
         is_heard = self._membership.seen and not self._lacks_api_at_shutdown
-        if is_plain and is_heard and trial.phase in AT_REST:
-            board, now = self._api.board, self._agenda.timestamp()
+        if is_plain and is_heard and trial.phase in AT_REST and not self._api.is_board_missing:
+            board, now = self._api.board, self.read_server_time()
             self._api.write(self.name, build_entry_for_plain_reboot(board, self.name, trial, now))
             self._is_open = True
         return asked
@@ -406,13 +416,17 @@ class Member(Node):
             return None
         self._api.count_days_with_update(self._agenda.seconds)
         claim = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, update=known.wanted, at=now)
-        if self._lacks_api_at_shutdown:
+        if not self._membership.seen or (
+            self._api.is_board_missing and not self._lacks_api_at_shutdown
+        ):
+            permission, self._membership = _NO_BOARD, replace(self._membership, seen=False)
+        elif self._lacks_api_at_shutdown:
             permission, self._reservation = decide_shutdown_without_board(
                 known, armed, _AWAY.why, now, is_unreached=True
             )
         else:
-            this = self._this_node(known)
-            permission, entry = decide_shutdown(self._api.read(this, now), this, claim)
+            this, turn = self._this_node(known), replace(claim, at=self.read_server_time())
+            permission, entry = decide_shutdown(self._api.read(this, turn.at), this, turn)
             self._api.write(self.name, entry)
             if known.reservation and not permission.is_granted:
                 self._reservation = reserving.release_reservation(known.reservation)
@@ -425,7 +439,8 @@ class Member(Node):
     def read_clock(self) -> Timestamp:
         return self._agenda.timestamp()
 
-    read_server_time = read_clock
+    def read_server_time(self) -> Timestamp:
+        return self._api.clock.timestamp()
 
     def read_uptime(self) -> float:
         return self._agenda.seconds - self.started
@@ -442,15 +457,17 @@ class Member(Node):
         return self._seen
 
     def add_node_facts(self, _board: Board, this: OwnNodeFacts) -> Board:
-        return self._api.read(this, self._agenda.timestamp())
+        return self._api.read(this, self.read_server_time())
 
     def add_volumes(self, board: Board, this: OwnNodeFacts) -> OwnNodeFacts:
         if not self._api.has_storage:
             return this
-        now, last = self._agenda.timestamp(), self._reading
-        is_new = must_read_volumes(board, this, last, is_asked=self._is_asked, clock=now, now=now)
+        clock, now, last = self.read_clock(), self.read_server_time(), self._reading
+        is_new = must_read_volumes(
+            board, this, last, is_asked=self._is_asked, clock=clock, now=now
+        )
         if is_new:
-            self._reading = VolumeReading(at=now, volumes=self._read_volumes())
+            self._reading = VolumeReading(at=clock, volumes=self._read_volumes())
         return with_reading(board, this, self._reading, is_new=is_new)
 
     def consume_reservation_request(self) -> bool:

@@ -35,6 +35,7 @@ from tests.fleet.drawing import (
 from tests.fleet.faults import OF_APPLICATIONS, Fault, Scene
 from tests.fleet.figures import Result
 from tests.fleet.hosts import Host, Update
+from tests.fleet.mishaps import AddedMishaps, Occasion
 from tests.fleet.pods import CRASHES, App, Pod
 from tests.fleet.recording import Recording
 from tests.fleet.shapes import deploy_drawn_applications
@@ -71,6 +72,7 @@ class MixedWorld(BadPackageSite, World):
         super().__init__(
             layout, bad=layout.bad, sources=sources, folder=folder, setup=layout.setup
         )
+        self.added_mishaps = AddedMishaps(self)
         dice = self._make_dice("sets")
         for versions in self.installed.values() if layout.has_different_sets else ():
             for name in (one for one in OPTIONAL if dice.random() < 1 / 2):
@@ -158,10 +160,16 @@ class MixedWorld(BadPackageSite, World):
 
     def _install(self, host: Host, versions: Versions) -> None:
         self.tally.reboots.note_install(host, versions)
+        self.tally.stops_and_soaks.note_install(host, versions)
+        occasion = Occasion.BAD_RUN if versions.get(self.culprit) == NEW else Occasion.RUN
+        self.added_mishaps.aim_at(
+            Occasion.REPAIR if self.bad.fault in host.faults else occasion, host
+        )
         super()._install(host, versions)
 
     def on_turn(self, host: Host, plan: Versions) -> None:
         self.tally.check_turn(host, plan)
+        self.added_mishaps.aim_at(Occasion.TURN, host)
 
     def on_upgraded(self, host: Host, versions: Versions) -> None:
         night = int((self.agenda.seconds - _EVENING) // DAY)
@@ -191,6 +199,7 @@ class MixedWorld(BadPackageSite, World):
         self._begin_troubles(f"kernel {host.runs.number}", HOUR + self.layout.nodes * 30 * MINUTE)
         if self._accident and not self.has_bug(host.runs):
             self._note_accident(Cause(causes.ACCIDENT, self._accident), [host])
+        self.added_mishaps.aim_at(Occasion.TRIAL, host)
         super()._begin_trial(host)
 
     def _begin_boot(self, host: Host) -> None:
@@ -225,6 +234,8 @@ class MixedWorld(BadPackageSite, World):
 
     def _on_write(self, name: str, text: str) -> None:
         self.tally.explain_failures(name)
+        if not self.api.is_restoring:
+            self.tally.stops_and_soaks.note_write(name)
         super()._on_write(name, text)
 
     # --- what happens besides -------------------------------------------------------------------
@@ -348,7 +359,8 @@ class MixedWorld(BadPackageSite, World):
         A node without its baseline stands for one that has accepted its losses.
         """
         deleted = {x.node for x in self.api.board.entries} - {x.name for x in self.hosts}
-        for name in sorted(deleted):
+        for name in sorted(deleted | self.api.lost.keys() - {x.name for x in self.hosts}):
+            self.api.lost.pop(name, None)
             self.api.write(name, None)  # that is what the plugin's retry does for a deleted Node
         for host in (one for one in self.hosts if one.is_at_rest):
             differs = host.node.trial.judged.outcome is Outcome.WORSE or self.layout.changes

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from tests.fleet.agenda import Agenda
+from tests.fleet.clocks import OwnClock
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from trialboot.cli.kured_wait import why_kured_must_not_start
 from trialboot.config import Config, Mode
@@ -58,7 +59,7 @@ class Node(ABC):
         """`reboot` is called when the node wants to go back."""
         self.name = name
         self.node_group = node_group
-        self._agenda = agenda
+        self._agenda = self.clock = OwnClock(agenda)
         self._wants_reboot = reboot
         self.decision = Decision(trial=Trial())
         self._menu: dict[EntryId, BootSetWithEntry] = {}
@@ -132,7 +133,9 @@ class Node(ABC):
                 loads=self.wanted.boot_set.fingerprint,
             )
         )
-        assert turn.move is not OneShotAction.TAKE_BACK, "it has always known its fleet"
+        if turn.move is OneShotAction.TAKE_BACK and candidate:  # it was armed without a board
+            fingerprint, self._once = candidate.boot_set.fingerprint, None
+            self._set_waiting(OneShotAwaitingTurn(entry=candidate.entry, fingerprint=fingerprint))
         if turn.move is OneShotAction.TAKE and candidate:
             self._once = candidate.entry
             self._set_waiting(None)

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 from tests.fakes.folder import Clock
 from tests.fleet.agenda import MINUTE
 from tests.fleet.faults import LONG_AGO
+from tests.fleet.hosts import Host
 from tests.fleet.pods import CRASHES, NO_SECRET, SEALED, Pod
 from tests.unit.core.checks.cluster_views import view
 from trialboot.cluster.parse_node_and_pods import (
@@ -82,6 +83,22 @@ def show_pod(pod: Pod, seconds: float) -> Shown:
         last,
         max(pod.started, last.ended) if last else pod.started,
     )
+
+
+def view_of_host(host: Host, pods: tuple[Shown, ...]) -> ClusterView:
+    """Return the view of a host's pods. Its kubelet has dated them, by the host's clock."""
+    date, since = host.node.clock.shown_at, host.agent_since
+    if not host.node.clock.steps:
+        return view_of_pods(pods, since)
+    dated = (
+        pod._replace(
+            bound=date(pod.bound),
+            started=date(pod.started),
+            last=pod.last and Exit(date(pod.last.began), date(pod.last.ended), pod.last.code),
+        )
+        for pod in pods
+    )
+    return view_of_pods(tuple(dated), since and date(since))
 
 
 @lru_cache(4096)

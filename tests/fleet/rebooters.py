@@ -263,7 +263,7 @@ class Kured:
         is_cut_off = host.is_cut_off or self._site.api.is_away()
         if not host.is_at_rest or host.is_drained or is_cut_off:
             return False
-        if must_pause_after_blocked_drain(self._given_up.get(host), self._site.agenda.timestamp()):
+        if must_pause_after_blocked_drain(self._given_up.get(host), host.node.clock.timestamp()):
             return False
         return host.node.answers_kured(self._values["rebootSentinelCommand"])
 
@@ -310,7 +310,7 @@ class Kured:
         site.note(host.name, f"cannot evict {host.pods[0].app.name}")
         site.uncordon(host)
         self._unlock(since)
-        self._given_up[host] = site.agenda.timestamp()
+        self._given_up[host] = host.node.clock.timestamp()
         _tell_node(host, is_undrainable=True)
         site.agenda.after(DRAIN_PAUSE, partial(self._on_change, None))
         others = sum(one is not host for one in _outdated(site))

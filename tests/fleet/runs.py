@@ -29,6 +29,8 @@ REBOOTERS: Final[Mapping[str, str]] = {
     "play": DRAINING_PLAY,
     "fridays": FRIDAYS,
 }
+WITH_MISHAPS: Final = ", with mishaps of "
+"""It joins the name of a variant and the mishaps that are added to it."""
 _RAREST: Final = 5000
 """A selection must fit one seed in so many."""
 
@@ -42,6 +44,7 @@ class Variant:
     """A key of `REBOOTERS`, which replaces the drawn one."""
     leaves_out: bool = True
     flaky: tuple[tuple[Fault, float], ...] = ()
+    mishaps: tuple[str, ...] = ()
     recordings: Path | None = None
     """The folder that gets a recording of each seed."""
 
@@ -50,11 +53,12 @@ class Variant:
         skips = "" if self.leaves_out else "whole upgrades are skipped"
         kind = "ordinary years" if self.is_year else "worlds"
         flaky = (f"{fault.name} in {share:.1%} of boots" for fault, share in self.flaky)
-        return ", ".join(filter(None, (kind, REBOOTERS.get(self.rebooter), skips, *flaky)))
+        name = ", ".join(filter(None, (kind, REBOOTERS.get(self.rebooter), skips, *flaky)))
+        return f"{name}{WITH_MISHAPS}{' and '.join(self.mishaps)}" if self.mishaps else name
 
     def draw(self, seed: int) -> MixedLayout:
         layout = draw_year(seed) if self.is_year else draw_mixed_layout(seed)
-        layout = replace(layout, flaky=self.flaky)
+        layout = replace(layout, flaky=self.flaky, added_mishaps=self.mishaps)
         return layout.with_rebooter(REBOOTERS[self.rebooter]) if self.rebooter else layout
 
     def play_with_trace(self, seed: int) -> tuple[Result, str]:

@@ -10,11 +10,12 @@ from typing import Final
 from tests.fleet import verdicts
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.api import Api
+from tests.fleet.clocks import OwnClock
 from tests.fleet.faults import OF_SOME_PODS, UNDER_CORDON, Fault, Scene
 from tests.fleet.hosts import Host, Update
 from tests.fleet.member import Member
 from tests.fleet.node import Node
-from tests.fleet.pod_objects import show_pod, view_of_pods
+from tests.fleet.pod_objects import show_pod, view_of_host
 from tests.fleet.pods import TOLERATION, App, Pod, Scheduler
 from tests.unit.core.trial.samples import target
 from trialboot.core.checks.application_health import START_SECONDS
@@ -50,7 +51,7 @@ class Site:
         self.hosts: list[Host] = []
         self.servers: list[Host] = []
         self.updates = [Update(0)]
-        self.api = Api(self._on_write, self._is_api_away, self._has_room)
+        self.api = Api(self._on_write, self._is_api_away, self._has_room, OwnClock(self.agenda))
         self.away_until = 0.0
         """The API server does not answer before this time."""
         self.on_change: list[Callable[[Host | None], None]] = []
@@ -382,12 +383,12 @@ class Site:
         """Remember a host's applications, as each verification does."""
         node, pods = host.node, tuple(show_pod(pod, self.agenda.seconds) for pod in host.pods)
         if isinstance(node, Member):
-            node.learns(view_of_pods(pods, host.agent_since) if host.is_in_service else None)
+            node.learns(view_of_host(host, pods) if host.is_in_service else None)
 
     def _read_pods(self, host: Host) -> tuple[ClusterView, tuple[str, ...]]:
         """Return what the API server shows of a host, and the operator's `ignore`."""
         pods = tuple(show_pod(pod, self.agenda.seconds) for pod in host.pods)
-        view = replace(view_of_pods(pods, host.agent_since), is_cordoned=not host.is_in_service)
+        view = replace(view_of_host(host, pods), is_cordoned=not host.is_in_service)
         return replace(view, unready="" if self.api.ready[host.name] else "down"), self.ignored
 
     def _observe_soak(self, host: Host) -> SoakObservation:
@@ -409,17 +410,18 @@ class Site:
             for pod in host.pods
         ]
         has_agent = host.agent_since is not None and seconds - host.agent_since >= START_SECONDS
-        inputs = (pods, ages, has_agent, usual, node.baseline, seen)
+        clock = self.api.clock
+        minute = bool(clock.steps or node.clock.steps) and (seconds + clock.ahead) // MINUTE
+        inputs = (pods, ages, has_agent, usual, node.baseline, seen, minute)
         if host.observed is None or host.observed[0] != inputs:
-            now = self.agenda.timestamp()
             found = check_workloads_during_soak(
-                view_of_pods(pods, host.agent_since),
+                view_of_host(host, pods),
                 node.baseline,
                 usual=usual,
                 ignored=self.ignored,
                 soak=soak,
-                now=now,
-                booted=node.booted,
+                now=clock.timestamp(),
+                booted=node.date_boot(clock),
             )
             host.observed = inputs, replace(found, trouble=seen.trouble or found.trouble)
         return host.observed[1]

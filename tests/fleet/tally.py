@@ -15,6 +15,7 @@ from tests.fleet.hosts import Host, Update
 from tests.fleet.reboot_count import RebootCount
 from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import FREED_DRAIN
+from tests.fleet.stops_and_soaks import StopsAndSoaks
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.packages.package_results import name_version
 from trialboot.core.status_enums import Phase
@@ -35,6 +36,7 @@ class Tally:
         self.causes = CauseFinder(world)
         self.good = GoodUpdates(world, self.score, self.causes)
         self.reboots = RebootCount(world)
+        self.stops_and_soaks = StopsAndSoaks(world, self.score)
         self.mishaps: set[str] = set()
         """The kinds of accidents, changes and troubles that have happened."""
         self._had_culprit: set[Host] = set()
@@ -85,6 +87,7 @@ class Tally:
     # --- the start of an update -----------------------------------------------------------------
 
     def check_turn(self, host: Host, plan: Versions) -> None:
+        self.stops_and_soaks.check_turn(host, plan)
         for version in name_versions(plan) if self._world.is_healthy(host) else ():
             for failure in self.good.list_package_failures(version):
                 if (
@@ -108,6 +111,8 @@ class Tally:
         self.good.note_boot(host, boots)
         self.reboots.count(host, boots)
         is_trial = host.node.trial.phase is Phase.ARMED and boots.number > host.runs.number
+        if is_trial:
+            self.stops_and_soaks.check_trial(host)
         for other in world.hosts if is_trial and world.is_healthy(host) else ():
             reports = (x for x in world.api.board.reports_by(other.name) if _tells_of_trouble(x))
             asked = other.is_up and other.runs.number == boots.number and other.node.asked
@@ -157,6 +162,7 @@ class Tally:
         self._count_bad_package()
         self._count_new_pods()
         self.good.conclude()
+        self.stops_and_soaks.conclude()
         self.reboots.conclude(score)
         self._count_stops()
         laws = [*score.list_broken_laws(), *world.list_broken_kernel_laws()]

@@ -70,6 +70,17 @@ def test_files_are_summed_up_and_compared_on_their_common_seeds(tmp_path):
     assert f"     0 -> 1    {LAWS['held']} (held; only in the second: 2)" in comparison
 
 
+def test_run_with_mishaps_is_compared_with_the_one_without_in_the_same_file(tmp_path):
+    file, stepped = tmp_path / "results.jsonl", Variant(mishaps=("clocks",))
+    append_result(file, WORLDS.name, Result(1, [], [], {}))
+    append_result(file, stepped.name, Result(1, ["soak: x"], [], {}))
+    comparison = run_command("compare", file, file)
+    assert [line for line in comparison if line.startswith("simulated")] == [
+        f"simulated worlds in {file} -> worlds, with mishaps of clocks in {file}"
+    ]
+    assert f"     0 -> 1    {LAWS['soak']} (soak; only in the second: 1)" in comparison
+
+
 def test_recordings_differ_only_if_the_nodes_decide_otherwise(tmp_path):
     (seed,) = select_seeds(WORLDS, 2, 1, ["nodes=1", "has_bad_update=False"])
     first, second, other = (tmp_path / name for name in ("first", "second", "other"))

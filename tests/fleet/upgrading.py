@@ -159,8 +159,8 @@ class UpgradingMember(CommandMember):
             usual=watch.before,
             ignored=ignored,
             soak=soak,
-            now=self._agenda.timestamp(),
-            booted=self.booted,
+            now=self.read_server_time(),
+            booted=self.date_boot(self._api.clock),
         )
 
     def _kind(self) -> Hashable:
@@ -203,6 +203,8 @@ class UpgradingMember(CommandMember):
 
     def ask_for_upgrade(self, versions: Mapping[str, int]) -> bool:
         """Ask once, as «may-upgrade» does."""
+        if self.membership.polled_at and not self.membership.seen:  # it has found no board
+            return True
         plan = tuple(name_version(name, str(version)) for name, version in versions.items())
         request = UpgradeRequest(at=self._agenda.timestamp(), plan=plan, taker="timer")
         is_stopped = find_remembered_stop(find_upgrade_stops(self._api.board), plan)
