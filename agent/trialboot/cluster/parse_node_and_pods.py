@@ -10,6 +10,12 @@ from typing import Final
 from trialboot.cluster.api import (
     Body,
 )
+from trialboot.cluster.pod_settings import (
+    CONTAINER_LISTS,
+    digest_sandbox_settings,
+    digest_template,
+    has_storage_volume,
+)
 from trialboot.core.checks.pod_state import RUNTIME_REFUSES
 from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.kubernetes.node_agents import is_node_agent
@@ -29,8 +35,6 @@ from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, secon
 
 _STATIC: Final = "kubernetes.io/config.mirror"
 """The annotation of a static pod. Its value is the hash of the pod's file."""
-_STORAGE: Final = frozenset({"persistentVolumeClaim", "ephemeral", "csi", "nfs", "iscsi", "fc"})
-"""The sources of volumes that need a driver or a server."""
 _GATE: Final = re.compile(r"\btrialboot\W+(?:kured|may-reboot)\b")
 _TEMPLATE_HASHES: Final = (
     "controller-revision-hash",
@@ -39,11 +43,12 @@ _TEMPLATE_HASHES: Final = (
     "strimzi.io/revision",
 )
 """The labels and annotations in which controllers name the template of a pod."""
+_RELEASE_LABELS: Final = ("app.kubernetes.io/instance", "release")
+"""The labels in which charts name their release. Older charts use the second."""
 _GENERATED_ENDING: Final = re.compile(
     r"(?:^[\da-f]{8,}|-[a-z]*\d|-manual|-[bcdfghjklmnpqrstvwxz]{5}(?![a-z])).*"
 )
 """What differs between the Jobs of one creator: a time, a hash or five letters."""
-_CONTAINER_LISTS: Final = ("initContainers", "containers")
 _MAIN_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
 _SHORT_RUN: Final = 600.0
 """Seconds of running after which the kubelet no longer takes a container for a crash loop."""
@@ -60,8 +65,6 @@ _MULTIPLES: Final = {
     "Mi": 2**20,
     "Gi": 2**30,
 }
-_TINY_MEMORY: Final = re.compile(r"\d+m|\d{1,6}|\d{1,3}(?:k|Ki)|[1-5]Mi?")
-"""A limit below what a runtime needs to start anything. «128m» is a common slip for «128Mi»."""
 _TEXT_CAP: Final = 300
 
 
@@ -139,10 +142,13 @@ def _parse_tasks(pods: Iterable[Body], node: str) -> tuple[NodePod, ...]:
 def parse_job_pods(listed: Body, node: str) -> JobPods:
     """Sort a list of pods that never restart by how far they have come."""
     waiting, failed, started = [], [], []
+    settings: list[str] = []
     for pod in dicts_or_empty(listed.get("items")):
         metadata, status = dict_or_empty(pod.get("metadata")), dict_or_empty(pod.get("status"))
         application = _name_application_of_job(metadata)
         bound_at = parse_rfc3339_time(str(status.get("startTime")))
+        if application and _have_all_containers_started(status):
+            settings += _parse_pod(pod, node).settings
         if started_at := _find_last_start(status, bound_at):
             started.append(
                 NodePod(
@@ -161,7 +167,12 @@ def parse_job_pods(listed: Body, node: str) -> JobPods:
                 waiting.append(job)
             elif any(one.last_end in RUNTIME_REFUSES for one in job.containers):
                 failed.append(replace(job, has_sandbox=True))
-    return JobPods(waiting=tuple(waiting), failed=tuple(failed), started=tuple(started))
+    return JobPods(
+        waiting=tuple(waiting),
+        failed=tuple(failed),
+        started=tuple(started),
+        started_settings=tuple(settings),
+    )
 
 
 def _name_application_of_job(metadata: Body) -> str:
@@ -190,10 +201,14 @@ def _find_last_start(status: Body, bound_at: Timestamp) -> Timestamp:
         for run in runs
         if str(run.get("reason")) not in RUNTIME_REFUSES
     ]
-    is_ready = _find_condition(status, "Ready").get("status") == "True"
-    if is_ready or status.get("phase") == "Succeeded":
+    if _have_all_containers_started(status):
         starts.append(bound_at)
     return max((at for at in starts if at > _EPOCH), default=NEVER)
+
+
+def _have_all_containers_started(status: Body) -> bool:
+    is_ready = _find_condition(status, "Ready").get("status") == "True"
+    return is_ready or status.get("phase") == "Succeeded"
 
 
 def _is_restarted(pod: Body) -> bool:
@@ -219,7 +234,10 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
     static = dict_or_empty(metadata.get("annotations")).get(_STATIC)
     labels = dict_or_empty(metadata.get("labels"))
     workload = _workload_name(metadata, node)
-    release = labels.get("app.kubernetes.io/instance")
+    revision = _hash_revision(metadata, spec, is_application=not workload)
+    owner = _name_application_of_job(metadata) or _pod_owner_name(metadata)
+    sandbox = digest_sandbox_settings(metadata, spec)
+    release = next(filter(None, map(labels.get, _RELEASE_LABELS)), None)
     containers = list(_parse_containers(spec, status, _list_public_names(metadata, spec, node)))
     exits = [end for one, end in containers if end and one.is_lasting]
     loops = (end.at for end in exits if end.after_seconds < _SHORT_RUN and end.restarts > 1)
@@ -228,32 +246,26 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         uid=_to_short_line(static or metadata.get("uid")),
         name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
         workload=workload,
-        revision=_hash_revision(metadata, spec, is_application=not workload),
+        revision=revision,
+        template=digest_template(spec, owner=owner, revision=revision, sandbox=sandbox),
+        sandbox_settings=sandbox,
         is_ready=_find_condition(status, "Ready").get("status") == "True",
         is_shut_down=status.get("phase") in ("Failed", "Succeeded")
         and status.get("reason") in ("NodeShutdown", "Terminated", "Shutdown"),
         in_host_network=spec.get("hostNetwork") is True,
         containers=tuple(one for one, _ in containers),
         application=_pod_owner_name(metadata),
-        has_volumes=any(_STORAGE.intersection(one) for one in dicts_or_empty(spec.get("volumes"))),
+        has_volumes=has_storage_volume(spec),
         bound_at=parse_rfc3339_time(str(status.get("startTime"))),
         started_at=max(map(_find_start_of_running_container, states), default=NEVER),
         awaits_mounts=bool(spec.get("volumes")),
-        may_break_its_sandbox=_may_break_its_sandbox(spec),
+        may_break_its_sandbox=bool(sandbox),
         release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
         restarted_at=max(loops, default=NEVER),
         crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
         ran_until=max(map(_find_end_of_proper_run, states), default=NEVER),
         is_dns=labels.get("k8s-app") == "kube-dns",
     )
-
-
-def _may_break_its_sandbox(spec: Body) -> bool:
-    """Return whether a pod has a setting that applies to its sandbox, and can make that fail."""
-    resources = (one.get("resources") for one in (spec, *dicts_or_empty(spec.get("containers"))))
-    limits = (dict_or_empty(dict_or_empty(one).get("limits")).get("memory") for one in resources)
-    has_sysctls = bool(dict_or_empty(spec.get("securityContext")).get("sysctls"))
-    return has_sysctls or any(_TINY_MEMORY.fullmatch(str(limit)) for limit in limits)
 
 
 def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:
@@ -264,7 +276,7 @@ def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:
     """
     marks = dict_or_empty(metadata.get("annotations")) | dict_or_empty(metadata.get("labels"))
     template = next(filter(None, map(marks.get, (_STATIC, *_TEMPLATE_HASHES))), None)
-    containers = [one for key in _CONTAINER_LISTS for one in dicts_or_empty(spec.get(key))]
+    containers = [one for key in CONTAINER_LISTS for one in dicts_or_empty(spec.get(key))]
     if is_application:
         own = () if template else _list_own_containers(metadata, spec)
         containers = [one for one in containers if str(one.get("name")) in own]
@@ -285,7 +297,7 @@ def _list_own_containers(metadata: Body, spec: Body) -> list[str]:
     keys = (
         key
         for one in specs
-        for part in _CONTAINER_LISTS
+        for part in CONTAINER_LISTS
         for key in dict_or_empty(one.get(f"f:{part}"))
     )
     names = [key.removeprefix('k:{"name":"').removesuffix('"}') for key in keys]
@@ -295,7 +307,7 @@ def _list_own_containers(metadata: Body, spec: Body) -> list[str]:
 
 def _list_public_names(metadata: Body, spec: Body, node: str) -> list[str]:
     """Return the names of a pod and of its node, containers and images: they are no secrets."""
-    containers = (one for key in _CONTAINER_LISTS for one in dicts_or_empty(spec.get(key)))
+    containers = (one for key in CONTAINER_LISTS for one in dicts_or_empty(spec.get(key)))
     own = (f"{one.get('name')} {one.get('image')}" for one in containers)
     return [node, f"{metadata.get('namespace')}/{metadata.get('name')}", *own]
 

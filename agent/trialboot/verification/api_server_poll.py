@@ -8,6 +8,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.cluster_checks import is_cluster_view_refresh_due
+from trialboot.core.checks.started_templates import with_earlier_starts
 from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.verdict import Check
@@ -50,9 +51,12 @@ class ClusterPoller:
                 with suppress(StoreError):  # then the service is started for each poll
                     MORE_POLLS.save(self._host, value=True)
             self._view, self._polled_at = poll_cluster_view(self._host), self._host.monotonic()
-            if self._on_trial and isinstance(self._view, ClusterView):
+            if isinstance(self._view, ClusterView):
                 known = load_known_workloads(self._host)
-                self._view = replace(self._view, left_to_soak=known.left_to_soak)
+                self._view = replace(
+                    with_earlier_starts(self._view, known.started_settings),
+                    left_to_soak=known.left_to_soak if self._on_trial else (),
+                )
         return self._view
 
     def close(self) -> None:

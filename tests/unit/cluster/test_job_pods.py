@@ -15,6 +15,7 @@ from trialboot.cluster.read_node_and_pods import read_cluster_view
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.container_starts import find_last_container_start
 from trialboot.core.checks.new_pods import add_failure_of_new_pods
+from trialboot.core.checks.started_templates import with_earlier_starts
 from trialboot.core.sample.cluster_view import ClusterView, JobPods
 from trialboot.core.verdict import make_check
 
@@ -40,7 +41,7 @@ class Night:
         self.server.log.clear()
         self.view = read_cluster_view(self.api, "node-a", BOOT, self.view, ENDED)
         running = (replace(pod, has_sandbox=True) for pod in self.view.pods)  # as the host shows
-        return replace(self.view, pods=tuple(running))
+        return with_earlier_starts(replace(self.view, pods=tuple(running)), ())
 
     def fails(self) -> bool:
         passed, runs = make_check(CheckName.WORKLOADS), ((BEGAN, ENDED),)
@@ -90,6 +91,24 @@ def test_cron_jobs_that_failed_before_the_run_stay_excused_when_those_pods_are_g
         assert not night.fails()
         for name in names:
             night.pods.end(name)
+
+
+@pytest.mark.parametrize(
+    ("last_end", "directory", "fails"),
+    [("Completed", "/", True), ("Completed", "tmp", False), ("StartError", "/", False)],
+)
+def test_unknown_error_counts_in_cron_jobs_that_have_succeeded_here_with_the_same_settings(
+    night, last_end, directory, fails
+) -> None:
+    def run(number: int, at: str, folder: str, end: str) -> None:
+        for name in night.add(f"backup-{number}", f"report-{number}", at=at):
+            main = {"name": "main", "image": name[:6], "workingDir": folder, "args": [at]}
+            night.pods.change(name, {"spec": {"containers": [main]}})
+            report_end(night.pods, name, end, at, "unheard of" * (end != "Completed"))
+
+    run(1, BEFORE, "/", last_end)
+    run(2, AFTER, directory, "StartError")
+    assert night.fails() is fails
 
 
 def test_upgrade_from_a_release_that_saw_no_jobs_blames_nothing(night) -> None:

@@ -5,7 +5,13 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.fakes.runtime_errors import FAULTS_OF_NODE, MISSING_IN_IMAGE, MISTAKES_IN_POD
+from tests.fakes.runtime_errors import (
+    FAULTS_OF_NODE,
+    MISSING_IN_IMAGE,
+    MISTAKES_IN_POD,
+    NAMED_FAULTS_OF_NODE,
+    WRONG_CONTENT,
+)
 from trialboot.cluster.api import ApiResponse, Body, parse_body
 from trialboot.cluster.parse_node_and_pods import (
     parse_never_restarting_pods,
@@ -132,11 +138,12 @@ def test_masking_keeps_the_difference_between_a_bad_image_and_a_bad_runtime(
 
 
 def test_error_of_the_runtime_keeps_its_meaning_when_its_middle_is_cut() -> None:
-    errors = FAULTS_OF_NODE | MISSING_IN_IMAGE | MISTAKES_IN_POD
+    errors = FAULTS_OF_NODE | WRONG_CONTENT | MISTAKES_IN_POD
     pods = {name: parse_waiting_pod(message, "StartError") for name, message in errors.items()}
     assert {name for name, pod in pods.items() if is_stopped_by_runtime(pod, ())} == {
-        *FAULTS_OF_NODE
+        *NAMED_FAULTS_OF_NODE
     }
+    assert {name for name, pod in pods.items() if not is_refused(pod)} == {*WRONG_CONTENT}
     assert "…" in pods["subPath, runc 1.1"].containers[0].message
 
 

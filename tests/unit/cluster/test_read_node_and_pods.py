@@ -335,21 +335,6 @@ def test_pod_with_any_volume_may_wait_for_it() -> None:
     assert found == [True, False]
 
 
-@pytest.mark.parametrize(
-    ("sysctls", "memory", "may_break"),
-    [
-        ([{"name": "net.ipv4.tcp_syncookies", "value": "x"}], None, True),
-        *(([], tiny, True) for tiny in ("128m", "512", "256Ki", "1Mi")),
-        *(([], enough, False) for enough in (None, "16Mi", "128M", "1Gi", "134217728", "65536Ki")),
-    ],
-)
-def test_own_sysctls_or_tiny_memory_limit_may_break_a_sandbox(sysctls, memory, may_break) -> None:
-    limited = {"resources": {"limits": {"memory": memory}}}
-    for spec in (limited, {"containers": [limited]}):
-        found = parsed(pod({}, {"securityContext": {"sysctls": sysctls}, **spec}))
-        assert found.may_break_its_sandbox is may_break
-
-
 @pytest.mark.parametrize("runtime", ["cri-o://1.31.0", "containerd://2.1.9"])
 def test_only_sandboxes_of_cri_o_have_no_process(runtime: str) -> None:
     node = {"status": {"nodeInfo": {"bootID": BOOT, "containerRuntimeVersion": runtime}}}

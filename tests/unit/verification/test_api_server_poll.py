@@ -9,15 +9,17 @@ import pytest
 from tests.fakes import kubelet, pki
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import write
-from tests.fakes.pod_states import add_job_pod, report_end
+from tests.fakes.pod_states import add_job_pod, add_working_pod, report_end
 from tests.unit.core.checks.nodes import FLANNEL
 from tests.unit.core.checks.stories import learned_from as item
 from tests.unit.core.trial.flat import flat_trial
+from tests.unit.core.trial.samples import GOOD
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, NodeConfig, ProveConfig
 from trialboot.core import basic_host_facts, daemon_paths
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.trial.desired_node_state import DesiredNodeState
@@ -103,6 +105,27 @@ def test_verification_outside_a_trial_sends_only_four_api_requests(
     server.log.clear()
     assert verify(host).outcome is Outcome.SOUND
     assert [request.method for request in server.log] == ["GET"] * 4
+
+
+def test_node_knows_a_template_again_after_its_pod_was_drained(
+    host: Host, server: ApiServer
+) -> None:
+    pods, trial = server.cluster.pods, flat_trial(boot=host.boot_id(), running=GOOD)
+    trial_records.save_decision(host, Decision(trial=trial))
+    write(host.root, "/proc/1/stat", f"1 (systemd) S{' 0' * 50}\n")
+    for name in ("db", "web"):
+        add_working_pod(pods, name, "node-a", host.timestamp())
+    verify(host)
+    for name in ("db", "web"):
+        pods.end(name)
+    verify(host)
+    for name in ("db", "web"):
+        pods.add(name, "node-a")
+    pods.change("web", {"spec": {"securityContext": {"runAsGroup": 1000}}})
+    poller = api_server_poll.ClusterPoller(host, is_enabled=True, on_trial=False)
+    view = poller.poll_if_due(is_cluster_node=True, last=())
+    assert isinstance(view, ClusterView), view
+    assert [pod.has_template_started for pod in view.pods] == [True, False]
 
 
 def test_finished_jobs_are_read_only_after_a_package_run_and_then_remembered(

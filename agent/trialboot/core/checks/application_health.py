@@ -6,6 +6,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.checks.container_starts import find_last_container_start
+from trialboot.core.checks.started_templates import list_started_settings
 from trialboot.core.kubernetes.remembered_pods import (
     MOVE_LASTS,
     Application,
@@ -52,7 +53,11 @@ def update_known_workloads(
     if known.fingerprint in given_up:  # what failed there must not be excused under the next one
         known = replace(known, usual=known.earlier)
     if view:
-        known = replace(known, last_start=max(known.last_start, find_last_container_start(view)))
+        known = replace(
+            known,
+            last_start=max(known.last_start, find_last_container_start(view)),
+            started_settings=_keep_newest(known.started_settings, list_started_settings(view)),
+        )
     if view is None or view.is_cordoned or running in given_up:  # a drain begins with a cordon
         return replace(known, agents_awaited_until=NEVER)
     usual = learn_usual_application_health(view, now, known.usual, booted)

@@ -30,6 +30,7 @@ from trialboot.core.checks.pod_state import (
     has_got_sandbox,
     has_run,
     has_running_container,
+    is_denied_sandbox,
     is_pulling_or_building,
     is_refused,
     is_stopped_by_runtime,
@@ -38,6 +39,7 @@ from trialboot.core.checks.pod_state import (
     pending_containers,
     why_pod_blocked_externally,
 )
+from trialboot.core.checks.started_templates import list_pods_of_baseline
 from trialboot.core.failure_cause import describe_resource_shortfall
 from trialboot.core.sample.cluster_view import ClusterView, NodePod
 from trialboot.core.verdict import (
@@ -312,9 +314,9 @@ def _find_container_start_failures(
 def _does_node_stop_all_containers(baseline: Baseline, view: ClusterView) -> bool:
     """Return whether no container of the pod network has run, and the node is to blame for one."""
     pods = list_pods_of_pod_network(view)
-    ran = {uid for one in baseline.running_pods for uid in one.uids}
+    ran = list_pods_of_baseline(baseline, view)
     return not any(map(has_run, pods)) and any(
-        is_stopped_by_runtime(pod, ran) or lacks_sandbox(pod) for pod in pods
+        is_stopped_by_runtime(pod, ran) or is_denied_sandbox(pod, ran) for pod in pods
     )
 
 

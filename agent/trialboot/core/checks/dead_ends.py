@@ -23,6 +23,7 @@ from trialboot.core.checks.pod_state import (
     lacks_sandbox,
     list_pods_of_pod_network,
 )
+from trialboot.core.checks.started_templates import list_pods_of_baseline
 from trialboot.core.checks.verdict_from_samples import (
     SLOWER_THAN_USUAL,
     STANDING,
@@ -83,7 +84,7 @@ def find_stuck_checks(
     failed = {check.name: check for check in checks if check.answer is CheckAnswer.FAIL}
     stuck = set()
     if CheckName.WORKLOADS in failed and _does_runtime_start_nothing(
-        failed[CheckName.WORKLOADS], view
+        failed[CheckName.WORKLOADS], baseline, view
     ):
         stuck.add(CheckName.WORKLOADS)
     if (
@@ -95,7 +96,7 @@ def find_stuck_checks(
     return frozenset(stuck)
 
 
-def _does_runtime_start_nothing(workloads: Check, view: ClusterView) -> bool:
+def _does_runtime_start_nothing(workloads: Check, baseline: Baseline, view: ClusterView) -> bool:
     """Return whether no pod gets a sandbox, or no container of the pod network is created.
 
     With CRI-O, a pod that pulls its image looks like one without a sandbox.
@@ -105,8 +106,9 @@ def _does_runtime_start_nothing(workloads: Check, view: ClusterView) -> bool:
         return not view.hides_sandboxes and any(
             lacks_sandbox(pod) and not pod.awaits_mounts for pod in pods
         )
+    ran = list_pods_of_baseline(baseline, view)
     return bool(workloads.stops_work) and any(
-        is_stopped_by_runtime(pod, ()) for pod in list_pods_of_pod_network(view)
+        is_stopped_by_runtime(pod, ran) for pod in list_pods_of_pod_network(view)
     )
 
 

@@ -1,8 +1,9 @@
 """Checks that a node still starts pods after a package run.
 
 Containers from before a run prove nothing about the runtime and the CNI's plugins that it has
-left. One application may be stuck through its own fault, so it takes two to blame the node. On a
-quiet night the only new pods may be those of CronJobs, so each of these is an application too.
+left. One application may be stuck through its own fault, so it takes two to blame the node. The
+parts of one Helm release share their Secrets and their mistakes, so they are one. On a quiet night
+the only new pods may be those of CronJobs, so each of these is an application too.
 """
 
 from dataclasses import replace
@@ -14,10 +15,11 @@ from trialboot.core.checks.container_starts import has_container_started_since
 from trialboot.core.checks.pod_state import (
     describe_container_failure,
     has_got_sandbox,
+    is_denied_sandbox,
     is_stopped_by_runtime,
-    lacks_sandbox,
     list_pods_of_pod_network,
 )
+from trialboot.core.checks.started_templates import list_pods_of_baseline
 from trialboot.core.packages.run_times_and_restarts import RunTimes
 from trialboot.core.sample.cluster_view import ClusterView, JobPods, NodePod
 from trialboot.core.timestamp import Timestamp
@@ -31,7 +33,7 @@ def add_failure_of_new_pods(
     if not isinstance(view, ClusterView):
         return check
     stuck = [*_list_refused_pods(baseline, view, runs), *_list_pods_without_sandbox(view, runs)]
-    if len({pod.workload or pod.application for pod in stuck}) <= 1:
+    if len({pod.release or pod.workload or pod.application for pod in stuck}) <= 1:
         return check
     subject, first = RunningPods.SUBJECT, stuck[0]
     fault = describe_container_failure(first) if has_got_sandbox(first) else " gets no sandbox"
@@ -54,7 +56,7 @@ def _list_refused_pods(baseline: Baseline, view: ClusterView, runs: RunTimes) ->
     if not untested:
         return []
     since, jobs = min(untested), view.jobs or JobPods()
-    ran = {uid for one in baseline.running_pods for uid in one.uids}
+    ran = list_pods_of_baseline(baseline, view)
     # Nothing retries a pod that has ended, so it cannot show whether a later run was the repair.
     failed = (pod for pod in jobs.failed if pod.bound_at >= max(untested))
     pods = (
@@ -77,7 +79,7 @@ def _list_pods_without_sandbox(view: ClusterView, runs: RunTimes) -> list[NodePo
     pods = [pod for pod in list_pods_of_pod_network(view) if pod.bound_at]
     of_jobs = [x for x in (*jobs.waiting, *jobs.failed, *jobs.started) if not x.in_host_network]
     served = [pod.bound_at for pod in (*pods, *of_jobs) if has_got_sandbox(pod)]
-    stuck, stuck_jobs = (list(filter(_is_denied_sandbox, each)) for each in (pods, of_jobs))
+    stuck, stuck_jobs = (list(filter(_waits_only_for_sandbox, each)) for each in (pods, of_jobs))
     suspect = [
         began
         for began, ended in runs
@@ -98,6 +100,5 @@ def _is_wait_new(pod: NodePod, jobs: JobPods, since: Timestamp) -> bool:
     )
 
 
-def _is_denied_sandbox(pod: NodePod) -> bool:
-    """Return whether a pod lacks a sandbox, and nothing that it has asked for can explain that."""
-    return lacks_sandbox(pod) and not (pod.awaits_mounts or pod.may_break_its_sandbox)
+def _waits_only_for_sandbox(pod: NodePod) -> bool:
+    return is_denied_sandbox(pod, ()) and not pod.awaits_mounts

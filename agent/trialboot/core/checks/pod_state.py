@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.start_errors import does_image_lack_program, is_mistake_in_pod
+from trialboot.core.checks.start_errors import is_fault_of_content, is_fault_of_node
 from trialboot.core.sample.cluster_view import ClusterView, NodePod, PodContainer
 
 _LACKS_IMAGE: Final = frozenset(
@@ -89,9 +89,9 @@ def describe_container_failure(pod: NodePod) -> str:
 
 
 def is_refused(pod: NodePod) -> bool:
-    """Return whether the runtime could not start a container, through no fault of its image."""
+    """Return whether the runtime could not start a container, and names no image or Secret."""
     return any(
-        _has_failed_to_start(one) and not does_image_lack_program(one.message)
+        _has_failed_to_start(one) and not is_fault_of_content(one.message)
         for one in pod.containers
     )
 
@@ -102,18 +102,19 @@ def _has_failed_to_start(container: PodContainer) -> bool:
 
 
 def is_stopped_by_runtime(pod: NodePod, ran: Collection[str]) -> bool:
-    """Return whether the runtime cannot create or start a container that has no fault itself.
+    """Return whether the runtime cannot create or start a container, and the node is to blame.
 
-    `ran` are the UIDs of the pods that have worked here. Their settings cannot have changed, so
-    a runtime that now rejects one of those is to blame.
+    That needs a control: its template has started here, or it is among the UIDs that `ran` on the
+    last good boot. Without one, the error must name the node.
     """
+    has_control = pod.has_template_started or pod.uid in ran
     errors = (
         one.message
         for one in pod.containers
         if _has_failed_to_start(one) or one.trouble == _NOT_CREATABLE
     )
     return any(
-        not does_image_lack_program(error) and (pod.uid in ran or not is_mistake_in_pod(error))
+        is_fault_of_node(error) or (has_control and not is_fault_of_content(error))
         for error in errors
     )
 
@@ -130,6 +131,11 @@ def lacks_sandbox(pod: NodePod) -> bool:
     It gets none until its volumes are mounted, and their server may be down.
     """
     return not (has_got_sandbox(pod) or pod.has_volumes or why_pod_blocked_externally(pod))
+
+
+def is_denied_sandbox(pod: NodePod, ran: Collection[str]) -> bool:
+    """Return whether a pod lacks a sandbox, and none of its own settings can explain that."""
+    return lacks_sandbox(pod) and (pod.uid in ran or not pod.may_break_its_sandbox)
 
 
 def list_pods_of_pod_network(view: ClusterView) -> list[NodePod]:

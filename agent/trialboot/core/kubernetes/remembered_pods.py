@@ -116,6 +116,8 @@ class KnownWorkloads:
     """Those that were seen with a good result under `fingerprint`. `usual` may be older."""
     good_starts: tuple[tuple[str, Timestamp], ...] = ()
     """The applications that have worked here, each with the start of its newest working pod."""
+    started_settings: tuple[str, ...] = ()
+    """The `NodePod.settings` with which pods have started here. They outlast a drain."""
     last_start: Timestamp = NEVER
     """When a container last started here."""
     left_to_soak: tuple[str, ...] = ()

@@ -88,6 +88,12 @@ class NodePod:
     """`daemonset NAMESPACE/NAME` or `static NAMESPACE/NAME`; empty for all other pods."""
     revision: str = ""
     """A hash of its template, its images, or both."""
+    template: str = ""
+    """A digest of its owner, its revision, and the settings with which it was admitted."""
+    has_template_started: bool = False
+    """A pod with the same `template` has been ready on this node, or has finished here."""
+    sandbox_settings: str = ""
+    """A digest of what it asks of its sandbox, such as sysctls; empty for an ordinary one."""
     is_ready: bool = False
     in_host_network: bool = False
     containers: tuple[PodContainer, ...] = ()
@@ -102,7 +108,7 @@ class NodePod:
     awaits_mounts: bool = False
     """It has volumes of any kind, such as a Secret, and nothing shows that they are mounted."""
     may_break_its_sandbox: bool = False
-    """It sets sysctls or a tiny memory limit. Its status never says why a sandbox has failed."""
+    """It has `sandbox_settings`, and nothing shows that they have ever worked on this node."""
     release: str = ""
     """`NAMESPACE/NAME` of the Helm release or the like that has deployed it; empty if none."""
     restarted_at: Timestamp = NEVER
@@ -116,6 +122,11 @@ class NodePod:
     """This host has a process of the pod, so its volumes and its network are set up."""
     is_shut_down: bool = False
     """The kubelet has ended or rejected it for a shutdown. Only its controller can replace it."""
+
+    @property
+    def settings(self) -> tuple[str, ...]:
+        """The digests that have worked on a node once this pod has started there."""
+        return tuple(filter(None, (self.template, self.sandbox_settings)))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -138,6 +149,8 @@ class JobPods:
     """The pods of Jobs that have ended because their first container could not be started."""
     started: tuple[NodePod, ...] = ()
     """Pods of any owner in which a container has started. They may be gone by now."""
+    started_settings: tuple[str, ...] = ()
+    """The `settings` of the pods of Jobs that were ready, or have succeeded."""
     waits: tuple[JobWait, ...] = ()
     too_many_after: Timestamp = NEVER
     """The end of the package run after which the pods that have ended were too many to read."""

@@ -8,7 +8,7 @@ from trialboot.core.sample.cluster_view import JobPods, JobWait, NodePod
 from trialboot.core.timestamp import NEVER
 
 MAX_APPLICATIONS: Final = 128
-"""How many waits and failed pods are kept. The latest stay."""
+"""How many waits, settings and failed pods are kept. The latest stay."""
 
 
 def add_to_job_history(before: JobPods | None, lists: Sequence[JobPods]) -> JobPods:
@@ -17,6 +17,7 @@ def add_to_job_history(before: JobPods | None, lists: Sequence[JobPods]) -> JobP
     waiting = tuple(pod for one in lists for pod in one.waiting)
     failed = sorted((pod for one in lists for pod in one.failed), key=lambda pod: pod.bound_at)
     started = [pod for one in (known, *lists) for pod in one.started]
+    settings = (digest for one in (*lists, known) for digest in one.started_settings)
     newest = {pod.application: pod for pod in failed}
     kept = tuple(pod for pod in failed if pod is newest[pod.application])
     return replace(
@@ -24,6 +25,7 @@ def add_to_job_history(before: JobPods | None, lists: Sequence[JobPods]) -> JobP
         waiting=waiting,
         failed=kept[-MAX_APPLICATIONS:],
         started=_select_latest_starts(started),
+        started_settings=tuple(dict.fromkeys(settings))[:MAX_APPLICATIONS],
         waits=_update_waits(known.waits, (*waiting, *failed), started, is_first=before is None),
     )
 

@@ -138,6 +138,17 @@ def test_check_is_stuck_if_the_kubelet_waits_for_nothing(
     assert list_stuck(replace(WELL, cluster=cluster)) == ({stuck} if stuck else set())
 
 
+@pytest.mark.parametrize(("revision", "stuck"), [("r1", {"workloads"}), ("r2", set())])
+def test_replaced_pod_of_a_daemonset_on_a_drained_node_is_judged_as_the_pod_before(
+    revision: str, stuck: set[str]
+) -> None:
+    agent, other = pod("agent"), pod("other")
+    successor = uncreated(replace(agent, uid="new", revision=revision))
+    after = view(PROXY, successor, unstarted(other, has_volumes=True))
+    before = replace(WELL, cluster=view(PROXY, agent, other))
+    assert list_stuck(replace(WELL, cluster=after), before) == stuck
+
+
 def test_node_is_not_stuck_while_an_agent_of_the_host_has_yet_to_start() -> None:
     assert not list_stuck(replace(WELL, cluster=not_ready(PROXY, APP), cni=cni("flannel")))
 

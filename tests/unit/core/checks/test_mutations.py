@@ -41,6 +41,7 @@ from tests.unit.core.checks import (
     test_routes,
     test_running_agents,
     test_service_checks,
+    test_started_templates,
     test_verdict,
     test_work,
 )
@@ -69,6 +70,7 @@ from trialboot.core.checks import (
     preexisting_faults,
     service_checks,
     start_errors,
+    started_templates,
 )
 from trialboot.core.checks.network import (
     baseline_comparison,
@@ -90,6 +92,7 @@ LAW = (
     verdict, cluster_checks, cluster_items, host_checks, host_items, network_policy,
     preexisting_faults, application_health, replaced_cards, pod_state, new_pods, start_errors,
     container_starts, line_patterns, service_checks, systemd_services, dead_ends,
+    started_templates,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "10"))
 LEAST = 1300
@@ -155,7 +158,7 @@ TABLES = (
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
     test_failed_work, test_failure_cause, test_new_pods, test_known_losses, test_moved_failures,
-    test_service_checks, test_dead_ends,
+    test_service_checks, test_dead_ends, test_started_templates,
 )  # fmt: skip
 
 

@@ -4,7 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from tests.fakes.runtime_errors import FAULTS_OF_NODE, MISSING_IN_IMAGE, MISTAKES_IN_POD
+from tests.fakes.runtime_errors import (
+    FAULTS_OF_NODE,
+    MISTAKES_IN_POD,
+    NAMED_FAULTS_OF_NODE,
+    WRONG_CONTENT,
+)
 from tests.unit.core.checks.cluster_views import crashing, down, pod, pulling, refused, view
 from tests.unit.core.checks.nodes import FLANNEL
 from tests.unit.core.checks.stories import learned_from
@@ -39,6 +44,7 @@ def without_sandbox(one, **more):
 
 OLD, OLDER = application("old", BEFORE), application("older", BEFORE)
 NEW = A, B = application("a"), application("b")
+RETURNED = tuple(replace(x, has_template_started=True) for x in NEW)
 STUCK = tuple(map(without_sandbox, NEW))
 REFUSED = tuple(map(refused, NEW))
 RESTARTED = replace(OLDER, started_at=AFTER)
@@ -56,7 +62,8 @@ def check(seen, runs=(RUN,), amendments=NO_AMENDMENTS, before=(OLD, OLDER)):
 FAILS = {
     "no sandbox": STUCK,
     "refused": REFUSED,
-    "not creatable": [down(x, "CreateContainerError", "runc failed") for x in NEW],
+    "not creatable": [down(x, "CreateContainerError", "runc failed") for x in RETURNED],
+    "two releases": [replace(x, release=f"ns/{x.application}") for x in STUCK],
     "one of each": (STUCK[0], refused(OLDER)),
     "they came during the run": [replace(x, bound_at=DURING) for x in STUCK],
     "they came as the run began": [replace(x, bound_at=BEGAN) for x in STUCK],
@@ -91,6 +98,14 @@ PASSES = {
     "crashes": [crashing(x) for x in NEW],
     "one application is refused": (REFUSED[0], replace(REFUSED[0], uid="second")),
     "one application gets no sandbox": (STUCK[0], replace(STUCK[0], uid="second")),
+    "one release": [replace(x, release="ns/shop") for x in (STUCK[0], REFUSED[1])],
+    "one release with a DaemonSet": [
+        replace(x, release="ns/shop")
+        for x in (STUCK[0], replace(STUCK[1], workload="daemonset b"))
+    ],
+    "one has started before, the other has not": [
+        down(x, "CreateContainerError", "runc failed") for x in (RETURNED[0], B)
+    ],
     "the addresses ran out before the run": (*STUCK, without_sandbox(OLDER)),
     "a burst takes the last address": (*STUCK, pulling(application("c"))),
     "a pod got its sandbox as the run ended": (*STUCK, pulling(application("c", ENDED))),
@@ -114,12 +129,12 @@ def test_pods_that_wait_for_another_cause_blame_no_package_run(pods):
 
 
 def judge_error(message):
-    """Return whether an error fails the node's work: in new pods, and in pods that have worked."""
+    """Return whether an error fails the node's work: in new, returned and old pods."""
     found = {
         tuple(
             list_failed_work(check(view(*others, *(down(x, trouble, message) for x in pods))))
             == {STARTS}
-            for pods in (NEW, (OLD, OLDER))
+            for pods in (NEW, RETURNED, (OLD, OLDER))
         )
         for trouble in ("StartError", "CreateContainerError")
         for others in ((), (application("bystander", BEFORE),))
@@ -128,27 +143,34 @@ def judge_error(message):
     return same
 
 
-@pytest.mark.parametrize("message", FAULTS_OF_NODE.values(), ids=FAULTS_OF_NODE)
-def test_broken_runtime_or_missing_program_of_the_host_fails_the_node(message):
-    assert judge_error(message) == (True, True)
+@pytest.mark.parametrize("name", FAULTS_OF_NODE)
+def test_fault_of_the_node_needs_an_earlier_start_unless_its_words_name_the_node(name):
+    assert judge_error(FAULTS_OF_NODE[name]) == (name in NAMED_FAULTS_OF_NODE, True, True)
 
 
-@pytest.mark.parametrize("message", MISSING_IN_IMAGE.values(), ids=MISSING_IN_IMAGE)
-def test_image_without_its_program_never_fails_the_node(message):
-    assert judge_error(message) == (False, False)
+@pytest.mark.parametrize("message", WRONG_CONTENT.values(), ids=WRONG_CONTENT)
+def test_image_or_secret_that_has_changed_under_its_template_never_fails_the_node(message):
+    assert judge_error(message) == (False, False, False)
 
 
 @pytest.mark.parametrize("message", MISTAKES_IN_POD.values(), ids=MISTAKES_IN_POD)
-def test_rejected_setting_fails_the_node_only_if_the_pod_has_worked_with_it(message):
-    assert judge_error(message) == (False, True)
+def test_rejected_setting_fails_the_node_only_if_the_template_has_worked_with_it(message):
+    assert judge_error(message) == (False, True, True)
 
 
 @pytest.mark.parametrize(
-    ("message", "does_work_fail"),
-    [(MISTAKES_IN_POD["subPath, runc 1.1"], False), (FAULTS_OF_NODE["apparmor_parser"], True)],
+    ("one", "does_work_fail"),
+    [
+        (down(A, "CreateContainerError", "unheard of"), False),
+        (down(RETURNED[0], "CreateContainerError", "unheard of"), True),
+        (down(A, "CreateContainerError", FAULTS_OF_NODE["apparmor_parser"]), True),
+        (without_sandbox(A), True),
+        (without_sandbox(A, may_break_its_sandbox=True), False),
+        (without_sandbox(OLDER, may_break_its_sandbox=True), True),
+    ],
 )
-def test_new_pod_beside_pods_that_wait_for_volumes_is_judged_by_its_error(message, does_work_fail):
-    pods = (without_sandbox(OLD, has_volumes=True), down(A, "CreateContainerError", message))
+def test_pod_beside_pods_that_wait_for_volumes_needs_the_same_evidence(one, does_work_fail):
+    pods = (without_sandbox(OLD, has_volumes=True), one)
     assert bool(list_failed_work(check(view(*pods), runs=()))) is does_work_fail
 
 
@@ -241,7 +263,7 @@ JOBS_PASS = {
     "one CronJob": with_jobs(JobPods(waiting=(STUCK[0], REFUSED[0]), failed=GAVE_UP[:1])),
     "slow pulls": with_jobs(JobPods(waiting=tuple(map(pulling, NEW)))),
     "their own mistake": with_jobs(
-        JobPods(failed=tuple(down(x, "StartError", MISTAKES_IN_POD["user"]) for x in GAVE_UP))
+        JobPods(failed=tuple(down(x, "StartError", MISTAKES_IN_POD["directory"]) for x in GAVE_UP))
     ),
     "another Job has run": with_jobs(JobPods(waiting=STUCK, failed=GAVE_UP, started=(DONE,))),
     "a finished Job had a sandbox": with_jobs(JobPods(started=(DONE,)), pods=STUCK),
