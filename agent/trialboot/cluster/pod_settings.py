@@ -105,5 +105,5 @@ def _select_unusual_annotations(metadata: Body) -> Body:
     }
 
 
-def _digest(settings: list[object]) -> str:
+def _digest(settings: object) -> str:
     return digest_text(_TOKEN_VOLUME.sub("", json.dumps(settings, sort_keys=True)))

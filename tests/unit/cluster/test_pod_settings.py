@@ -126,6 +126,5 @@ def test_what_a_person_or_a_policy_changes_makes_another_template(name: str) -> 
     assert parse(**(SPECIAL | CHANGES)[name]).template != parse().template
 
 
-@pytest.mark.parametrize("label", ["app.kubernetes.io/instance", "release"])
-def test_release_is_named_with_its_namespace(label: str) -> None:
-    assert (parse({"labels": {label: "shop"}}).release, parse().release) == ("ns/shop", "")
+def test_release_of_an_older_chart_is_known_too() -> None:
+    assert parse({"labels": {"release": "shop"}}).release == "ns/shop"

@@ -23,6 +23,7 @@ from trialboot.core.checks.container_starts import (
 )
 from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.new_pods import add_failure_of_new_pods
+from trialboot.core.checks.pod_state import is_refused
 from trialboot.core.sample.cluster_view import JobPods
 from trialboot.core.sample.job_history import add_to_job_history
 from trialboot.core.sample.network_facts import NodeSample
@@ -151,6 +152,12 @@ def test_fault_of_the_node_needs_an_earlier_start_unless_its_words_name_the_node
 @pytest.mark.parametrize("message", WRONG_CONTENT.values(), ids=WRONG_CONTENT)
 def test_image_or_secret_that_has_changed_under_its_template_never_fails_the_node(message):
     assert judge_error(message) == (False, False, False)
+
+
+def test_refusal_is_conclusive_unless_it_names_an_image_or_a_secret():
+    errors = FAULTS_OF_NODE | WRONG_CONTENT
+    found = {name for name in errors if is_refused(down(OLD, "StartError", errors[name]))}
+    assert found == {*FAULTS_OF_NODE}
 
 
 @pytest.mark.parametrize("message", MISTAKES_IN_POD.values(), ids=MISTAKES_IN_POD)
