@@ -70,7 +70,7 @@ def with_yes(turn: UpgradeTurn | None, grant: UpgradeTurn) -> UpgradeTurn:
         state=find_next_turn_state(before.state, TurnEvent.YES),
         plan=tuple(dict.fromkeys((*grant.plan, *before.plan))),
         takers=tuple(sorted({*before.takers, *grant.takers})),
-        new=(*before.new, *added),
+        new=tuple(dict.fromkeys((*before.new, *added))),
         soak=None if added else before.soak,  # it begins again
     )
 
