@@ -20,6 +20,10 @@ class BoardWaitReason(Enum):
     TURN_UNUSED = "nobody rebooted this node in its turn"
     TRYING = "{node} tries it first"
     UNREADABLE = "{node} may be trying it: its entry does not say what it tries"
+    DAMAGED = (
+        "the entry of {node} cannot be read, and may name a failure: run «trialboot fleet» as "
+        "root on that node, or remove the entry from the board"
+    )
     FAULT = "{node} has a fault whose cause is not known yet: {why}"
     SOAK = "{node} has passed its trial, and is still in its soak"
     STALLED = "{node} cannot confirm its soak: {why}"

@@ -151,7 +151,7 @@ def _fit(versions: Iterable[str]) -> tuple[str, ...]:
     for version in versions:
         room -= len(version) + len('"",')
         kept += [version] if room >= 0 else []
-    return tuple(sorted(kept))
+    return tuple(sorted(kept[:MAX_DIGESTS]))
 
 
 def list_package_failures(board: Board) -> list[PackagesFailed]:

@@ -263,11 +263,14 @@ def _list_suspects(board: Board) -> list[str]:
 
 
 def _why_paused(board: Board) -> str:
+    """Return why no node gets new packages. An unreadable entry holds them, as it does trials."""
     gate = board.rules.gate
     if isinstance(gate, Unknown):
         return BoardWaitReason.GATE_UNKNOWN.describe(why=gate.why)
     if gate is Gate.CLOSED:
         return BoardWaitReason.GATE_CLOSED.describe()
+    if damaged := next((each for each in board.entries if each.is_blank), None):
+        return BoardWaitReason.DAMAGED.describe(damaged.node)
     return "" if budget_size(board) else BoardWaitReason.ZERO_BUDGET.describe()
 
 

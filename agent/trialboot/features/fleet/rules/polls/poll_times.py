@@ -32,7 +32,7 @@ from trialboot.core.rollout.board_entries import (
     list_reports,
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
-from trialboot.core.rollout.packages.failure_states import LASTING, FailureState
+from trialboot.core.rollout.packages.failure_states import FailureState
 from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageResults,
@@ -53,7 +53,7 @@ from trialboot.core.trial.state_machine.second_trial import (
     first_inconclusive_failure,
     open_inconclusive_failures,
 )
-from trialboot.features.fleet.rules.board.evidence_on_update import DAY
+from trialboot.features.fleet.rules.board.evidence_on_update import DAY, RECENT_DAYS
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.poll_state import (
     CONTROL_PLANE_ROLE,
@@ -187,9 +187,18 @@ def _poll_intervals_for_failures(results: PackageResults, now: Timestamp) -> Ite
     for each in results.failures:
         if find_end_of_wait_for_applications(each, results.last_run) > now:  # an operator waits
             yield _IN_REPAIR
-        age = seconds_between(each.at, now)  # other nodes may yet say that they have had the loss
-        if each.state in LASTING or (each.state is FailureState.INCONCLUSIVE and age < DAY):
-            yield SOON if age < DAY / 4 else RARELY
+        is_common = each.state is FailureState.APPLICATIONS_HOLD  # no budget limits their number
+        yield _failure_poll_interval(each.at, now, shortest=SOON if is_common else _WITH_TURN)
+
+
+def _failure_poll_interval(failed_at: Timestamp, now: Timestamp, *, shortest: float) -> float:
+    """Return the pause of a node with a failure, which it writes again if the board loses it.
+
+    Each other node remembers the failure once it has polled: most within an hour, all within two
+    days. Meanwhile they may also say that they have had the same loss.
+    """
+    age = abs(seconds_between(failed_at, now))
+    return min(SOON, max(shortest, age / 10)) if age < RECENT_DAYS * DAY else RARELY
 
 
 def _poll_intervals_for_reports(
@@ -197,6 +206,8 @@ def _poll_intervals_for_reports(
 ) -> Iterator[float]:
     trial, last_turn = known.trial, known.membership.last_turn
     for report in list_reports(last.entry):
+        if isinstance(report, Failed):
+            yield _failure_poll_interval(report.at, now, shortest=_WITH_TURN)
         is_watched = _is_watching(report, last, last_turn, now)
         awaits_load = is_watched and isinstance(report, Proven) and report.lacks_usual_work
         if is_watched and last.boot != trial.boot:

@@ -445,9 +445,9 @@ def test_pods_are_read_in_a_turn_and_while_an_application_fails(results, more, r
         (PackageFacts(results=RESULTS), True, 0, SOON),
         (PackageFacts(results=RESULTS), True, 25, RARELY),
         (PackageFacts(results=RESULTS), False, 25, RARELY),
-        (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 0, SOON),
-        (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 7, RARELY),
-        (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 25, None),
+        (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 7, SOON),
+        (PackageFacts(results=PackageResults(failures=(OUTAGE,))), False, 49, RARELY),
+        (PackageFacts(), False, 0, None),
     ],
 )
 def test_node_polls_while_its_soak_or_a_failure_may_change(facts, is_failing, hours, pause):

@@ -172,6 +172,17 @@ def test_two_symptoms_on_one_node_are_one_inconclusive_failure(facts):
 
 
 @BOTH_WAYS
+@pytest.mark.parametrize("gone", ["", "a"])
+def test_damaged_entry_holds_new_packages_and_names_the_way_out(facts, gone):
+    (damaged,) = parse_board({"node.a": serialize_entry(failed("a"))[:-1]}, "").entries
+    on = fleet(damaged, gone=frozenset(gone))
+    assert "the entry of a cannot be read" in wait(on, facts).why
+    assert "remove the entry" in find_upgrade_stops(on).pause
+    assert wait(on, PackageFacts()) is None
+    assert wait(replace(on, rules=replace(TWO, gate=Gate.OPEN)), facts) is None
+
+
+@BOTH_WAYS
 def test_another_version_is_not_stopped(facts):
     assert wait(fleet(failed("a", version="systemd@1")), facts) is None
 
@@ -402,6 +413,12 @@ def test_largest_reports_fit_the_board_and_are_read_as_written():
     assert all(many[0] in each.suspects for each in entry.all_reports)
     assert not any(each.complete for each in entry.all_reports)
     assert parse_board({"node.x": text}, "").entries == (entry,)
+
+
+def test_many_short_suspects_are_read_as_written():
+    failure = replace(FAILURE, suspects=tuple(f"{n}@1" for n in range(80)))
+    entry = poll(fleet(), with_failures(PackageFacts(), failure)).entry
+    assert parse_board({"node.x": serialize_entry(entry)}, "").entries == (entry,)
 
 
 def test_nodes_are_counted_for_an_upgrade_and_for_a_reboot_if_the_budget_is_in_use():

@@ -10,10 +10,14 @@ from tests.unit.core.trial.flat import flat_replace
 from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM, SOUND, soaking
+from tests.unit.features.fleet.rules.package_polls import FAILURE, fleet, poll, with_failures
 from tests.unit.features.fleet.rules.samples import NEW, at, says
 from trialboot.core.rollout.board import BoardMembership, LastTakenTurn, Permission
-from trialboot.core.rollout.board_entries import Entry, Soaking
+from trialboot.core.rollout.board_entries import Entry, Failed, Soaking
+from trialboot.core.rollout.packages.failure_states import FailureState
+from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
+from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
@@ -61,6 +65,29 @@ def test_node_with_a_reservation_polls_each_minute_to_give_it_back() -> None:
         for each in (held, replace(held, is_held=False))
     ]
     assert pauses == [MINUTE, SOON]
+
+
+FAILURE_PAUSES = pytest.mark.parametrize(
+    ("minutes", "pause"), [(0, MINUTE), (30, 3 * MINUTE), (47 * 60, SOON), (48 * 60, RARELY)]
+)
+
+
+@FAILURE_PAUSES
+def test_node_polls_often_until_all_others_know_its_failed_kernel(minutes, pause) -> None:
+    failed = Failed(node="a", at=add_seconds(at(60), -minutes * MINUTE), update=NEW)
+    known = replace(IDLE, last=PollState(boot=trials.STEADY.boot, entry=failed))
+    assert seconds_until_next_poll(known, now=at(60)) == pause
+
+
+@FAILURE_PAUSES
+@pytest.mark.parametrize("is_hold", [False, True])
+def test_node_polls_often_until_all_others_know_its_failed_package(minutes, pause, is_hold):
+    failure = replace(FAILURE, at=add_seconds(at(60), -minutes * MINUTE))
+    if is_hold:
+        failure = replace(failure, losses=("d",)).with_state(FailureState.APPLICATIONS_HOLD)
+    facts = with_failures(PackageFacts(), failure)
+    known = replace(IDLE, packages=facts, last=poll(fleet(), facts, now=at(60)).poll_state)
+    assert seconds_until_next_poll(known, now=at(60)) == (max(SOON, pause) if is_hold else pause)
 
 
 def test_missed_daily_poll_runs_immediately() -> None:
