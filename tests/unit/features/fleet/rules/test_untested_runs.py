@@ -121,7 +121,7 @@ def test_pod_that_a_boot_has_just_started_has_not_worked_yet():
 
 
 @pytest.mark.parametrize(
-    ("put_back", "minute", "pause"), [(PLAN, 52, 30), (PLAN, 72, 600), ((), 52, 600)]
+    ("put_back", "minute", "pause"), [(PLAN, 52, 30), (PLAN, 72, 192), ((), 52, 72)]
 )
 def test_node_polls_often_while_applications_may_recover_from_a_downgrade(put_back, minute, pause):
     failure = PackageFailure(
