@@ -1126,6 +1126,11 @@ def fill_disk(machine: Machine) -> list[Path]:
     return drafts
 
 
+def phase_on_disk(machine: Machine) -> str:
+    stored = json.loads((machine.root / "var/lib/trialboot/decision.json").read_text())
+    return str(stored["value"]["trial"]["phase"])
+
+
 def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     ahead = DesiredNodeState(
@@ -1137,27 +1142,27 @@ def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     (reboot,) = machine.reboots()
     assert phase(reboot) == "armed", "what is on disk is the record before"
     assert machine.decision().trial.phase is Phase.CONDEMNED, "and what runs is remembered in /run"
-    assert any(why.startswith("record: ") for why in machine.state()["trouble"])
+    assert any(why.startswith("disk: ") for why in machine.state()["trouble"])
 
     # The next boot is of the known-good; still nothing can be written: it ends there.
     machine.kill(daemon)
-    (machine.root / "run/trialboot/decision.json").unlink()
+    shutil.rmtree(machine.root / "run/trialboot/unstored")
     (machine.root / "run/trialboot/state.json").unlink()
     machine.script(snapshot=[next_boot(GOOD, NEW)], verify=[judgement(Outcome.SOUND)])
-    pinned = len(machine.starts(PIN))
     machine.start()
     wait_for("a verdict", lambda: machine.starts(VERIFY)[1:])
     machine.rests()
-    assert (len(machine.reboots()), len(machine.starts(PIN))) == (1, pinned)
-    assert machine.decision().trial.phase is Phase.ARMED
+    assert len(machine.reboots()) == 1
+    assert machine.decision().trial.phase is Phase.RECOVERED
+    assert phase_on_disk(machine) == "armed"
 
     # Once there is room the record catches up, and arms nothing.
     for draft in drafts:
         draft.rmdir()
     machine.later(3600)
-    wait_for("the record", lambda: machine.decision().trial.condemned)
+    wait_for("the record", lambda: phase_on_disk(machine) == "recovered")
     machine.rests()
-    assert machine.decision().trial.phase in {Phase.CONDEMNED, Phase.RECOVERED}
+    assert machine.decision().trial.condemned
     assert len(machine.reboots()) == 1
 
 

@@ -14,7 +14,7 @@ from tests.system.conftest import PACKAGE, on_each_suite
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed, apt
 from tests.unit.features.doctor.old_drop_in import DROP_IN_OF_0_9_0
-from trialboot.core.daemon_paths import UPGRADE_STOPS
+from trialboot.core.daemon_paths import UNSTORED, UNSTORED_UPGRADE_STOPS, UPGRADE_STOPS
 
 SERVICE: Final = "apt-daily-upgrade.service"
 ASKS, WAITS, DONE = (
@@ -89,6 +89,9 @@ def test_crash_starts_the_upgrade_only_if_the_node_has_heard_of_no_stop(
         assert ("upgrade" in run_service(host, booted, answer)) is (answer in starts), answer
     booted.wait_for(("journalctl", "--unit", SERVICE), "has ended with status 70")
     booted.run(("rm", UPGRADE_STOPS))
+    booted.run(("sh", "-c", f"mkdir -p {UNSTORED} && echo any >{UNSTORED_UPGRADE_STOPS}"))
+    assert "upgrade" not in run_service(host, booted, "exit 70")
+    booted.run(("rm", UNSTORED_UPGRADE_STOPS))
 
     booted.run(("trialboot", "doctor", "--unset", "upgrades"))
     assert run_service(host, booted, "exit 3") == ["upgrade"]

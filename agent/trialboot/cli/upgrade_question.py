@@ -22,6 +22,7 @@ from trialboot.core.rollout.packages.upgrade_stops import find_remembered_stop
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host
+from trialboot.host.records import store_unstored
 from trialboot.readers.package_hook_notes import read_package_hook_notes
 from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
 from trialboot.readers.upgrade_plan import read_upgrade_plan
@@ -88,6 +89,7 @@ def ask_board(host: Host, versions: tuple[str, ...] | Unknown, taker: str) -> An
 
     Raises `DaemonAwayError`, and any other `TrialbootError` that keeps the node from asking.
     """
+    store_unstored(host)
     request, before = _store_question(host, versions, taker), LAST_ANSWER.load(host)
     _request_poll_patiently(host)
     read_config(host)  # a mistake there ends each poll
@@ -100,6 +102,8 @@ def ask_board(host: Host, versions: tuple[str, ...] | Unknown, taker: str) -> An
         if not isinstance(asked, LastBoardAnswer) or asked == before:
             continue
         if not load_poll_orders(host).grant and (answer := _find_answer(asked, request)):
+            if answer.is_yes:
+                store_unstored(host)  # a reboot would lose a turn that is only in memory
             return answer
     if load_poll_orders(host).grant:
         return Answer("the daemon has not stored this node's turn")

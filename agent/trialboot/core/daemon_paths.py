@@ -4,6 +4,8 @@ from typing import Final
 
 STATE: Final = "/var/lib/trialboot"
 RUN: Final = "/run/trialboot"
+UNSTORED: Final = f"{RUN}/unstored"
+"""The records of `STATE` that the disk has not taken, under their own names."""
 STATE_FILE: Final = f"{RUN}/state.json"
 """For people and tools; `report.state_file` writes it."""
 KURED_NOTE: Final = f"{RUN}/kured.json"
@@ -16,6 +18,7 @@ SPOOL: Final = f"{STATE}/spool"
 """The package hooks leave their notes here."""
 UPGRADE_STOPS: Final = f"{STATE}/upgrade-stops.json"
 """It exists only while the board stops upgrades. The drop-in of apt or dnf looks for it."""
+UNSTORED_UPGRADE_STOPS: Final = f"{UNSTORED}/upgrade-stops.json"
 CLUSTER_METRICS_SETTING: Final = (
     "/etc/systemd/system/trialboot-metrics.socket.d/50-trialboot-cluster.conf"
 )

@@ -64,21 +64,19 @@ def decide_and_perform(
     decision = step(trial, event, policy)
     if decision.trial == trial and not decision.todo:
         return decision
-    return _perform_all_actions(decision, effects, store_first=True)
+    _save_decision(decision, effects, event)
+    return _perform_all_actions(decision, effects)
 
 
 def perform_remaining_actions(decision: Decision, effects: ActionEffects) -> Decision:
     """Perform the remaining actions of a stored decision. Each may be performed twice."""
-    return _perform_all_actions(decision, effects, store_first=must_store_decision_again(decision))
+    if must_store_decision_again(decision):
+        effects.persist_decision(decision)
+    return _perform_all_actions(decision, effects)
 
 
-def _perform_all_actions(
-    decision: Decision, effects: ActionEffects, *, store_first: bool
-) -> Decision:
+def _perform_all_actions(decision: Decision, effects: ActionEffects) -> Decision:
     """Perform the actions of a decision, and store what is left after each."""
-    needs_disk = not may_execute_unsaved_decision(decision)
-    if store_first:
-        _save_decision(decision, effects, needs_disk=needs_disk)
     while decision.todo:
         try:
             decision = without_completed_actions(
@@ -89,15 +87,15 @@ def _perform_all_actions(
             if rest is None:
                 raise
             decision = rest
-        _save_decision(decision, effects, needs_disk=needs_disk)
+        _save_decision(decision, effects)
     return decision
 
 
-def _save_decision(decision: Decision, effects: ActionEffects, *, needs_disk: bool) -> None:
+def _save_decision(decision: Decision, effects: ActionEffects, event: Event | None = None) -> None:
     try:
         effects.persist_decision(decision)
     except StoreError:
-        if needs_disk:
+        if not may_execute_unsaved_decision(decision, event):
             raise
         effects.persist_decision_for_this_boot(decision)
 

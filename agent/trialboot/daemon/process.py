@@ -35,6 +35,7 @@ from trialboot.daemon.shutdown_catch_up import ShutdownCatchUp
 from trialboot.daemon.snapshot_scheduler import SnapshotScheduler
 from trialboot.daemon.state_publisher import StatePublisher
 from trialboot.daemon.trial_runner import TrialRunner
+from trialboot.daemon.unstored_records import UnstoredRecords
 from trialboot.daemon.verdict_handler import VERIFY, VerdictHandler
 from trialboot.features.history.history_file import (
     read_changes_of_failed_update,
@@ -44,6 +45,7 @@ from trialboot.features.history.history_file import (
 from trialboot.host.host import Host
 from trialboot.host.idle_lock import hold_idle_lock
 from trialboot.host.record_repair import read_notes_about_lost_records
+from trialboot.host.unstored_records import list_unstored
 from trialboot.records import (
     accepted_loss_records,
     duration_and_counter_records,
@@ -86,8 +88,7 @@ class Daemon:
     def __init__(self, host: Host, bus: Bus) -> None:
         self._host, self._bus, self._clients = host, bus, MetricsClients(host)
         self._failed_firmware = load_fleet_firmware_failures(host)
-        self._behind = PendingUpdateTracker(host)
-        self._loop = Loop()
+        self._behind, self._loop = PendingUpdateTracker(host), Loop()
         render = DueTime(host)
         self._publisher = publisher = StatePublisher(
             host, render, self._collect_data_for_state_file
@@ -129,6 +130,7 @@ class Daemon:
         )
         scheduler.reconcilers += [packages.follow_journal, self._follow_trial]
         self._news = BoardNewsTracker(tools, snapshots, self._fleet)
+        self._unstored = UnstoredRecords(tools, self._reload)
 
     def run(self) -> None:
         """Run until SIGTERM, and until the boot loader is written: do what is due, then sleep."""
@@ -150,6 +152,7 @@ class Daemon:
             self._bus.dispatch_messages()
             self._sleep(scheduler.seconds_until_due())
             scheduler.run_due_work()
+        self._unstored.try_to_store()
         self._publisher.write_state_file()
         self._loop.close()
 
@@ -366,6 +369,7 @@ class Daemon:
             # After «disarm» the loader is still ours, until the next snapshot.
             unfinished=bool(decision.todo)
             or (runner.mode is Mode.OBSERVE and trial.is_of_armed_host),
+            has_unstored_records=bool(list_unstored(self._host)),
             being_kept=any(
                 isinstance(action, Keep | Repair) and action.boot_set == trial.known_good
                 for action in decision.todo

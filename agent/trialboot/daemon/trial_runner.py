@@ -452,8 +452,6 @@ class TrialRunner:
 
     def persist_decision_for_this_boot(self, decision: Decision) -> None:
         """Store a decision for this boot only."""
-        why = "the disk accepts no record: this trial is kept in memory"
-        self._publisher.set_trouble("record", why)
         trial_records.save_decision_until_reboot(self._host, decision)
         self._replace_decision(decision)
 

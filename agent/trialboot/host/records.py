@@ -2,6 +2,9 @@
 
 A record whose loss would change a verdict, a reboot, a cordon or what is armed has a copy with the
 same content. The copy is read if the record itself is missing or damaged.
+
+If the disk is full or read-only, the records in `MAY_STAY_UNSTORED` are kept in memory. All
+processes read them from there, until `store_unstored` succeeds or the host reboots.
 """
 
 import io
@@ -18,6 +21,15 @@ from trialboot.core.record_codec import parse_record, to_json_value, to_shallow_
 from trialboot.core.text.secret_masking import mask_json
 from trialboot.host.files import remove_durably, reraise_oserror_as, sync_folder, write_durably
 from trialboot.host.host import Host
+from trialboot.host.unstored_records import (
+    DELETED,
+    MAY_STAY_UNSTORED,
+    find_unstored_file,
+    keep_unstored,
+    list_unstored,
+    lock_unstored,
+    read_unstored,
+)
 
 FORMAT: Final = 1
 COPIED: Final = frozenset(
@@ -28,6 +40,7 @@ COPIED: Final = frozenset(
     )
 )
 """The records that have a copy."""
+_PRIVATE: Final = 0o600
 _T = TypeVar("_T")
 
 
@@ -39,7 +52,7 @@ class Record(str, Generic[_T]):  # noqa: SLOT000  a subclass of str cannot have 
     _is_large: bool
 
     def __new__(
-        cls, path: str, kind: type[_T], *, mode: int = 0o600, is_large: bool = False
+        cls, path: str, kind: type[_T], *, mode: int = _PRIVATE, is_large: bool = False
     ) -> "Record[_T]":
         """Declare a record. `mode` and `is_large` are passed to `save`."""
         record = super().__new__(cls, path)
@@ -51,8 +64,12 @@ class Record(str, Generic[_T]):  # noqa: SLOT000  a subclass of str cannot have 
         return load(host, self, self.kind)
 
     def save(self, host: Host, value: _T) -> None:
-        """Store the value durably. Raises `StoreError`."""
+        """Store the value, in memory if it has to and may be. Raises `StoreError`."""
         save(host, self, value, mode=self._mode, is_large=self._is_large)
+
+    def save_on_disk(self, host: Host, value: _T) -> None:
+        """Store a value that must outlast the boot, or change nothing. Raises `StoreError`."""
+        _write_in_order(host, self, serialize_record(value, is_large=self._is_large), self._mode)
 
     def remove(self, host: Host) -> None:
         """Delete the record, if there is one. Raises `StoreError`."""
@@ -64,7 +81,7 @@ class Record(str, Generic[_T]):  # noqa: SLOT000  a subclass of str cannot have 
 
 
 def save(
-    host: Host, path: str, value: object, *, mode: int = 0o600, is_large: bool = False
+    host: Host, path: str, value: object, *, mode: int = _PRIVATE, is_large: bool = False
 ) -> None:
     """Store a record durably, then its copy if it has one. Raises `StoreError`.
 
@@ -72,7 +89,70 @@ def save(
     """
     if mode & stat.S_IROTH and path.startswith(daemon_paths.RUN):
         value = mask_json(to_json_value(value))
-    target, content = host.path(path), serialize_record(value, is_large=is_large)
+    _write_or_keep(host, path, serialize_record(value, is_large=is_large), mode)
+
+
+def remove(host: Host, path: str) -> None:
+    """Delete a record durably, and first the copy that would revive it. Raises `StoreError`."""
+    _write_or_keep(host, path, DELETED)
+
+
+def rename(host: Host, path: str, new: str) -> None:
+    """Let a record without a copy replace another; do nothing if it is missing.
+
+    Both must be in `MAY_STAY_UNSTORED`, `new` as the later one. Raises `StoreError`.
+    """
+    with reraise_oserror_as(StoreError, new), suppress(FileNotFoundError):
+        try:
+            store_unstored(host, up_to=new)
+            host.path(path).replace(host.path(new))
+        except (StoreError, OSError):
+            content = read_unstored(host, path)
+            if content != DELETED:
+                keep_unstored(host, new, content or host.path(path).read_bytes())
+                keep_unstored(host, path, DELETED)
+        else:
+            sync_folder(host.path(new).parent)
+
+
+def store_unstored(host: Host, *, up_to: str = MAY_STAY_UNSTORED[-1]) -> None:
+    """Move unstored records to the disk, in their order. Raises `StoreError` at a refusal."""
+    due = MAY_STAY_UNSTORED[: MAY_STAY_UNSTORED.index(up_to) + 1]
+    if set(due).isdisjoint(list_unstored(host)):
+        return
+    with reraise_oserror_as(StoreError), lock_unstored(host):
+        for path in due:
+            if (content := read_unstored(host, path)) is not None:
+                _write_to_disk(host, path, content, _PRIVATE)
+                find_unstored_file(host, path).unlink()
+
+
+def _write_or_keep(host: Host, path: str, content: bytes, mode: int = _PRIVATE) -> None:
+    try:
+        _write_in_order(host, path, content, mode)
+    except StoreError as refusal:
+        if path not in MAY_STAY_UNSTORED:
+            raise
+        try:
+            keep_unstored(host, path, content)
+        except OSError as error:
+            raise refusal from error
+
+
+def _write_in_order(host: Host, path: str, content: bytes, mode: int) -> None:
+    if path in MAY_STAY_UNSTORED:
+        store_unstored(host, up_to=path)
+    _write_to_disk(host, path, content, mode)
+
+
+def _write_to_disk(host: Host, path: str, content: bytes, mode: int) -> None:
+    target = host.path(path)
+    if content == DELETED:
+        with reraise_oserror_as(StoreError, f"{path} cannot be deleted"):
+            if path in COPIED:
+                remove_durably(host.path(backup_copy_path(path)))
+            remove_durably(target)
+        return
     try:
         target.parent.mkdir(parents=True, exist_ok=True)
         write_durably(target, content, mode=mode)
@@ -101,10 +181,21 @@ def serialize_record(value: object, *, is_large: bool = False) -> bytes:
     return content.getvalue()
 
 
-def load(host: Host, path: str, kind: type[_T]) -> _T | Unknown | None:
-    """Return a record, from its copy if needed; None if missing, Unknown if unreadable."""
+def load(host: Host, path: str, kind: type[_T], *, or_copy: bool = True) -> _T | Unknown | None:
+    """Return a record, from its copy if needed; None if missing, Unknown if unreadable.
+
+    Unstored content comes first. If another release has left it unreadable, the disk's counts.
+    """
+    if path in MAY_STAY_UNSTORED:
+        found = load_record_ignoring_backup(find_unstored_file(host, path), kind, path)
+        if isinstance(found, Unknown):
+            with suppress(OSError):
+                if read_unstored(host, path) == DELETED:
+                    return None
+        elif found is not None:
+            return found
     found = load_record_ignoring_backup(host.path(path), kind, path)
-    if path not in COPIED or not (found is None or isinstance(found, Unknown)):
+    if not (or_copy and path in COPIED) or not (found is None or isinstance(found, Unknown)):
         return found
     copy = load_record_ignoring_backup(
         host.path(backup_copy_path(path)), kind, backup_copy_path(path)
@@ -146,14 +237,6 @@ def write_backup_copy(host: Host, path: str, content: bytes) -> None:
     except OSError:
         with suppress(OSError):
             copy.unlink(missing_ok=True)
-
-
-def remove(host: Host, path: str) -> None:
-    """Delete a record durably, and first the copy that would revive it. Raises `StoreError`."""
-    with reraise_oserror_as(StoreError, f"{path} cannot be deleted"):
-        if path in COPIED:
-            remove_durably(host.path(backup_copy_path(path)))
-        remove_durably(host.path(path))
 
 
 def move_unreadable_file_aside(host: Host, path: str) -> str:

@@ -1,15 +1,13 @@
 """Stores the package lists and the journal of transactions."""
 
-from contextlib import suppress
 from typing import Final
 
 from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.daemon_paths import RUN, STATE
-from trialboot.core.errors import StoreError
 from trialboot.core.packages.node_versions import VersionSighting
 from trialboot.core.packages.package_contents import PackageContents
 from trialboot.core.packages.transaction import Transaction
-from trialboot.host.files import reraise_oserror_as, sync_folder
+from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
@@ -46,7 +44,4 @@ def load_package_contents(host: Host) -> tuple[PackageContents, ...] | Unknown:
 
 def promote_package_list_to_baseline(host: Host) -> None:
     """Make the package list of the last snapshot the one that later lists are compared with."""
-    seen = host.path(PACKAGES_SEEN)
-    with reraise_oserror_as(StoreError, PACKAGES), suppress(FileNotFoundError):
-        seen.replace(host.path(PACKAGES))
-        sync_folder(seen.parent)
+    records.rename(host, PACKAGES_SEEN, PACKAGES)

@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.daemon_paths import RUN, STATE
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.trial.execution.after_downgrade import (
     is_placeholder_record,
@@ -13,29 +13,24 @@ from trialboot.core.trial.execution.after_downgrade import (
 )
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.host import records
-from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 from trialboot.host.record_repair import repair_record
 from trialboot.host.records import Record
 
 _DECISION: Final = Record(f"{STATE}/decision.json", Decision)
-_VOLATILE_DECISION: Final = Record(f"{RUN}/decision.json", Decision)
-"""The decision of this boot, while `_DECISION` cannot be written."""
 _SET_ASIDE_AS: Final = "set aside as"
 """Precedes a file's name in `Trial.report_only`. Older releases write it, so it is a format."""
 _SET_ASIDE: Final = re.compile(rf"{_SET_ASIDE_AS} (\S+)")
 
 
-@reraise_oserror_as(StoreError)
 def save_decision(host: Host, decision: Decision) -> None:
     """Store a decision, before its first effect. Raises `StoreError`."""
-    _DECISION.save(host, decision)
-    host.path(_VOLATILE_DECISION).unlink(missing_ok=True)
+    _DECISION.save_on_disk(host, decision)
 
 
 def save_decision_until_reboot(host: Host, decision: Decision) -> None:
-    """Store a decision until the next boot, because the disk cannot be written."""
-    _VOLATILE_DECISION.save(host, decision)
+    """Store a decision at least until the next boot. Raises `StoreError`."""
+    _DECISION.save(host, decision)
 
 
 def read_decision(host: Host) -> Decision | Unknown | None:
@@ -44,10 +39,7 @@ def read_decision(host: Host) -> Decision | Unknown | None:
     A damaged one is Unknown to them, so they leave the host unchanged until the daemon has
     rewritten it.
     """
-    held = _VOLATILE_DECISION.load(host)
-    if isinstance(held, Decision):
-        return held
-    return records.load_record_ignoring_backup(host.path(_DECISION), Decision, _DECISION)
+    return records.load(host, _DECISION, Decision, or_copy=False)
 
 
 def load_or_recover_decision(host: Host) -> Decision:

@@ -280,7 +280,7 @@ def _store_answer_for_later_boots(
                 entry=armed.entry, fingerprint=armed.boot_set.fingerprint
             )
             fleet_records.WAITING.save(host, waiting)
-            fleet_records.MEMBERSHIP.save(host, membership)
+            fleet_records.MEMBERSHIP.save_on_disk(host, membership)
     except StoreError as error:
         return replace(asked, permission=Permission(answer=BoardAnswer.WAIT, why=str(error)))
     return asked

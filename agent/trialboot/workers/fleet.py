@@ -229,9 +229,9 @@ def _has_new_reason_to_reboot(host: Host, trial: Trial) -> bool:
 def _store_reservation(
     host: Host, before: TurnReservation | None, after: TurnReservation | None
 ) -> None:
-    if after is None and host.exists(RESERVATION):
+    if after is None:
         RESERVATION.remove(host)
-    elif after and after != before:
+    elif after != before:
         RESERVATION.save(host, after)
 
 

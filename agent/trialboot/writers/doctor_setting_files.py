@@ -12,6 +12,7 @@ from trialboot.core.daemon_paths import (
     APT_CONFIG,
     CLUSTER_METRICS_SETTING,
     PANIC_SETTING,
+    UNSTORED_UPGRADE_STOPS,
     UPGRADE_STOPS,
 )
 from trialboot.core.errors import HostError
@@ -64,7 +65,8 @@ ExecCondition=/bin/sh -c '\\
     trap quit HUP INT TERM; \\
     wait $$!; code=$$?; \\
     case $$code in 0 | 74) exit 0 ;; 3) exit 1 ;; esac; \\
-    [ $$code != 124 ] && [ $$code -lt 128 ] && [ ! -e {UPGRADE_STOPS} ] && exit 0; \\
+    [ $$code != 124 ] && [ $$code -lt 128 ] && [ ! -e {UPGRADE_STOPS} ] && \\
+        [ ! -s {UNSTORED_UPGRADE_STOPS} ] && exit 0; \\
     echo "no: trialboot may-upgrade has ended with status $$code"; exit 1'
 ExecStopPost=-timeout 60 trialboot may-upgrade --done
 """

@@ -96,6 +96,7 @@ def test_notes_from_hooks_are_kept_while_package_journal_is_unwritable(place: Pl
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     (place.root / JOURNAL.lstrip("/")).mkdir()
+    (place.root / "run").touch()  # memory does not take it either
     with pytest.raises(StoreError):
         runs.import_hook_notes()
     assert len(place.notes()) == 1

@@ -371,14 +371,18 @@ def test_failed_unpin_does_not_block_verdict_and_is_retried(case: Case) -> None:
     assert "own again" in later.trial.story[-1].text
 
 
-def runs_or_ends_a_trial(case: Case) -> bool:
+def needs_no_disk(case: Case) -> bool:
     """Tell what a full disk must not hold up: the record before it leads to the same end."""
-    kinds = {type(action) for action in case.todo}
+    kinds = {type(action) for action in case.todo if action != ForgetOnce(spent=True)}
     on_trial = step(*parts(case)).trial.phase is Phase.TRIAL
-    return Reboot in kinds or (on_trial and kinds <= {ForgetOnce, UpdateNode, Repair})
+    forgets = {ForgetOnce} if isinstance(case.event, KeepFailed) else set()
+    return Reboot in kinds or kinds <= {
+        UpdateNode,
+        *({ForgetOnce, Repair} if on_trial else forgets),
+    }
 
 
-@cases_where(lambda case: not runs_or_ends_a_trial(case))
+@cases_where(lambda case: not needs_no_disk(case))
 def test_decision_is_not_performed_if_saving_fails(case: Case) -> None:
     world, before = case.world(), case.world()
     world.broken["save"] = StoreError("the disk is full")
@@ -387,11 +391,13 @@ def test_decision_is_not_performed_if_saving_fails(case: Case) -> None:
     assert (world.end(), world.effects, world.reboots) == (before.end(), 0, [])
 
 
-@cases_where(runs_or_ends_a_trial)
-def test_full_disk_does_not_block_trial_or_rollback(case: Case) -> None:
+@cases_where(needs_no_disk)
+def test_full_disk_blocks_no_verdict_and_no_rollback(case: Case) -> None:
     whole, world = case.world(), case.world()
     case.told(whole)
-    world.broken = dict.fromkeys(("save", "set_desired_state"), StoreError("the disk is full"))
+    world.broken["save"] = StoreError("the disk is full")
+    if Reboot in map(type, case.todo):  # it goes on even if memory takes no desired state
+        world.broken["set_desired_state"] = world.broken["save"]
     assert case.told(world) == whole.stored() == world.stored()
     assert world.reboots == whole.reboots
     assert (world.default, world.once) == (whole.default, whole.once)

@@ -16,12 +16,14 @@ from tests.unit.core.trial.samples import (
 )
 from tests.unit.daemon.rig import BACKUP
 from trialboot.config import Mode
+from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import BootStoreError, HostError, RebootDelayedError
 from trialboot.core.trial.actions import PinKnownGood, Reboot, SecureRollback
 from trialboot.core.trial.execution.shutdown_inhibitors import PATIENCE
 from trialboot.core.trial.state_machine.node_object_updates import make_node_update_action
 from trialboot.daemon.action_retries import DELAYED, TRY_AGAIN
 from trialboot.daemon.rollback_reboot import NODE_LIMIT, NOTIFY_LIMIT
+from trialboot.host.unstored_records import list_unstored
 from trialboot.records import node_object_records
 from trialboot.report import state_file
 
@@ -172,7 +174,7 @@ def test_broken_disk_does_not_stop_a_rollback(start) -> None:
     rig.process(judged(WORSE))
     assert rig.bus.reboots == [CHECK_LOCKS]
     assert rig.pinned == [f"SecureRollback good, Reboot {HERE}"]
-    assert rig.troubles["record"] == "the disk accepts no record: this trial is kept in memory"
+    assert f"{STATE}/decision.json" in list_unstored(rig.host)
 
 
 @pytest.mark.parametrize(("worker", "limit"), [("node", NODE_LIMIT), ("notify", NOTIFY_LIMIT)])

@@ -65,6 +65,7 @@ UNSAFE = [
     (Kind.PACKAGE_RUN, "busy", {"package_run": "apt"}),
     (Kind.OUTDATED, "busy", {"stale": True}),
     (Kind.LOADER_NOT_SET, "busy", {"unfinished": True}),
+    (Kind.UNSTORED, "disk", {"has_unstored_records": True}),
     (Kind.NO_SNAPSHOT, "busy", {"next_boot": None}),
     (Kind.HALF_INSTALLED, "half_installed", boots(condition=HALF_DONE)),
     (Kind.DRILL_WAITS, "drill", IDLE | node(drill=DRILL)),
@@ -235,7 +236,12 @@ def test_status_offers_no_reboot_and_the_plugin_gets_each_lasting_hold_of_the_no
     (why,) = made["may_reboot"]["reasons"]
     assert "systemctl reboot" not in " ".join(status(made))
     summary = build_node_summary(WAITING, facts["next_boot"], asked=facts.get("asked"))
-    assert summary.held == ("" if case[1] in {"busy", "broken_nodes", "control_plane"} else why)
+    is_left_out = case[1] in {"busy", "disk", "broken_nodes", "control_plane"}
+    assert summary.held == ("" if is_left_out else why)
+
+
+def test_full_disk_holds_no_reboot_of_a_node_that_only_observes():
+    assert "disk" not in list_hold_names({"has_unstored_records": True, "mode": "observe"})
 
 
 def test_plugin_gets_the_nodes_own_hold_first():

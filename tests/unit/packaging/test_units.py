@@ -186,7 +186,7 @@ def test_unit_runs_existing_python_module_in_isolated_mode(name: str) -> None:
         (trials.WAITING, ["ask", "take"]),
     ],
 )
-@pytest.mark.parametrize("place", ["/var/lib/trialboot", "/run/trialboot"])
+@pytest.mark.parametrize("place", ["/var/lib/trialboot", "/run/trialboot/unstored"])
 def test_shutdown_units_start_python_only_if_trial_state_requires_it(
     tmp_path: Path, place: str, trial: Trial | None, starts: list[str]
 ) -> None:

@@ -56,6 +56,7 @@ def test_next_boot_is_stored_even_if_state_directory_is_unwritable(
     host = debian(tmp_path).host
     for name in ("ran", "packages-seen", "snapshot", "content-cache"):
         (tmp_path / f"var/lib/trialboot/.{name}.json.draft").mkdir(parents=True)
+    (tmp_path / "run/trialboot/unstored/.packages-seen.json.draft").mkdir(parents=True)
     snapshot.work(host)
     next_boot = records.load(host, next_and_past_boot_records.NEXT_BOOT, NextBoot)
     assert isinstance(next_boot, NextBoot)

@@ -110,15 +110,15 @@ def test_volatile_decision_overrides_stored_decision_until_next_save(
         for phase in (Phase.ARMED, Phase.TRIAL, Phase.STEADY)
     )
     trial_records.save_decision(host, first)
+    draft = (host.root / DECISION).with_name(".decision.json.draft")
+    draft.mkdir()
     trial_records.save_decision_until_reboot(host, held)
+    draft.rmdir()
     assert (
         trial_records.load_or_recover_decision(host) == trial_records.read_decision(host) == held
     )
     trial_records.save_decision(host, last)
     assert trial_records.load_or_recover_decision(host) == last
-    trial_records.save_decision_until_reboot(host, held)
-    (host.root / "run/trialboot/decision.json").write_text("half")
-    assert trial_records.load_or_recover_decision(host) == last, "what is on disk still counts"
 
 
 def test_record_has_format_version_and_mode_0600(host: Host) -> None:

@@ -55,6 +55,8 @@ class RebootFacts:
     """Something has changed since the next-boot summary was taken."""
     unfinished: bool = False
     """Actions of the last decision are not performed yet."""
+    has_unstored_records: bool = False
+    """The disk is full or read-only, and some records are only in memory."""
     without_change: bool = False
     """The setting of that name."""
     asked: LastBoardAnswer | None = None
@@ -85,6 +87,7 @@ def list_reboot_holds(facts: RebootFacts) -> tuple[WaitReason, ...]:
     return sort_wait_reasons(
         (
             *_unseen_change_obstacles(facts),
+            *((WaitReason(WaitKind.UNSTORED),) if is_armed and facts.has_unstored_records else ()),
             *((WaitReason(WaitKind.LOADER_NOT_SET),) if facts.unfinished else ()),
             *(
                 WaitReason(WaitKind.HALF_INSTALLED, f"{row.what}: «{row.command}» first")

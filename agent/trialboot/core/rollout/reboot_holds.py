@@ -31,6 +31,8 @@ REBOOT_HOLDS: Final = (
     RebootHold("busy", _UNSAFE,
         (Kind.PACKAGE_RUN, Kind.OUTDATED, Kind.LOADER_NOT_SET, Kind.NO_SNAPSHOT),
         "A package run or trialboot is still at work.", "time", "TrialbootTrouble", "nothing"),
+    RebootHold("disk", _UNSAFE, (Kind.UNSTORED,), "`/var` is full or read-only.",
+        "room, or a repair", "TrialbootTrouble", "a reboot by hand"),
     RebootHold("half_installed", _UNSAFE, (Kind.HALF_INSTALLED,), "A package run has failed.",
         "finishing that run", "TrialbootPackageRunFailed", "nothing"),
     RebootHold("drill", _UNSAFE, (Kind.DRILL_RUNS, Kind.DRILL_WAITS), "A drill is under way.",

@@ -51,7 +51,6 @@ from trialboot.core.errors import (
     BootStoreError,
     LoaderError,
     NotGivenBackError,
-    StoreError,
     TrialbootError,
 )
 from trialboot.core.rollout.one_shot_permission import may_clean_up_consumed_one_shot
@@ -658,7 +657,7 @@ class Model(Laws):
         self._check(world, event, decision)
         if stored == world.stored or (decision.trial == self.trial(world) and not decision.todo):
             return self.perform(world, words, Stage.OPEN)  # nothing to remember
-        if world.full and not may_execute_unsaved_decision(self.shelf.decisions[stored]):
+        if world.full and not may_execute_unsaved_decision(self.shelf.decisions[stored], event):
             told = f"{words}; the disk is full, and nothing is done"
             # A boot that could not be told of is told again: nothing else is heard before.
             return [
@@ -682,12 +681,9 @@ class Model(Laws):
         found = self._interrupted(world, f"{words}; stored, then") if decision.todo else []
         if world.stage is Stage.FINISH and world.full and must_store_decision_again(decision):
             return [*found, (f"{words}; the disk is full", world)]
-        return [
-            *found,
-            *self._rest(world, words, then, spare=may_execute_unsaved_decision(decision)),
-        ]
+        return [*found, *self._rest(world, words, then)]
 
-    def _rest(self, world: World, words: str, then: Stage, *, spare: bool) -> list[Step]:
+    def _rest(self, world: World, words: str, then: Stage) -> list[Step]:
         todo = self.shelf.decisions[world.stored].todo
         if not todo:
             return [(words, world._replace(stage=then))]
@@ -696,13 +692,13 @@ class Model(Laws):
             world = world._replace(lags=lags)
             rest = keep_one_shot_deletion_if_skipped(self.shelf.decisions[world.stored], skipped)
             if rest is None:
-                return self._remembered(world, words, then, spare=spare, skipped=skipped)
+                return self._remembered(world, words, then, skipped=skipped)
             if world.full:
                 return [(f"{words}; the disk is full", world._replace(stage=Stage.FINISH))]
             world = self._stored(world, self.shelf.number(rest))
-        return self._next_action(world, words, then, spare=spare)
+        return self._next_action(world, words, then)
 
-    def _next_action(self, world: World, words: str, then: Stage, *, spare: bool) -> list[Step]:
+    def _next_action(self, world: World, words: str, then: Stage) -> list[Step]:
         todo = self.shelf.decisions[world.stored].todo
         found: list[Step] = []
         if why := self._refusal(world, todo[0]):
@@ -710,18 +706,18 @@ class Model(Laws):
             if skip_failed_action_if_allowed(decision, refusal) or not is_boot_store_failure(
                 decision, refusal
             ):
-                return self._failed(world, words, then, refusal, spare=spare)
+                return self._failed(world, words, then, refusal)
             found = self._unkept(world, f"{words}; {why} {words_of(todo[0])}", then)
             if why in {GONE, DAMAGED}:
                 return found
         error_of = self._unreached if self.is_lost(world) else self._error
         if error := error_of(world, todo[0]):
-            return [*found, *self._failed(world, words, then, error, spare=spare)]
+            return [*found, *self._failed(world, words, then, error)]
         done = self._done(world, todo[0])
         found += self._interrupted(done, f"{words}; {words_of(todo[0])} done, then")
         if isinstance(todo[0], SecureRollback):
             return [*found, *self._go_back(done, words, then, todo[1])]
-        return [*found, *self._remembered(done, words, then, spare=spare)]
+        return [*found, *self._remembered(done, words, then)]
 
     def _skipped_by_daemon(self, stored: int, *, armed: bool) -> int:
         """Return how many actions are skipped: in observe mode, or since their boot has ended."""
@@ -732,24 +728,23 @@ class Model(Laws):
         return 0 if is_performed else batch.size
 
     def _remembered(
-        self, world: World, words: str, then: Stage, *, spare: bool, skipped: int = 0
+        self, world: World, words: str, then: Stage, *, skipped: int = 0
     ) -> list[Step]:
         """Store what is left after an action, or after those skipped, and go on with it."""
         action = words_of(self.shelf.decisions[world.stored].todo[0])
         told = f"{words}; {action} {'skipped' if skipped else 'done'}, then"
-        if world.full and not spare:
+        saved = self._saved(world, skipped or 1)
+        if world.full and not may_execute_unsaved_decision(self.shelf.decisions[saved.stored]):
             return [(f"{told} the disk is full", world._replace(stage=Stage.FINISH))]
-        world = self._saved(world, skipped or 1)
+        world = saved
         found = self._interrupted(world, f"{told} its rest stored, then")
-        return [*found, *self._rest(world, words, then, spare=spare)]
+        return [*found, *self._rest(world, words, then)]
 
-    def _failed(
-        self, world: World, words: str, then: Stage, error: TrialbootError, *, spare: bool
-    ) -> list[Step]:
+    def _failed(self, world: World, words: str, then: Stage, error: TrialbootError) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
         if rest := skip_failed_action_if_allowed(decision, error):
             left = self._stored(world, self.shelf.number(bare(rest)))
-            return self._rest(left, words, then, spare=spare)
+            return self._rest(left, words, then)
         told = f"{words}; {words_of(decision.todo[0])} fails: {error}"
         return [(told, world._replace(stage=Stage.FINISH))]
 
@@ -823,9 +818,7 @@ class Model(Laws):
         return LoaderError(why) if why else None
 
     def _error(self, world: World, action: Action) -> TrialbootError | None:
-        """Say what else fails: a loader that takes no write, a desired state on a full disk."""
-        if isinstance(action, UpdateNode):
-            return StoreError("the disk is full") if world.full else None
+        """Say what else fails: a loader that takes no write."""
         if isinstance(action, SecureRollback):
             good = action.boot_set.kernel
             why = self._why_no_rollback(*self._secured(world, good), good)
@@ -852,7 +845,7 @@ class Model(Laws):
         self._check(world, event, decision)
         # The daemon stores nothing where nothing has changed: the same would be tried for ever.
         self.demand(decision.trial != self.trial(world), "what cannot be kept stays to be done")
-        if world.full and not may_execute_unsaved_decision(self.shelf.decisions[stored]):
+        if world.full and not may_execute_unsaved_decision(self.shelf.decisions[stored], event):
             told = f"{words}; the disk is full"
             return [(told, world._replace(stage=Stage.FINISH))]
         if decision.trial.phase is Phase.CONDEMNED and world.running == self.known_good(world):

@@ -38,7 +38,7 @@ from trialboot.core.trial.actions import (
     SecureRollback,
     Unpin,
 )
-from trialboot.core.trial.events import DrillCalledOff
+from trialboot.core.trial.events import DrillCalledOff, KeepFailed
 from trialboot.core.trial.execution.action_order import (
     ActionBatch,
     event_if_decidable_at_once,
@@ -88,12 +88,19 @@ def test_next_batch_is_one_action_or_all_consecutive_pin_actions(todo, batch) ->
         (TRYING, (TELL, ONCE), False),
         (WAITING, (PIN, KEEP, ONCE), False),
         (STEADY, (FORGET, TELL), False),
+        (STEADY, (REPAIR,), False),
+        (STEADY, (TELL,), True),
+        (WAITING, (), True),
+        (LEAVING, (ForgetOnce(spent=True), TELL), True),
     ],
 )
-def test_only_trial_and_rollback_decisions_are_executed_if_saving_fails(
-    trial, todo, expected
-) -> None:
+def test_only_a_rollback_changes_what_boots_next_if_saving_fails(trial, todo, expected) -> None:
     assert may_execute_unsaved_decision(Decision(trial=trial, todo=todo)) is expected
+
+
+def test_arming_that_has_failed_is_given_up_even_if_saving_fails() -> None:
+    failed = KeepFailed(at=AT, boot=HERE, why="no room")
+    assert may_execute_unsaved_decision(Decision(trial=STEADY, todo=(FORGET,)), failed)
 
 
 @pytest.mark.parametrize(("todo", "expected"), [((PIN, ONCE), True), ((PIN, FORGET), False)])

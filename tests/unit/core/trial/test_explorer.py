@@ -431,5 +431,5 @@ def test_explorer_catches_rollback_that_does_not_verify_the_known_good(
 def test_explorer_catches_always_or_never_executing_unsaved_decisions(
     monkeypatch: pytest.MonkeyPatch, *, held: bool
 ) -> None:
-    monkeypatch.setattr(model, "may_execute_unsaved_decision", lambda _: held)
+    monkeypatch.setattr(model, "may_execute_unsaved_decision", lambda *_: held)
     assert _broken(Family.DISK)

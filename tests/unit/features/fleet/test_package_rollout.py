@@ -18,6 +18,7 @@ from tests.unit.features.fleet.upgrading_node import STOPPED, TRIAL, Node
 from trialboot.cluster.api import ApiClient
 from trialboot.cluster.read_node_and_pods import read_node_and_pods
 from trialboot.core.baseline.cluster_items import RunningPods
+from trialboot.core.daemon_paths import UNSTORED
 from trialboot.core.errors import StoreError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
@@ -261,6 +262,7 @@ def test_answer_is_stored_although_the_stops_cannot_be(nodes, server):
     first, _ = nodes
     server.change_board(STOPPED)
     find_draft(first.host, STOPS).mkdir()
+    write(first.host.root, UNSTORED, "")  # memory does not take them either
     with pytest.raises(StoreError):
         poll_worker.work(first.host)
     assert first.answer[:2] == (3, True)

@@ -48,6 +48,11 @@ def block_question(node):
     node.host.path(REQUEST).with_name(".upgrade-request.json.draft").mkdir()
 
 
+def block_poll(node):
+    """Leave room for the question, but not for what the poll stores."""
+    node.host.path(REQUEST).with_name(".looked.json.draft").mkdir()
+
+
 def kill_daemon(node):
     node.daemon_runs = lambda: False
 
@@ -88,6 +93,15 @@ def test_what_a_routine_poll_has_heard_stands_until_a_new_answer(node, board):
     assert not any(map(node.host.exists, (STOPS, backup_copy_path(STOPS))))
     kill_daemon(node)
     assert node.ask("--automatic") == HostError.exit_code
+
+
+def test_yes_waits_until_all_records_are_on_disk(node):
+    block_poll(node)
+    assert (node.ask("--automatic"), "make room" in node.out) == (3, True)
+    question = REQUEST.load(node.host)
+    assert (node.ask("--automatic"), REQUEST.load(node.host)) == (3, question), "it asks nobody"
+    node.host.path(REQUEST).with_name(".looked.json.draft").rmdir()
+    assert node.ask("--automatic") == 0
 
 
 def test_dead_daemon_lets_an_upgrade_run_that_lacks_the_stopped_version(node):

@@ -20,7 +20,7 @@ from trialboot.core.trial.actions import (
     Unpin,
     UpdateNode,
 )
-from trialboot.core.trial.events import Booted, DrillCalledOff, Event
+from trialboot.core.trial.events import Booted, DrillCalledOff, Event, KeepFailed
 from trialboot.core.trial.execution.loader_handback import on_unpin_failed
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_machine.transitions import step
@@ -62,19 +62,25 @@ def next_action_batch(todo: Sequence[Action], boot: BootId) -> ActionBatch:
     return ActionBatch(size=len(pins), pins=pins)
 
 
-def may_execute_unsaved_decision(decision: Decision) -> bool:
+def may_execute_unsaved_decision(decision: Decision, event: Event | None = None) -> bool:
     """Return whether a decision is performed even if it cannot be stored on disk.
 
-    A full disk must not keep a node on a bad candidate, so this is true for decisions that only
-    run or end a trial. The previous record (armed, or on trial with this candidate) arms nothing,
-    and leads to the same result once the known-good boots.
+    A full disk must neither keep a node on a bad candidate, nor a broken one in service. So this
+    is true for a decision that rolls back, or leaves what boots next as it is. The record before
+    it arms nothing, and the next boot comes to the same result from there.
+
+    `event` has led to the decision; None for the rest of one. After `KeepFailed` the record on
+    disk has yet to set its one-shot, so nobody will miss one that is deleted.
     """
     if _has_action(decision.todo, Reboot):
         return True
-    harmless = all(
-        isinstance(action, ForgetOnce | UpdateNode | Repair) for action in decision.todo
+    is_on_trial = decision.trial.phase is Phase.TRIAL
+    return all(
+        isinstance(action, UpdateNode)
+        or (isinstance(action, ForgetOnce) and (action.spent or isinstance(event, KeepFailed)))
+        or (isinstance(action, ForgetOnce | Repair) and is_on_trial)
+        for action in decision.todo
     )
-    return decision.trial.phase is Phase.TRIAL and harmless
 
 
 def must_store_decision_again(decision: Decision) -> bool:
@@ -135,7 +141,7 @@ def skip_failed_action_if_allowed(decision: Decision, error: TrialbootError) -> 
     - `PinKnownGood` before `SecureRollback`: that writes the same, and decides what a failure
       means.
     - `UpdateNode` before a reboot: the desired state is sent again afterwards. Also during a
-      trial, if a full disk cannot store the desired state.
+      trial, if not even memory takes the desired state.
 
     `SecureRollback` is not among them: a reboot must end on the known-good.
     """

@@ -22,6 +22,7 @@ class WaitKind(IntEnum):
     # Work that is under way, and may change every other reason.
     PACKAGE_RUN = auto()
     OUTDATED = auto()
+    UNSTORED = auto()
     LOADER_NOT_SET = auto()
     HALF_INSTALLED = auto()
     # This boot.

@@ -13,6 +13,10 @@ from trialboot.core.update.change_summary import format_truncated_name_list
 _SENTENCES: Final[Mapping[WaitKind, str]] = {
     WaitKind.PACKAGE_RUN: "a package run is under way ({detail})",
     WaitKind.OUTDATED: NOT_LOOKED_AT,
+    WaitKind.UNSTORED: (
+        "the disk accepts no record, so a reboot would lose what this node has found: "
+        "make room in /var, or repair its file system"
+    ),
     WaitKind.LOADER_NOT_SET: "the boot loader is not set as decided yet",
     WaitKind.DRILL_RUNS: CUT_OFF,
     WaitKind.DRILL_WAITS: "a drill waits: the next boot ends in a {detail} on purpose",
