@@ -14,6 +14,9 @@ from trialboot.core.errors import HostError
 from trialboot.core.rollout.packages.package_results import with_retry
 from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import to_timestamp
+from trialboot.core.trial.state import Trial
+from trialboot.features.fleet.rules.polls.poll_state import PollState
+from trialboot.features.fleet.stored_board_answers import POLL_STATE
 from trialboot.host.host import Host
 from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.trial_records import read_trial
@@ -28,12 +31,10 @@ def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
     state = add_missing_state_keys(json.loads(call_daemon(host, "Status")))
     trial = read_trial(host)
-    packages = with_retry(load_package_facts(host).results, trial).failures
+    packages = _list_suspects_of_each_failure(host, trial)
     call_daemon(host, "Retry")
-    for each in packages:
-        print_message_to_stderr(
-            f"may be installed and booted again: {', '.join(each.suspects[:8])}"
-        )
+    for suspects in packages:
+        print_message_to_stderr(f"may be installed and booted again: {', '.join(suspects[:8])}")
     if state["condemned"]:
         for failed in state["condemned"]:
             what = "has failed" if is_change_to_blame(failed) else "did not pass"
@@ -51,6 +52,14 @@ def retry_command(host: Host) -> int:
     elif not packages:
         print_message_to_stderr("nothing has failed here: there is nothing to retry")
     return 0
+
+
+def _list_suspects_of_each_failure(host: Host, trial: Trial) -> list[tuple[str, ...]]:
+    failures = with_retry(load_package_facts(host).results, trial).failures
+    last = POLL_STATE.load(host)
+    forgotten = last.forgotten if isinstance(last, PollState) else None
+    reports = forgotten.list_standing(trial) if forgotten else ()
+    return [*(each.suspects for each in failures), *(each.suspects for each in reports)]
 
 
 def allow_command(host: Host) -> int:

@@ -6,13 +6,12 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 from trialboot.core.rollout.board import Board, BoardUpdate, LastTakenTurn
-from trialboot.core.rollout.board_entries import (
-    Entry,
-)
+from trialboot.core.rollout.board_entries import Entry, PackagesFailed
 from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial
+from trialboot.features.fleet.rules.packages.forgotten_failures import ForgottenFailures
 from trialboot.features.fleet.rules.soaks.soak import (
     SoakObservation,
     find_resumed_success,
@@ -56,6 +55,9 @@ class OwnNodeFacts:
     """The setting `boot.second_trial`."""
     last: Entry | None = None
     """As `PollState.entry`."""
+    last_poll_boot: str = ""
+    """As `PollState.boot`; empty if no poll is stored."""
+    forgotten: ForgottenFailures | None = None
     volumes: tuple[ReplicatedVolume, ...] | Unknown = ()
     """The replicated volumes that its reboot would concern."""
     is_storage_failing: bool = False
@@ -66,6 +68,11 @@ class OwnNodeFacts:
     work: KnownWorkloads = field(default_factory=KnownWorkloads)
     ends: tuple[BootEnd, ...] = ()
     """How its last boots have ended."""
+
+    @property
+    def forgotten_reports(self) -> tuple[PackagesFailed, ...]:
+        """Its reports on failures of packages that only the board remembers."""
+        return self.forgotten.list_standing(self.trial, self.node) if self.forgotten else ()
 
     @property
     def has_replicas(self) -> bool:

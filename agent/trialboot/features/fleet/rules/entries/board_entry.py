@@ -121,6 +121,7 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
         own_report_on_non_trial_reboot(board, node, trial, now),
         *build_boot_reports(board, node, trial, now),
         *build_package_reports(board, node, this.packages, trial),
+        *this.forgotten_reports,
     )
     kept = list(select_still_valid_reports(own, new, board, trial, now))
     resumed = find_resumed_success(own, trial, this.last_turn)
@@ -157,6 +158,7 @@ def build_entry_for_permitted_trial(
         new_control_plane_turn(node, trial, turn.at) if this.is_control_plane else None,
         *(e for e in board.reports_by(node) if isinstance(e, ApplicationComparisonReport)),
         *build_package_reports(board, node, this.packages, trial),
+        *this.forgotten_reports,
         *select_still_valid_reports(before, (entry,), board, trial, turn.at),
     )
 

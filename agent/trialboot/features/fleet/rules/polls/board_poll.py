@@ -357,7 +357,12 @@ def build_state_for_next_poll(
     role = {True: CONTROL_PLANE_ROLE, False: WORKER_ROLE, None: ""}[this.is_control_plane]
     soak = board.rules.soak
     last = PollState(
-        boot=boot, entry=result.entry, soak=soak, requests_reboot=result.requests_reboot, role=role
+        boot=boot,
+        entry=result.entry,
+        soak=soak,
+        requests_reboot=result.requests_reboot,
+        role=role,
+        forgotten=this.forgotten,
     )
     entry = build_entry_ignoring_other_nodes(last, replace(this, observed=None), now)
     last_turn, written = this.last_turn, list_reports(result.entry)

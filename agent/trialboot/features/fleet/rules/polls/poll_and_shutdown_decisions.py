@@ -30,6 +30,10 @@ from trialboot.features.fleet.rules.entries.board_entry import (
 )
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
+from trialboot.features.fleet.rules.packages.forgotten_failures import (
+    find_unknown_reports,
+    keep_forgotten_failures,
+)
 from trialboot.features.fleet.rules.packages.package_reports import build_package_reports
 from trialboot.features.fleet.rules.packages.package_soak import follow_packages
 from trialboot.features.fleet.rules.packages.package_turns import decide_upgrade
@@ -94,6 +98,8 @@ def collect_own_node_facts(
         reserved=reservation_time_if_still_valid(known.reservation, clock),
         why_no_more_reboots=why_stop_requesting_reboots(known.reservation),
         last=known.last.entry if known.last else None,
+        last_poll_boot=known.last.boot if known.last else "",
+        forgotten=known.last.forgotten if known.last else None,
         packages=known.packages,
     )
 
@@ -148,7 +154,7 @@ def decide_poll(
     )
     # After a reset its report stays, so that each poll finds this until the daemon has acted.
     seen = None if interrupted else this.observed
-    this = _with_soak_compared(board, this, seen, now)
+    this = _with_soak_compared(board, _with_forgotten_failures(board, this, boot), seen, now)
     turn = this.packages.turn
     this, finding = follow_packages(board, this, clock=clock, now=now)
     soak = _find_soak_progress(turn, this.packages.turn)
@@ -156,7 +162,9 @@ def decide_poll(
         this = _with_soak_compared(board, this, seen, now)
         rest = (e for e in board.reports_by(this.node) if not isinstance(e, PackageReport))
         own = build_package_reports(board, this.node, this.packages, trial)
-        board = board.with_entry(this.node, merge_reports_into_entry(*own, *rest))
+        board = board.with_entry(
+            this.node, merge_reports_into_entry(*own, *this.forgotten_reports, *rest)
+        )
     grant, upgrade_wait = decide_upgrade(board, this, clock=clock, now=now)
     packages = replace(this.packages, turn=with_orders(turn, soak, grant))
     this = replace(this, packages=packages)
@@ -207,6 +215,14 @@ def _find_soak_progress(
     if before is None or after == before:
         return None
     return SoakProgress(versions=before.new, report=after.soak if after else None)
+
+
+def _with_forgotten_failures(board: Board, this: OwnNodeFacts, boot: BootId) -> OwnNodeFacts:
+    """Add the failures that a boot has erased, and drop those that the node has found again."""
+    own = () if this.last_poll_boot in {"", boot} else board.reports_by(this.node)
+    reports = (*this.forgotten_reports, *find_unknown_reports(own, this.last))
+    failures = this.packages.results.failures
+    return replace(this, forgotten=keep_forgotten_failures(reports, failures, this.trial))
 
 
 def _with_soak_compared(

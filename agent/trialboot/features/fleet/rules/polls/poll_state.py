@@ -12,6 +12,7 @@ from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.packages.forgotten_failures import ForgottenFailures
 
 CONTROL_PLANE_ROLE: Final = "control plane"
 WORKER_ROLE: Final = "worker"
@@ -23,7 +24,9 @@ class PollState:
 
     STORED_AS: ClassVar[str] = "Looked"
     STORED_KEYS: ClassVar[dict[str, str]] = {"requests_reboot": "calls"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"role", "has_quorum_turn", "awaits_new_pods"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"role", "has_quorum_turn", "awaits_new_pods", "forgotten"}
+    )
 
     boot: BootId
     entry: Entry | None = None
@@ -38,6 +41,7 @@ class PollState:
     """This node holds the control plane's turn."""
     awaits_new_pods: bool = False
     """The next node's drain is to test this node's packages."""
+    forgotten: ForgottenFailures | None = None
 
     @property
     def is_control_plane(self) -> bool | None:
@@ -63,4 +67,4 @@ def build_entry_ignoring_other_nodes(
     entries = (last.entry,) if last.entry else ()
     board = Board(rules=BoardSettings(soak=last.soak), entries=entries, version="")
     node = last.entry.node if last.entry else ""
-    return build_own_entry(board, replace(this, node=node), now=now)
+    return build_own_entry(board, replace(this, node=node, forgotten=last.forgotten), now=now)
