@@ -33,7 +33,8 @@ def _run_command() -> int:
 def _print_fault() -> None:
     import traceback  # noqa: PLC0415  see above
 
+    from trialboot.core.text.secret_masking import mask_secrets  # noqa: PLC0415  see above
     from trialboot.host.output import print_error  # noqa: PLC0415  see above
 
     for line in traceback.format_exc().splitlines():
-        print_error(line)
+        print_error(mask_secrets(line))

@@ -24,6 +24,7 @@ from trialboot.core.checks.optional_baseline_items import list_essential_baselin
 from trialboot.core.errors import HostError
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase
 from trialboot.core.text.safe_text import escape_to_single_line
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host import systemd
 from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
@@ -153,7 +154,7 @@ def _warn_of_consequences(
 
 def _log_to_journal(host: Host, action: str, subjects: Sequence[str]) -> None:
     user = os.getenv("SUDO_USER", "root")
-    text = escape_to_single_line(f"{user} {action}: {', '.join(subjects)}")
+    text = escape_to_single_line(f"{user} {action}: {', '.join(map(mask_secrets, subjects))}")
     try:
         host.run(("logger", "--tag=trialboot", "--priority=warning", "--size=65536", "--", text))
     except HostError as error:

@@ -24,6 +24,7 @@ from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.formats.toml_file import ConfigMistake, parse_document
 from trialboot.core.formats.toml_settings import flatten_settings
 from trialboot.core.formats.typo_suggestions import format_toml_value
+from trialboot.core.text.secret_masking import mask_json
 from trialboot.host.host import Host
 from trialboot.readers.operator_checks_and_notifiers import (
     CHECKS,
@@ -70,7 +71,7 @@ def config_command(host: Host, *, check: str | bool | None, as_json: bool) -> in
 def _show_config(host: Host, *, as_json: bool) -> None:
     settings = parse_config_files(read_config_files(host))
     values = {
-        key: {"value": value, "from": settings.origins.get(key, "default")}
+        key: {"value": mask_json(value), "from": settings.origins.get(key, "default")}
         for key, value in flatten_settings(settings.config)
     }
     lines = {

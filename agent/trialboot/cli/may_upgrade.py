@@ -25,6 +25,7 @@ from trialboot.core.daemon_paths import APT_CONFIG
 from trialboot.core.errors import TrialbootError
 from trialboot.core.protection.doctor_setting import DoctorSetting
 from trialboot.core.rollout.packages.upgrade_stops import find_remembered_stop
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.features.fleet.upgrade_turns import takes_upgrade_turns
 from trialboot.host.files import is_file_locked
 from trialboot.host.host import Host
@@ -110,7 +111,7 @@ class _Asker:
         except Exception as error:
             if not self._last_no:
                 raise
-            return Answer(f"a fault in trialboot: {error!r}")
+            return Answer(f"a fault in trialboot: {mask_secrets(repr(error))}")
 
     def _ask(self) -> Answer:
         host = self._host

@@ -10,6 +10,7 @@ from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
 from trialboot.core.errors import ClusterError
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host.kubernetes.yaml_tables import parse_yaml_table
 
 _LABEL: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?", re.ASCII | re.IGNORECASE)
@@ -128,7 +129,8 @@ def _reject_unsupported_settings(cluster: _Table, user: _Table) -> None:
 def _parse_server_url(cluster: _Table) -> str:
     server = _get_required_string(cluster, "server")
     if not _is_valid_https_url(server):
-        raise ClusterError(f"the kubeconfig's server is not an https address: {server:.100}")
+        shown = mask_secrets(server)
+        raise ClusterError(f"the kubeconfig's server is not an https address: {shown:.100}")
     return server.rstrip("/")
 
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.text.secret_masking import mask_secrets
 
 SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _ENVIRONMENT: Final = {"PATH": SEARCH_PATH, "LC_ALL": "C.UTF-8", "HOME": "/root"}
@@ -36,7 +37,7 @@ def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
         )
     except subprocess.CalledProcessError as error:
         last = (error.stderr or error.stdout or "").strip().splitlines()[-1:]
-        why = f": {last[0]}" if last else ""
+        why = f": {mask_secrets(last[0])}" if last else ""
         raise HostError(f"«{' '.join(argv)}» exited with {error.returncode}{why}") from error
     except subprocess.TimeoutExpired as error:
         raise HostError(f"«{' '.join(argv)}» took more than {timeout:.0f} s") from error

@@ -24,6 +24,7 @@ from trialboot.core.menus.grub_saved_default import (
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import CANDIDATE, GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
 from trialboot.core.protection.protection_assessment import ENVIRONMENT_BLOCK
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host.file_systems.file_system_journals import (
     checkpoint_file_system_journal,
     why_grub_may_read_stale_data,
@@ -176,7 +177,8 @@ class GrubBls(Loader):
         require_kept_files_exist(self.host, kept)
         options = raise_if_unknown(quote_command_line(kept.command_line))
         if "$" in kept.command_line or "\n" in kept.command_line:
-            raise LoaderError(f"versions of GRUB differ over «$» in: {kept.command_line}")
+            line = mask_secrets(kept.command_line)
+            raise LoaderError(f"versions of GRUB differ over «$» in: {line}")
         boot = self._grub_path_of_boot_dir()
         files = [(key, boot + path.removeprefix("/boot")) for key, path in kept.bls_key_path_pairs]
         lines = (
@@ -203,7 +205,6 @@ class GrubBls(Loader):
     def _verify_known_good_entry(self, kept: KeptBootFiles) -> None:
         entry = require_known_good_entry(self.state(), kept.boot_set.fingerprint)
         if entry.arguments.split() != kept.command_line.split():
-            raise LoaderError(
-                f"GRUB would hand over «{entry.arguments}», not «{kept.command_line}»"
-            )
+            found, wanted = mask_secrets(entry.arguments), mask_secrets(kept.command_line)
+            raise LoaderError(f"GRUB would hand over «{found}», not «{wanted}»")
         require_bootable_entry(self.host, entry)

@@ -19,6 +19,7 @@ from trialboot.core.formats.kernel_command_line import (
     without_our_panic,
 )
 from trialboot.core.menus.menu import MenuEntry
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host.files import remove_durably, remove_leftover_temp_file, write_durably
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import BOOT_SETS, GRUB_CFG
@@ -103,8 +104,9 @@ def describe_dropped_args_and_initrds(lost: tuple[str, ...]) -> str:
     """Return a message about what the host's default entry has lost, and how to restore it."""
     is_initrd = all(item.startswith(_INITRD) for item in lost)
     where = "GRUB_EARLY_INITRD_LINUX_CUSTOM" if is_initrd else "GRUB_CMDLINE_LINUX"
+    words = mask_secrets(" ".join(lost))
     return (
-        f"update-grub leaves out what {GRUB_CFG} had: «{' '.join(lost)}»; write it to {where} in "
+        f"update-grub leaves out what {GRUB_CFG} had: «{words}»; write it to {where} in "
         "/etc/default/grub, and run update-grub"
     )
 

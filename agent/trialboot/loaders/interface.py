@@ -11,6 +11,7 @@ from trialboot.core.menus.kept_boot_files import KeptBootFiles
 from trialboot.core.menus.menu import CANDIDATE, Menu, MenuEntry, without_one_shot
 from trialboot.core.protection.protection_assessment import assess_protection
 from trialboot.core.protection.protection_level import Protection
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host.host import Host
 from trialboot.loaders.entry_checks import (
     check_for_truncated_kernel,
@@ -103,7 +104,8 @@ class Loader(ABC):
         self._write_candidate_entry(kept)
         entry = get_menu_entry_or_raise(self.state(), CANDIDATE)
         if entry.arguments.split() != kept.command_line.split():
-            raise LoaderError(f"«{CANDIDATE}» has «{entry.arguments}», not «{kept.command_line}»")
+            found, wanted = mask_secrets(entry.arguments), mask_secrets(kept.command_line)
+            raise LoaderError(f"«{CANDIDATE}» has «{found}», not «{wanted}»")
         require_bootable_entry(self.host, entry)
 
     def remove_candidate(self) -> None:

@@ -28,6 +28,7 @@ from trialboot.core.menus.menu import (
     Menu,
     MenuEntry,
 )
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host.host import Host
 from trialboot.loaders.boot_files import ENTRIES, GRUB_CFG
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
@@ -131,7 +132,7 @@ def _describe_edits_to_remaining_lines(host: Host, loader: str) -> Iterator[str]
     """Yield the changes to our entry other than to its kernel, initrds and arguments."""
     if loader == GRUB:
         for command in find_foreign_commands(_read_text(host, GRUB_CFG)):
-            yield f"{_ENTRY} has «{command}»"
+            yield f"{_ENTRY} has «{mask_secrets(command)}»"
         return
     folder = boot_partition_mount_point(host) if loader == SYSTEMD_BOOT else "/boot"
     for other in describe_changed_bls_keys(
@@ -163,7 +164,7 @@ def _read_known_good_sh(host: Host) -> _ExpectedEntry | Unknown:
         if assignment:
             values[assignment[1]] = assignment[2]
         elif not line.startswith("#"):
-            return Unknown(f"{KNOWN_GOOD_FILE} now has «{line}»")
+            return Unknown(f"{KNOWN_GOOD_FILE} now has «{mask_secrets(line)}»")
     try:
         kernel, initrds, script = (
             " ".join(shlex.split(values[name])) for name in ("KERNEL", "INITRDS", "COMMAND_LINE")

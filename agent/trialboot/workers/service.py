@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from trialboot.core.errors import BootStoreFullError, HostError, StoreError, TrialbootError
 from trialboot.core.record_codec import stored_class_name
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.host.host import Host
 from trialboot.host.output import print_error, print_line
 from trialboot.records.worker_trouble import Trouble, clear_worker_trouble, worker_trouble_record
@@ -29,7 +30,8 @@ def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:
         _store_worker_failure(host, worker, error, str(error))
         return HostError.exit_code
     except Exception as error:  # a bug in trialboot: «failed» alone would help nobody
-        _store_worker_failure(host, worker, error, f"a fault in trialboot: {error!r}")
+        why = f"a fault in trialboot: {mask_secrets(repr(error))}"
+        _store_worker_failure(host, worker, error, why)
         raise
     return 0
 

@@ -16,6 +16,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.errors import HostError
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.trial.execution.shutdown_inhibitors import ShutdownLock
 from trialboot.host.host import Host
 from trialboot.host.systemd import MANAGER
@@ -33,7 +34,9 @@ def list_shutdown_inhibitors(host: Host) -> tuple[ShutdownLock, ...]:
     """Return the locks that block a shutdown. Raises `HostError`."""
     listed = host.call(*_LOGIND_MANAGER, "ListInhibitors")
     return tuple(
-        ShutdownLock(who=str(who), why=str(why), pid=int(pid), uid=int(uid))
+        ShutdownLock(
+            who=mask_secrets(str(who)), why=mask_secrets(str(why)), pid=int(pid), uid=int(uid)
+        )
         for what, who, why, mode, uid, pid in listed
         if "shutdown" in str(what).split(":") and mode in _BLOCKING
     )

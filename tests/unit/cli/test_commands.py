@@ -427,11 +427,11 @@ def test_unhandled_exception_exits_70(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def fail() -> int:
-        raise ZeroDivisionError("a\x1b[31m")
+        raise ZeroDivisionError("a\x1b[31m token=b")
 
     monkeypatch.setattr(cli, "main", fail)
     assert trialboot.cli.main() == 70
-    assert capsys.readouterr().err.splitlines()[-1] == r"ZeroDivisionError: a\x1b[31m"
+    assert capsys.readouterr().err.splitlines()[-1] == r"ZeroDivisionError: a\x1b[31m token=***"
 
 
 def test_forgetting_the_baseline_also_forgets_which_targets_were_reached(shell: Shell) -> None:

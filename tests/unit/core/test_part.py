@@ -1,5 +1,7 @@
 """A part and its text."""
 
+import re
+
 import pytest
 
 from trialboot.core.update.part import (
@@ -7,6 +9,7 @@ from trialboot.core.update.part import (
     PartKind,
     as_named_by_this_release,
     kernel_part_without_build,
+    mask_command_line,
     parse_part,
     select_parts,
 )
@@ -67,3 +70,19 @@ def test_a_kernel_is_named_without_its_build():
 )
 def test_argument_has_one_name_however_much_of_it_a_release_has_masked(written, read):
     assert as_named_by_this_release(written) == as_named_by_this_release(read) == read
+
+
+@pytest.mark.parametrize(
+    ("line", "masked"),
+    [
+        ("ro  quiet", "ro  quiet"),
+        ("ro a.password=b quiet", r"ro a\.password=\*\*\*#[0-9a-f]{2} quiet"),
+        ("ro -- --password b", r"ro -- --password \*\*\*"),
+    ],
+)
+def test_command_line_is_masked_word_by_word(line, masked):
+    assert re.fullmatch(masked, mask_command_line(line))
+
+
+def test_new_password_is_still_a_change_of_the_command_line():
+    assert mask_command_line("a.password=b") != mask_command_line("a.password=c")

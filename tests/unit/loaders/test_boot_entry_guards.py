@@ -60,8 +60,8 @@ def test_clearing_one_shot_fails_if_grubenv_is_on_unmounted_esp(tmp_path):
 
 def test_line_break_in_the_command_line_is_refused(tmp_path):
     machine = fedora(tmp_path)
-    files = replace(machine.kept(), words=('"a=b \nlinux /other"',))
-    with pytest.raises(LoaderError, match=r"^versions of GRUB differ"):
+    files = replace(machine.kept(), words=("token=c", '"a=b \nlinux /other"'))
+    with pytest.raises(LoaderError, match=r"^versions of GRUB differ.* token=\*\*\* "):
         machine.loader.install(files)
 
 

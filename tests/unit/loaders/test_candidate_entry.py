@@ -79,8 +79,8 @@ def test_entry_without_its_kernel_is_an_error(machine):
 
 
 def test_grub_menu_that_changes_the_arguments_is_an_error(tmp_path):
-    machine = machines.debian(tmp_path, spoil=("ro candidate", "rw candidate"))
-    with pytest.raises(LoaderError, match="has «rw candidate"):
+    machine = machines.debian(tmp_path, spoil=("ro candidate", "token=a candidate"))
+    with pytest.raises(LoaderError, match=r"has «token=\*\*\* candidate"):
         machine.pin().install_candidate(keep(machine))
 
 

@@ -121,11 +121,12 @@ def test_make_default_is_refused_unless_grub_cfg_uses_saved_entry(tmp_path):
 def test_install_is_undone_if_known_good_is_shadowed_by_entry_with_same_id(tmp_path):
     """Somebody has an entry with our id in the menu, before those of loader/entries."""
     machine = of_fedora(controlled_fedora(tmp_path))
-    words = f"ro trialboot.boot={machine.boot_set.fingerprint}"
+    words = f"token=a trialboot.boot={machine.boot_set.fingerprint}"
     copy = f"menuentry a --id {KNOWN_GOOD} {{\n linux /vmlinuz-{FEDORA_NEW} {words}\n}}\n"
     menu = tmp_path / "boot/grub2/grub.cfg"
     menu.write_text(menu.read_text().replace("insmod blscfg\n", f"{copy}insmod blscfg\n"))
-    with pytest.raises(LoaderError, match=f"GRUB would hand over «{words}», not «root="):
+    masked = words.replace("token=a", r"token=\*\*\*")
+    with pytest.raises(LoaderError, match=f"GRUB would hand over «{masked}», not «root="):
         machine.install()
     assert not (tmp_path / ENTRY).exists()
 

@@ -89,6 +89,7 @@ def test_whitespace_and_comment_changes_are_not_reported_as_edits(tmp_path, make
     ("make", "line", "told"),
     [
         (debian, "chainloader /x\n\tlinux", "has «chainloader /x»"),
+        (debian, "chainloader token=x\n\tlinux", "has «chainloader token=***»"),
         (debian, "initrd /x\n\tinitrd /y\n\tlinux", "is not understood: it names more than one"),
         (debian, "devicetree /x\n\tlinux", "loads the device tree /x"),
         (fedora, "devicetree /x\nlinux", "loads the device tree /x"),
@@ -140,6 +141,7 @@ def test_install_fails_if_grub_mkconfig_emits_duplicate_known_good_id(tmp_path):
         ("KERNEL=", "DEVICETREE='a\nKERNEL=", "no longer describes the known-good"),
         ("KERNEL=", "THING=", "no longer describes the known-good"),
         ("KERNEL=", ". /etc/mine\nKERNEL=", "now has «. /etc/mine»"),
+        ("KERNEL=", "export token=x\nKERNEL=", "now has «export token=***»"),
     ],
 )
 def test_edited_known_good_sh_is_reported_and_restored(tmp_path, before, after, told):

@@ -27,6 +27,7 @@ from trialboot.core.baseline.network_items import BaselineItem
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.sample.devices_and_mounts import HostState
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.verdict import NOT_IN_BASELINE, BrokenItemFinding, Check, make_check
 
 _P = TypeVar("_P", bound=BaselineItem)
@@ -176,7 +177,7 @@ def _compare_mounts(items: Sequence[HostMount], state: HostState) -> list[_Diffe
     differences = []
     for expected in items:
         mount = present.get(expected.place)
-        name = f"file system {expected.place} ({expected.file_system})"
+        name = f"file system {mask_secrets(expected.place)} ({expected.file_system})"
         is_needed = expected.place in declared and not expected.is_remote
         if mount is None:
             weight, why = _classify_missing_mount(expected, expected.place in wanted, pools)

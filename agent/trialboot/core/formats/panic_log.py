@@ -3,6 +3,8 @@
 import re
 from typing import Final
 
+from trialboot.core.text.secret_masking import mask_secrets
+
 PANIC: Final = "Kernel panic - not syncing"
 MAX_LINES: Final = 6
 _MAX_LENGTH: Final = 200
@@ -26,7 +28,7 @@ def extract_panic_lines(log: str) -> tuple[str, ...]:
     panic = next((line for line in found if PANIC in line), None)
     if panic and panic not in first:
         first[-1] = panic
-    return tuple(_ADDRESS.sub("ffff…", line)[:_MAX_LENGTH] for line in first)
+    return tuple(mask_secrets(_ADDRESS.sub("ffff…", line))[:_MAX_LENGTH] for line in first)
 
 
 def crashed_kernel_release(log: str) -> str:

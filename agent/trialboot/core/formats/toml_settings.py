@@ -10,6 +10,7 @@ from typing import Any, Final, TypeVar, get_type_hints
 from trialboot.core.formats import typo_suggestions
 from trialboot.core.formats.toml_file import ConfigMistake, Key, TomlDocument
 from trialboot.core.python_compat import TextEnum
+from trialboot.core.text.secret_masking import MASK, mask_secrets
 
 _MAX_SECONDS: Final = 31_536_000
 """One year. The limit also rejects inf and nan."""
@@ -139,7 +140,9 @@ def _describe_expected_value(hint: Any, value: Any, name: str) -> str:
             str: ("text in quotes", typo_suggestions.guess_string),
         }.get(hint, ("a list of names", typo_suggestions.guess_list))
         meant = guess(value)
-    found = typo_suggestions.format_toml_value(value)
+    found = mask_secrets(typo_suggestions.format_toml_value(value))
+    if MASK in found:  # a proposal would repeat the secret
+        meant = None
     if len(found) > _MAX_SHOWN:
         found = f"{found[:_MAX_SHOWN]}..."
     proposal = "" if meant is None else f"; write {typo_suggestions.format_toml_value(meant)}"

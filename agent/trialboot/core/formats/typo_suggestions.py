@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator
 from difflib import get_close_matches
 from typing import Any, Final
 
+from trialboot.core.text.secret_masking import mask_secrets
+
 _QUOTES: Final = str.maketrans(dict.fromkeys("“”„‟«»″", '"') | dict.fromkeys("‘’‚‛′", "'"))
 _HEADER: Final = re.compile(r"\s*\[+\s*([\w.-]+)\W*", re.ASCII)
 _SETTING: Final = re.compile(
@@ -44,7 +46,7 @@ def _to_str_with_huge_int_as_hex(value: Any) -> str:
 
 def suggest_corrected_lines(row: str) -> Iterator[str]:
     """Yield what a line such as `mode: armed` may mean, likeliest first; not all are valid."""
-    if len(row) > _MAX_LINE_LENGTH:
+    if len(row) > _MAX_LINE_LENGTH or mask_secrets(row) != row:  # it would repeat the secret
         return
     row = unicodedata.normalize("NFKC", row).translate(_QUOTES)
     if header := _HEADER.fullmatch(row):

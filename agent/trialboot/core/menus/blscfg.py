@@ -14,6 +14,7 @@ from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.menus.bls import EntryFile
 from trialboot.core.menus.grub_lexer import VARIABLE, split_commands, to_kernel_command_line
 from trialboot.core.menus.menu import MenuEntry
+from trialboot.core.text.secret_masking import mask_secrets
 
 _FILE: Final = re.compile(r"([^.].*)\.conf", re.DOTALL)
 _PIECES: Final = re.compile(r"[~+]|[0-9]+|[A-Za-z]+")
@@ -170,12 +171,14 @@ class _EntryParser:
         """Split into words as GRUB's shell does when the entry is started."""
         commands = split_commands(source) or [()]
         if len(commands) > 1:
-            self._record_uncertainty(f"GRUB's shell takes «{source}» for several commands")
+            self._record_uncertainty(
+                f"GRUB's shell takes «{mask_secrets(source)}» for several commands"
+            )
         words = []
         for word in commands[0]:
             value = VARIABLE.sub(lambda name: self._lookup_variable(name[0][2:-1]), word)
             if "$" in value.replace(_ROOT, ""):
-                self._record_uncertainty(f"«{word}» depends on the boot")
+                self._record_uncertainty(f"«{mask_secrets(word)}» depends on the boot")
             words.append(value.replace(_ROOT, ""))
         return [word for word in words if word]
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.text.secret_masking import mask_secrets
 
 Command = tuple[str, ...]
 """The words of one command. A brace is a command of its own; a variable stays `${name}`."""
@@ -128,7 +129,7 @@ def quote_command_line(command_line: str) -> str | Unknown:
     if [to_kernel_command_line(words[1:]) for words in split_commands(f"linux {script}")] != [
         command_line
     ]:
-        return Unknown(f"GRUB cannot hand over this command line: {command_line}")
+        return Unknown(f"GRUB cannot hand over this command line: {mask_secrets(command_line)}")
     return script
 
 

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.menus.grub_lexer import Token, Words, format_word, tokenize
+from trialboot.core.text.secret_masking import mask_secrets
 
 DEEPEST: Final = 60
 """The maximum nesting depth of blocks; a generated menu reaches five."""
@@ -212,5 +213,7 @@ class _Parser:
         token = self.rest[-1]
         if token.sign == '$"':
             return LoaderError(f"line {token.line}: a translated text is not followed")
-        found = _SHOWN.get(token.sign) or f"«{token.sign or format_word(token.word)}»"
+        found = (
+            _SHOWN.get(token.sign) or f"«{token.sign or mask_secrets(format_word(token.word))}»"
+        )
         return LoaderError(f"line {token.line}: {found} is a syntax error to GRUB there")

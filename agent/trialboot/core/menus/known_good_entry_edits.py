@@ -24,6 +24,7 @@ from trialboot.core.menus.grub_script import (
     parse_script,
 )
 from trialboot.core.menus.menu import GRUB_BLS, KNOWN_GOOD
+from trialboot.core.text.secret_masking import mask_secrets
 
 _COMMANDS: Final = frozenset({
     *("load_video", "insmod", "set", "search", "cryptomount", "[", "true", "echo"),
@@ -52,14 +53,14 @@ def describe_argument_changes(found: str, written: str) -> str:
     if found == written:
         return ""
     changes = [
-        f"{verb} «{' '.join(words)}»"
+        f"{verb} «{mask_secrets(' '.join(words))}»"
         for verb, words in (
             ("adds", find_removed_arguments(found, written)),
             ("lacks", find_removed_arguments(written, found)),
         )
         if words
     ]
-    return " and ".join(changes) or f"has its arguments in another way: «{found}»"
+    return " and ".join(changes) or f"has its arguments in another way: «{mask_secrets(found)}»"
 
 
 def find_foreign_commands(text: str) -> tuple[str, ...]:
@@ -101,7 +102,7 @@ def describe_changed_bls_keys(text: str, loader: str) -> tuple[str, ...]:
     is_grub = loader == GRUB_BLS
     found = dict(reversed(parse_entry_fields(text))) if is_grub else dict(parse_key_values(text))
     return tuple(
-        f"has «{key} {found[key]}»" if key in found else f"lacks «{key} {written}»"
+        f"has «{key} {mask_secrets(found[key])}»" if key in found else f"lacks «{key} {written}»"
         for key, written in (_FOR_GRUB if is_grub else _FOR_SYSTEMD_BOOT).items()
         if found.get(key, "") != written
     )

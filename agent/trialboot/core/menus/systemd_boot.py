@@ -32,6 +32,7 @@ from trialboot.core.menus.menu import (
     known_good_fingerprint,
 )
 from trialboot.core.menus.uki import ImageFile
+from trialboot.core.text.secret_masking import mask_secrets
 
 LOADER_VENDOR: Final = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 """The vendor GUID of the EFI variables (https://systemd.io/BOOT_LOADER_INTERFACE/)."""
@@ -196,7 +197,7 @@ def format_known_good_entry(
     text = "# Written by trialboot; it is written again when it is changed.\n"
     text += "".join(f"{key} {value}\n" for key, value in lines)
     if list(parse_key_values(text)) != lines:
-        raise ValueError(f"no boot entry can say: {options}")
+        raise ValueError(f"no boot entry can say: {mask_secrets(options)}")
     return text
 
 

@@ -7,6 +7,7 @@ from typing import Final, Protocol
 
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.version_order import is_older_version
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.timestamp import Timestamp
 
 INDEX_FORMAT: Final = "$(DESCRIPTION)|$(SITE)|$(RELEASE)|$(COMPONENT)|$(ORIGIN)|$(LABEL)"
@@ -102,7 +103,7 @@ def parse_simulated_install(said: str, *, has_failed: bool) -> SimulatedInstall:
         installed=frozenset(re.findall(r"(?m)^Inst ([^\s:]+)", said)),
         removed=frozenset(re.findall(r"(?m)^(?:Remv|Purg) ([^\s:]+)", said)),
         unmet=frozenset(unmet),
-        error=errors[0] if has_failed else "",
+        error=mask_secrets(errors[0]) if has_failed else "",
     )
 
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.text.secret_masking import mask_secrets
 
 DNF5_PACKAGE_FORMAT: Final = "%{name} %{arch} %{evr} %{sourcerpm}\\n"
 """The query format of the list that `name_dnf5_sources` takes."""
@@ -44,7 +45,8 @@ def parse_dnf5_table(text: str) -> tuple[DnfStep, ...] | Unknown:
         return ()
     table, _, summary = text.partition("\nTransaction Summary:\n")
     if not summary:
-        return Unknown(f"dnf5 has no plan, and says: {' '.join(x.strip() for x in lines[:2])}")
+        said = mask_secrets(" ".join(x.strip() for x in lines[:2]))
+        return Unknown(f"dnf5 has no plan, and says: {said}")
     rows = [
         (bool(replacing), DnfStep(bool(replacing) or title == "Removing", name, version, arch))
         for title, section in _DNF5_SECTION.findall(table)

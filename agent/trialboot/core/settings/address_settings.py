@@ -7,6 +7,7 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from trialboot.core.settings.probe_targets import parse_target
+from trialboot.core.text.secret_masking import mask_secrets
 
 _MAX_TARGETS: Final = 16
 _PORTS: Final = {"https": 443, "http": 80}
@@ -31,16 +32,17 @@ def parse_lock_server(url: str) -> FleetLockServer:
         raise ValueError("a URL must not contain spaces or non-ASCII characters")
     if "@" in url:
         raise ValueError("a FleetLock server takes no user and no password")
+    shown = mask_secrets(url)
     try:
         parts = urlsplit(url)
         address, port = parts.hostname, parts.port
         (address or "").encode("idna")  # rejects what a resolver would: an empty or long label
     except ValueError as error:
-        raise ValueError(f"{url!r} is not a URL: {error}") from None
+        raise ValueError(f"{shown!r} is not a URL: {mask_secrets(str(error))}") from None
     if parts.scheme not in _PORTS or not address or port == 0:
-        raise ValueError(f"{url!r} is not https://NAME or http://NAME")
+        raise ValueError(f"{shown!r} is not https://NAME or http://NAME")
     if "?" in url or "#" in url:
-        raise ValueError(f"{url!r} is not the base URL: leave out what begins with ? or #")
+        raise ValueError(f"{shown!r} is not the base URL: leave out what begins with ? or #")
     return FleetLockServer(
         is_secure=parts.scheme == "https",
         address=address,

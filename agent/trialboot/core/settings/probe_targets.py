@@ -6,6 +6,7 @@ from ipaddress import ip_address
 from typing import ClassVar, Final
 
 from trialboot.core.python_compat import TextEnum
+from trialboot.core.text.secret_masking import mask_secrets
 
 _WAY: Final = re.compile(r"(tcp|ping)://(?:\[([0-9a-f:.]+)\]|([0-9.]+))(?::([0-9]{1,5}))?")
 _MAX_PORT: Final = 65535
@@ -74,11 +75,14 @@ def _parse_probe(word: str) -> ProbeAddress:
     match = _WAY.fullmatch(word)
     if not match:
         raise ValueError(
-            f"{word!r} is not «gateway», «service», «tcp://ADDRESS:PORT» or «ping://ADDRESS»"
+            f"{mask_secrets(word)!r} is not «gateway», «service», "
+            "«tcp://ADDRESS:PORT» or «ping://ADDRESS»"
         )
     means, bracketed, bare, digits = match.groups()
     address = str(ip_address(bracketed or bare))  # its ValueError is clear enough
     port = int(digits or 0)
     if (means == ProbeMethod.TCP) != (0 < port <= _MAX_PORT):
-        raise ValueError(f"{word!r}: tcp takes a port from 1 to {_MAX_PORT}, ping takes none")
+        raise ValueError(
+            f"{mask_secrets(word)!r}: tcp takes a port from 1 to {_MAX_PORT}, ping takes none"
+        )
     return ProbeAddress(means=ProbeMethod(means), address=address, port=port)

@@ -5,6 +5,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.status_enums import ChangeRisk
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.update.boot_loader_changes import (
     boot_program_changes,
     changes_for_unsigned_kernel,
@@ -26,7 +27,7 @@ from trialboot.core.update.next_boot_change import (
     make_change,
     sort_by_risk,
 )
-from trialboot.core.update.part import GONE
+from trialboot.core.update.part import GONE, mask_command_line
 from trialboot.core.update.pre_checks import (
     BLACKLISTED,
     SWITCHED_OFF,
@@ -216,7 +217,8 @@ def _describe_microcode_revision(before: BootSetDetails, after: BootSetDetails) 
 def _command_line_changes(before: BootSetDetails, after: BootSetDetails) -> Iterator[Change]:
     old, new = before.boot_set.command_line, after.boot_set.command_line
     if old != new:
-        yield make_change(ChangeKind.COMMAND_LINE, "command line", old, new)
+        shown = mask_command_line(old), mask_command_line(new)
+        yield make_change(ChangeKind.COMMAND_LINE, "command line", *shown)
 
 
 def _kernel_config_changes(before: BootSetDetails, after: BootSetDetails) -> Iterator[Change]:
@@ -311,4 +313,7 @@ def _format_before_and_after(
 
 
 def _format_setting_value(setting: BootTimeSetting | None) -> str:
-    return NOT_SET if setting is None else setting.value or "set"
+    if setting is None:
+        return NOT_SET
+    # The name may be all that shows the value to be a secret.
+    return mask_secrets(f"{setting.subject}={setting.value}").partition("=")[2] or "set"

@@ -5,8 +5,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from trialboot.core.formats.kernel_command_line import find_removed_arguments
 from trialboot.core.python_compat import TextEnum
-from trialboot.core.text.secret_masking import mask_without_exceptions
+from trialboot.core.text.secret_masking import mask_secrets, mask_without_exceptions
 
 GONE: Final = "gone"
 """The version of a file that the update removes."""
@@ -94,6 +95,20 @@ def mask_argument(text: str) -> str:
     from hashlib import sha256  # noqa: PLC0415  `status` would load OpenSSL only for this
 
     return f"{masked} #{sha256(text.encode('utf-8', 'replace')).hexdigest()[:2]}"
+
+
+def mask_command_line(line: str) -> str:
+    """Mask a command line so that its arguments can still be compared with another one's."""
+    if mask_secrets(line) == line:
+        return line
+    words = find_removed_arguments(line, "")
+    masked = " ".join(map(mask_secrets, words))
+    if mask_secrets(masked) != masked:  # one word names the secret, and the next one is it
+        return mask_secrets(masked)
+    return " ".join(
+        word if mask_secrets(word) == word else "#".join(mask_argument(word).rsplit(" #", 1))
+        for word in words
+    )
 
 
 def as_named_by_this_release(text: str) -> str:

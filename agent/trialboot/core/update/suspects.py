@@ -11,7 +11,7 @@ from trialboot.core.formats.kernel_command_line import find_removed_arguments, w
 from trialboot.core.status_enums import ChangeArea, ChangeRisk
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.update.next_boot_change import Change, ChangeKind, make_change
-from trialboot.core.update.part import Part, PartKind, parse_part, select_parts
+from trialboot.core.update.part import Part, PartKind, mask_command_line, parse_part, select_parts
 
 _AREAS: Final = (
     *(
@@ -59,7 +59,12 @@ def compare_boot_sets(good: BootSet, tried: BootSet) -> tuple[Change, ...]:
             (ChangeKind.MODULE_FILES, _UNNAMED, good.modules, tried.modules),
             (ChangeKind.INITRD_REBUILT, f"initrd of {tried.release}", good.initrd, tried.initrd),
         ]
-    return tuple(make_change(*row) for row in rows if row[2] != row[3])
+    # Of these values, only a command line can have a secret.
+    return tuple(
+        make_change(kind, subject, mask_command_line(old), mask_command_line(new))
+        for kind, subject, old, new in rows
+        if old != new
+    )
 
 
 def compare_releases(good: str, tried: str) -> tuple[Change, ...]:

@@ -14,6 +14,7 @@ from trialboot.core.errors import ClusterAwayError, HostError
 from trialboot.core.rollout.board import Permission
 from trialboot.core.settings.address_settings import FleetLockServer, parse_lock_server
 from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.features.fleet.rules.fleetlock import (
     FLEETLOCK_HEADERS,
     build_request_body,
@@ -87,6 +88,7 @@ def _create_connection(server: FleetLockServer) -> http.client.HTTPConnection:
 
 
 def _describe_error(url: str, error: Exception) -> str:
+    url = mask_secrets(url)
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"{url} has a certificate that this host does not trust: {error.verify_message}"
-    return f"{url} did not answer: {str(error) or type(error).__name__}"
+    return f"{url} did not answer: {mask_secrets(str(error)) or type(error).__name__}"

@@ -4,6 +4,7 @@ import shlex
 from typing import Final
 
 from trialboot.core.status_enums import Phase
+from trialboot.core.text.secret_masking import MASK
 from trialboot.report.advice.status_with_advice import REBOOT_IN_TURN
 from trialboot.report.layout.screen_layout import SuggestedCommand
 from trialboot.report.rows.common_screen_rows import text_if_in_cluster
@@ -16,9 +17,12 @@ _ON_ALL_NODES: Final = (
 
 
 def build_accept_command(state: StateJson) -> SuggestedCommand | None:
-    """Return the command, ready to paste; None if nothing is lost that may be intended."""
+    """Return the command, ready to paste; None if nothing is lost that may be intended.
+
+    A name that was masked gets none: as a pattern, it could accept other losses too.
+    """
     losses = state["losses"]
-    if not losses or not losses["offered"]:
+    if not losses or not losses["offered"] or any(MASK in one for one in losses["offered"]):
         return None
     command = shlex.join(["trialboot", "accept", *losses["offered"]])
     # Only a stranded node is still out of service. Any other has to be drained first.

@@ -11,6 +11,7 @@ from trialboot.core.checks.accepted_losses import (
     without_items_of_lost_links,
 )
 from trialboot.core.status_enums import Outcome, Phase
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_types import AT_REST
 from trialboot.core.verdict import list_known_losses
@@ -34,7 +35,11 @@ def losses_to_json(
         has_failed_only_by_accepted_losses(last, x.at, accepted + offered)
         for x in trial.condemned[-1:]
     )
-    return {"accepted": accepted, "offered": offered, "frees_update": frees}
+    return {
+        "accepted": [*map(mask_secrets, accepted)],
+        "offered": [*map(mask_secrets, offered)],
+        "frees_update": frees,
+    }
 
 
 def _open_losses(trial: Trial, last: LastLostItems) -> LostBaselineItems | None:

@@ -30,7 +30,7 @@ from trialboot.core.baseline.host_items import (
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.check_table import CheckName
 from trialboot.core.checks.host_checks import build_host_checks
-from trialboot.core.sample.devices_and_mounts import HostState
+from trialboot.core.sample.devices_and_mounts import BootMount, HostState
 from trialboot.core.verdict import Check, CheckAnswer
 
 EMPTY = baseline()
@@ -403,3 +403,11 @@ def test_soft_lockup_is_an_inconclusive_failure_that_ends_after_a_day(
     (late,) = remarkable(Change({}, {"kernel": values, "is_up_for_a_day": True}), on_trial=False)
     assert (early.answer, early.is_proof) == (CheckAnswer.FAIL, is_proof)
     assert late.answer is (CheckAnswer.FAIL if is_proof else CheckAnswer.PASS)
+
+
+def test_secret_in_a_mount_point_is_masked_but_still_identifies_it() -> None:
+    state = replace(SERVER, mounts=(ROOT, mounted("/mnt/token=a")))
+    before = {"mounts": state.mounts, "boot_mounts": (BootMount(place="/mnt/token=a"),)}
+    (check,) = remarkable(Change(before, ONLY_ROOT))
+    assert check.reasons[0].startswith("file system /mnt/token=*** (")
+    assert check.broken == ("mount: /mnt/token=a",)

@@ -717,6 +717,12 @@ def test_settings_changed_since_boot_are_reported() -> None:
     ]
 
 
+def test_secret_value_of_a_setting_is_masked() -> None:
+    now = setting("sysctl", "net.ipv6.conf.all.stable_secret", "1:2::3")
+    ((_, _, _, after, _),) = beside(FactsOutsideBootSet(settings_then=()), settings=(now,))
+    assert after == "***"
+
+
 def test_networkmanager_files_are_compared_only_if_recorded_at_boot() -> None:
     main = setting("file", "/etc/NetworkManager/NetworkManager.conf", "a" * 64)
     link = setting("file", "/etc/NetworkManager/system-connections/eth0.nmconnection", "b" * 64)

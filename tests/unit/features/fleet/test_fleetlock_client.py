@@ -70,6 +70,7 @@ def test_path_of_base_url_is_used_in_request(server):
             "no FleetLock server: it answers 500",
         ),
         (b"SSH-2.0-OpenSSH\r\n", "URL did not answer: SSH-2.0-OpenSSH"),
+        (b"token=a\r\n", "URL did not answer: token=***"),
         (b"", "URL did not answer: Remote end closed connection without response"),
     ],
 )

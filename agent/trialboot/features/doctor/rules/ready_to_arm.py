@@ -2,6 +2,7 @@
 
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.status_enums import Outcome
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
 from trialboot.core.update.change_summary import format_count
 from trialboot.features.doctor.rules.facts_and_rows import (
@@ -27,7 +28,7 @@ def check_accepted_losses(host: DoctorFacts) -> DoctorRow | None:
     """Name the lines of the baseline that no trial checks at present."""
     if not host.accepted:
         return None
-    text = f"not checked: {', '.join(host.accepted)}"
+    text = f"not checked: {', '.join(map(mask_secrets, host.accepted))}"
     return note(text, "trialboot accept --undo LINE", is_prominent=True)
 
 

@@ -12,6 +12,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.json_tables import dict_or_empty
 from trialboot.core.rollout.board import Permission
 from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.text.secret_masking import mask_secrets
 
 FLEETLOCK_HEADERS: Final = {
     "fleet-lock-protocol": "true",  # a server refuses a request without it
@@ -78,4 +79,5 @@ def _parse_refusal(raw: bytes) -> str:
     if not isinstance(found, str):
         return ""
     words = "".join(letter if letter.isprintable() else " " for letter in found).strip()
+    words = mask_secrets(words)
     return words if len(words) <= _MAX_WORDS else f"{words[: _MAX_WORDS - 1]}…"

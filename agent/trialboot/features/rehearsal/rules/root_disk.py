@@ -7,6 +7,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.kernel_command_line import get_argument_value
+from trialboot.core.text.secret_masking import mask_secrets
 
 CONTROLLERS: Final = MappingProxyType(
     {
@@ -50,7 +51,8 @@ def choose_root_disk(
         return root
     kind, _, name = root.partition("=")
     if (known := dict(_NAMES).get(kind)) is None:
-        return Unknown(f"root={root} names a device that the virtual machine does not have")
+        shown = mask_secrets(root)
+        return Unknown(f"root={shown} names a device that the virtual machine does not have")
     if udev.get("ID_FS_TYPE") != _FILE_SYSTEM:
         return Unknown(f"the root is no {_FILE_SYSTEM}")
     if name.strip('"') != udev.get(known):

@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.record_codec import parse_record
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.features.load_test.rules.result import LoadTestResults
 from trialboot.features.rehearsal.rules.root_disk import CONTROLLERS
 
@@ -150,7 +151,7 @@ def find_failure_line_in_console(console: str) -> str:
     """Return the console line that explains why a guest failed, or otherwise the last line."""
     lines = [line for line in _TIME.sub("", console).splitlines() if line.strip()]
     explaining = (line for line in lines if any(words in line for words in _FAILURE_MESSAGES))
-    return next(explaining, "".join(lines[-1:]))[:_MAX_LINE_LENGTH]
+    return mask_secrets(next(explaining, "".join(lines[-1:])))[:_MAX_LINE_LENGTH]
 
 
 def map_failed_steps_to_errors(done: Iterable[StepResult]) -> dict[str, str]:

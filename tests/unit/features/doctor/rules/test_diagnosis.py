@@ -159,7 +159,10 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (order(put_first="1"), Severity.FINE, "grub"),
         ({"twin": "/dev/sdb2"}, Severity.NOTE, "first → tune2fs -U random /dev/sdb2"),
     ],
-    "accepted losses": [({"accepted": ("mount: /",)}, Severity.NOTE, "not checked: mount: /")],
+    "accepted losses": [
+        ({"accepted": ("mount: /",)}, Severity.NOTE, "not checked: mount: /"),
+        ({"accepted": ("mount: /token=a",)}, Severity.NOTE, "not checked: mount: /token=***"),
+    ],
     "one-shot": [
         ({}, Severity.FINE, "held by GRUB's environment block"),
         ({"protection": BY_BOOT_NEXT}, Severity.FINE, "held by UEFI BootNext"),

@@ -276,6 +276,7 @@ def test_console_summary_prefers_panic_message_over_last_line() -> None:
     assert find_failure_line_in_console("[    2.0][    T1] no root\n") == "no root"
     assert find_failure_line_in_console("GRUB\nlast\n") == "last"
     assert find_failure_line_in_console("") == ""
+    assert find_failure_line_in_console("ro a.password=b\n") == "ro a.password=***"
 
 
 def test_qemu_uses_kvm_and_host_cpu_unless_guest_is_emulated() -> None:

@@ -9,6 +9,7 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.duration import parse_duration
 from trialboot.core.rollout.board import BoardSettings, Budget, Gate
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.update.part import Part, PartKind
 from trialboot.core.update.recall_matching import matches_recall
 
@@ -114,7 +115,7 @@ def split_recall_setting(setting: str) -> list[str]:
 def find_recalled_part(rules: BoardSettings, parts: Iterable[str]) -> str:
     """Return the operator's words for the first recalled one of these parts; or empty."""
     pairs = ((recall, part) for part in parts for recall in rules.recall)
-    return next((recall for recall, part in pairs if matches_recall(recall, part)), "")
+    return next((mask_secrets(x) for x, part in pairs if matches_recall(x, part)), "")
 
 
 def _without_decoration(setting: str) -> str:
@@ -219,4 +220,4 @@ def _parse_recall_item(text: str) -> str | Unknown:
 
 
 def _describe_mistake(text: str, why: str) -> Unknown:
-    return Unknown(f"«{text[:_LONGEST_QUOTED_SETTING]}» {why}")
+    return Unknown(f"«{mask_secrets(text)[:_LONGEST_QUOTED_SETTING]}» {why}")
