@@ -199,7 +199,7 @@ def test_verifier_refusal_in_logs_gives_worse_verdict_immediately(node: Machine)
     assert "waiting for" not in node.run(JOURNAL)
     said = "\n".join(verdict.reasons)
     assert "cilium-agent does not run, it did before, its container was restarted 3 times" in said
-    assert "the kernel refused cilium-agent: Verifier error: program" in said
+    assert "the kernel refused cilium-agent: ⟦Verifier error: program" in said
     assert "the kernel refused a program: BPF program is too large. Processed 1000001 insn" in said
 
 

@@ -16,7 +16,7 @@ from trialboot.cluster.update_node_object import build_event_body, decide_condit
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.text.secret_masking import mask_json
+from trialboot.core.text.pod_quotes import drop_quotes_from_json
 from trialboot.core.trial.desired_node_state import NodeEvent
 from trialboot.core.verdict import Verdict
 from trialboot.daemon import journal_logging
@@ -104,11 +104,9 @@ def screens(text: str) -> str:
 
 @leaving
 def laid_out_screens(text: str) -> str:
-    # Only the daemon fills `losses`, and masks it before a screen quotes it for the shell.
-    published = (state | {"losses": mask_json(state["losses"])} for state in states(text))
     blocks = [
         block
-        for state in published
+        for state in states(text)
         for screen in (build_status_screen, build_next_boot_screen, build_why_screen)
         for block in screen(state, verbose=True).to_blocks()
     ]
@@ -135,7 +133,7 @@ def messages(text: str) -> str:
 def json_for_tools(text: str) -> str:
     value = {"states": [*states(text)]}
     shown = printed(lambda: print_json(value))
-    assert json.loads(shown) == {"format": FORMAT, **mask_json(value)}
+    assert json.loads(shown) == {"format": FORMAT, **drop_quotes_from_json(value)}
     return shown
 
 

@@ -26,6 +26,7 @@ from trialboot.report.screens.why_screen import build_why_screen
 from trialboot.report.state.monitoring_summary import (
     NOT_KNOWN,
     format_one_line_status,
+    is_verdict_worse,
     monitoring_exit_code,
 )
 from trialboot.report.state.next_boot import is_snapshot_due
@@ -35,6 +36,7 @@ from trialboot.report.to_json.skipped_upgrade_json import skipped_upgrade_to_jso
 
 _UNKNOWN_CHANGE: Final = 2
 _HINT: Final = SuggestedCommand(WATCH, "More:")
+_FOR_QUOTES: Final = SuggestedCommand("sudo trialboot why", "To read what the pods have printed:")
 _AFTER_VERDICT: Final = 900.0
 """Seconds for which --watch goes on after the verdict: a little more than to the next one."""
 _PAUSE: Final = 1.0
@@ -83,9 +85,9 @@ def _render_status_screen(host: Host, state: StateJson, *, verbose: bool) -> lis
     if stale:  # a dead daemon finds no verdict, and publishes no upgrade that its death has cost
         skipped = skipped_upgrade_to_json(load_skipped_upgrade(host))
         state = {**state, "verifying": False, "skipped_upgrade": skipped}
-    return build_status_screen(
-        state, read_verification_progress(host, state), verbose=verbose
-    ).to_blocks(stale)
+    progress = read_verification_progress(host, state)
+    state = state_file.with_quotes_for_root(host, state)
+    return build_status_screen(state, progress, verbose=verbose).to_blocks(stale)
 
 
 def _wait_for_verdict(host: Host, display: LiveScreen | None, *, verbose: bool) -> None:
@@ -148,6 +150,7 @@ def next_command(
         if not (now or exit_code):
             state = refresh_daemon_state.with_fresh_board_news(host, state)
         stale = None if now else _explain_why_state_is_stale(host, state)
+        state = state_file.with_quotes_for_root(host, state)
         print_screen(build_next_boot_screen(state, verbose=verbose).to_blocks(stale))
     return _exit_code_for_next_boot(state["next"]) if exit_code else 0
 
@@ -163,7 +166,11 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
 
         progress = None if stale else read_verification_progress(host, state)
         repair = None if stale else package_repair.find_repair_advice(host, state, verbose=verbose)
-        print_screen(build_why_screen(state, progress, repair, verbose=verbose).to_blocks(stale))
+        state = state_file.with_quotes_for_root(host, state)
+        blocks = build_why_screen(state, progress, repair, verbose=verbose).to_blocks(stale)
+        has_failure = is_verdict_worse(state) or boot_set_if_last_trial_failed(state)
+        is_hidden = has_failure and state_file.are_quotes_hidden(host)
+        print_screen([*blocks, "", _FOR_QUOTES] if is_hidden else blocks)
     return 0
 
 

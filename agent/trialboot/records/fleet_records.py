@@ -13,7 +13,7 @@ MEMBERSHIP: Final = Record(f"{STATE}/fleet.json", BoardMembership)
 """What this node remembers of its fleet."""
 WAITING: Final = Record(f"{STATE}/waiting.json", OneShotAwaitingTurn)
 """The one-shot that waits for a reboot with permission. No file: none waits."""
-LAST_ANSWER: Final = Record(f"{RUN}/fleet.json", LastBoardAnswer, mode=0o644)
+LAST_ANSWER: Final = Record(f"{RUN}/fleet.json", LastBoardAnswer)
 """The fleet's last answer, for people and metrics."""
 ORDERS: Final = Record(f"{RUN}/fleet-orders.json", PollOrders)
 """What the last poll has left for the daemon, which deletes it once that is stored."""

@@ -10,7 +10,7 @@ from trialboot.host.files import reraise_oserror_as
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
-JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
+JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement)
 LAST_SOUND: Final = Record(f"{RUN}/last-sound.json", Judgement)
 """The last sound verdict of this boot."""
 DUE_VERDICT: Final = Record(f"{RUN}/due-verdict.json", tuple[str, ...])

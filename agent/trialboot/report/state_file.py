@@ -1,19 +1,19 @@
 """Writes and reads the state in /run/trialboot, for tools, login screen and package managers."""
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from trialboot.core.daemon_paths import RUN, STATE_FILE
 from trialboot.core.errors import HostError
 from trialboot.core.record_codec import to_json_value
+from trialboot.core.text.pod_quotes import drop_quotes_from_json
 from trialboot.core.text.safe_text import (
     escape_to_single_line,
     to_printable_json,
     with_ascii_quotes,
 )
-from trialboot.core.text.secret_masking import mask_json
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
@@ -30,6 +30,8 @@ from trialboot.report.state.older_state_files import add_missing_state_keys
 from trialboot.report.state.state_json_types import StateJson, require_present
 
 FORMAT: Final = 1
+QUOTES_FOR_ROOT: Final = f"{RUN}/state-for-root.json"
+"""The keys of the state that quote a pod, with their quotes. It is missing if there are none."""
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
 _MESSAGE_FOR_PAM: Final = "/run/motd.d/trialboot"
 """A copy that SELinux lets sshd read. Only the rpm creates it: other hosts would show it twice."""
@@ -80,22 +82,55 @@ def format_age(host: Host, at: Timestamp) -> str:
 
 
 def write_state_and_login_message(host: Host, state: StateJson) -> None:
-    """Write the state file and the login message. All users may read them: they have no secret."""
+    """Write the state file and the login message. All users may read them: they quote no pod."""
     target = host.path(STATE_FILE)
     target.parent.mkdir(parents=True, exist_ok=True)
-    write_durably(target, f"{to_printable_json(state, indent=1)}\n".encode(), mode=0o644)
-    masked = mask_json(state)
-    lines = build_login_notice_lines(masked)
+    public = drop_quotes_from_json(state)
+    with suppress(OSError):  # without it, root sees what all users see
+        _write_quotes_for_root(host, state, public)
+    write_durably(target, f"{to_printable_json(public, indent=1)}\n".encode(), mode=0o644)
+    lines = build_login_notice_lines(public)
     _write_lines(host, MESSAGE_OF_THE_DAY, lines)
-    _write_lines(host, WARNINGS, build_warning_lines(masked))
+    _write_lines(host, WARNINGS, build_warning_lines(public))
     with suppress(OSError):  # the folder is not ours, and the state must not depend on it
         if host.exists(_MESSAGE_FOR_PAM):
             _write_lines(host, _MESSAGE_FOR_PAM, lines)
 
 
+def _write_quotes_for_root(
+    host: Host, state: Mapping[str, object], public: Mapping[str, object]
+) -> None:
+    quoting = {key: x for key, x in state.items() if json.dumps(x) != json.dumps(public[key])}
+    if quoting:
+        write_durably(host.path(QUOTES_FOR_ROOT), json.dumps(quoting).encode())
+    else:
+        host.path(QUOTES_FOR_ROOT).unlink(missing_ok=True)
+
+
+def with_quotes_for_root(host: Host, state: StateJson) -> StateJson:
+    """Return the state for a screen: with what pods have printed, if the reader is root."""
+    try:
+        quoting = json.loads(host.read_text(QUOTES_FOR_ROOT))
+    except (HostError, ValueError):
+        return state
+    # The two files are written one after the other, so a key may be of another moment.
+    same = {key: x for key, x in quoting.items() if drop_quotes_from_json(x) == state.get(key)}
+    return cast("StateJson", {**state, **same})
+
+
+def are_quotes_hidden(host: Host) -> bool:
+    """Return whether a pod has printed something that this reader does not get to see."""
+    try:
+        host.read_text(QUOTES_FOR_ROOT)
+    except HostError:
+        return host.exists(QUOTES_FOR_ROOT)
+    return False
+
+
 def write_package_run_notice(host: Host, state: StateJson) -> None:
     """Write the notice that is printed at the end of a package run."""
-    state = mask_json({**state, "due_verdict": None})  # one always is; the room is for the rest
+    # A verdict is always due then, and the room is for the rest.
+    state = drop_quotes_from_json({**state, "due_verdict": None})
     lines = build_login_notice_lines(state) or [
         f"trialboot: {require_present(state['next'])['sentence']}",
         *build_warning_lines(state),
@@ -128,4 +163,4 @@ def read_state(host: Host) -> StateJson:
         raise HostError(
             f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
         )
-    return add_missing_state_keys(mask_json(state))  # an older release may have written it
+    return add_missing_state_keys(state)  # an older release may have written it

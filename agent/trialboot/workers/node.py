@@ -38,7 +38,7 @@ from trialboot.core.errors import (
 )
 from trialboot.core.failure_cause import summarize_cause
 from trialboot.core.kubernetes.drain_blockers import Drain
-from trialboot.core.text.safe_text import shorten_text
+from trialboot.core.text.safe_text import shorten_sentence
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.core.trial.execution.broken_node_cordon import (
@@ -277,7 +277,7 @@ def _read_node_summary(
         waiting=load_waiting_packages(host),
     )
     if isinstance(failing := DUE_VERDICT.load(host), tuple):
-        cause = shorten_text(summarize_cause(failing), _LONGEST_CAUSE) if failing else ""
+        cause = shorten_sentence(summarize_cause(failing), _LONGEST_CAUSE) if failing else ""
         return replace(summary, checking=True, failing=cause)
     return summary
 

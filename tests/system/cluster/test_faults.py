@@ -17,7 +17,7 @@ CASES = {
     "dns-dead": (faults.DNS_DEAD, "the cluster's DNS does not answer"),
     "other-nodes-dead": (faults.OTHER_NODES_DEAD, "no pod network of another node answers"),
     "cards-gone": (faults.CARDS_GONE, "0 of example.com/card are allocatable"),
-    "rules-refused": (faults.RULES_REFUSED, "the kernel refused kube-proxy: Extension statistic"),
+    "rules-refused": (faults.RULES_REFUSED, "the kernel refused kube-proxy$"),
     "large-frames-dropped": (faults.LARGE_FRAMES_DROPPED, "MTU"),
     "not-ready": (faults.NOT_READY, "the Node is not Ready"),
     "masquerading-dead": (faults.MASQUERADING_DEAD, "no answer from outside"),

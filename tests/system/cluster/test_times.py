@@ -28,17 +28,20 @@ def trials(started: Cluster) -> Iterator[dict[str, Trial]]:
 
 
 @pytest.mark.parametrize(
-    ("name", "cause"),
-    [("n1", "no cgroup file"), ("n2", "eth0")],
+    ("name", "cause", "for_root"),
+    [("n1", "kubelet.service exits again and again", "no cgroup file"), ("n2", "eth0", "eth0")],
     ids=["kubelet-exits", "uplink-dead"],
 )
-def test_plain_failure_does_not_wait_for_deadline(trials, started: Cluster, name, cause) -> None:
+def test_plain_failure_does_not_wait_for_deadline(
+    trials, started: Cluster, name, cause, for_root
+) -> None:
     trial = trials[name]
     assert trial.booted == [trial.release, trial.known_good]
     seconds = started.seconds_between(*(f"{name}: {release} starts" for release in trial.booted))
     print(f"{seconds:.0f} s from the candidate's boot to the known-good's")
     assert seconds < DEADLINE_SECONDS / 2
     assert cause in trial.reasons[0]
+    assert for_root in " ".join(trial.why.split())
 
 
 def test_fault_elsewhere_waits_for_one_deadline_only(trials, started: Cluster) -> None:

@@ -30,7 +30,8 @@ from its workers, with the fake API server. `applications` is from its soak, wit
 The parts of 0.9.0 to 0.11.0 are from their daemons, workers and commands on the node of
 `tests/bus/cluster_member.py`, without the folder's own path. Most follow a story of
 `tests/bus/states_before_upgrade.py`. In `0.10.0/reserved` the node has a replica of Longhorn. In
-`0.11.0/upgraded-k3s` its Node has reported a new version of the kubelet.
+`0.11.0/upgraded-k3s` its Node has reported a new version of the kubelet. `0.11.0/quoted-pod`
+follows the story of `tests/bus/test_last_words.py`.
 """
 
 from pathlib import Path

@@ -92,7 +92,7 @@ def test_refused_cilium_program_gives_worse_verdict_after_settling_time(
     starting, refused = (healthy.less("attachments", place) for place in ("*", "dev:lxc*"))
     verdict = boot.judge(healthy, starting, refused)
     assert (verdict.outcome, boot.uptime) == (Outcome.WORSE, 75)
-    assert verdict.reasons[0] == f"the kernel refused cilium-agent: {SENTENCE}"
+    assert verdict.reasons[0] == f"the kernel refused cilium-agent: ⟦{SENTENCE}⟧"
     assert sum("bpf_set_retval" in reason for reason in verdict.reasons) == 1
 
 
@@ -103,4 +103,4 @@ def test_refused_kube_proxy_rules_give_worse_verdict_at_third_attempt(tmp_path: 
     verdict = boot.judge(node, node.less("links", "veth*").less("routes", "*cni0*"), node)
     assert (verdict.outcome, boot.uptime) == (Outcome.WORSE, 115)
     quote = "Extension statistic revision 0 not supported, missing kernel module?"
-    assert verdict.reasons == (f"the kernel keeps refusing kube-proxy: {quote}",)
+    assert verdict.reasons == (f"the kernel keeps refusing kube-proxy: ⟦{quote}⟧",)

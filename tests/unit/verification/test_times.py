@@ -93,7 +93,7 @@ def test_agent_that_keeps_exiting_fails_with_its_own_error(flannel_trial: Simula
     verdict = flannel_trial.verify(backing_off)
     failed = flannel_trial.trial.condemned[-1]
     assert (flannel_trial.clock.seconds, failed.in_doubt) == (160, False)
-    assert failed.why == "verdict worse: flanneld keeps exiting: no way"
+    assert failed.why == "verdict worse: flanneld keeps exiting: ⟦no way⟧"
     assert replay_bundle(flannel_trial.last_bundle()) == verdict
 
 
@@ -113,7 +113,7 @@ def test_exiting_k3s_goes_back_with_its_own_error(node: SimulatedNode) -> None:
     assert (verdict.in_doubt, verdict.elsewhere) == (True, False)
     assert verdict.reasons[0] == (
         "k3s-agent.service exits again and again, restarted 16 times in this boot: "
-        '"no memory cgroup"'
+        '⟦"no memory cgroup"⟧'
     )
 
 

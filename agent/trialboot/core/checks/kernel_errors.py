@@ -24,7 +24,10 @@ from trialboot.core.checks.failed_device_firmware import (
     with_failed_device_firmware,
 )
 from trialboot.core.checks.firmware_errors_in_log import FirmwareFault, classify_firmware_fault
-from trialboot.core.checks.network.running_agents import find_unreported_refusals
+from trialboot.core.checks.network.running_agents import (
+    describe_refusal,
+    find_unreported_refusals,
+)
 from trialboot.core.checks.usual_kernel_errors import (
     error_source,
     normalize_kernel_error,
@@ -35,6 +38,7 @@ from trialboot.core.sample.cni_profiles import SPLAT
 from trialboot.core.sample.kernel_refusals import MAX_QUOTES, strip_refusal_details
 from trialboot.core.sample.network_facts import NodeSample
 from trialboot.core.status_enums import Outcome
+from trialboot.core.text.pod_quotes import quote_for_root
 from trialboot.core.update.next_boot_change import Change
 from trialboot.core.update.suspects import (
     is_new_kernel,
@@ -211,7 +215,7 @@ def _quote_agents(
     for agent, quote in find_unreported_refusals(seen.cni, verdict.reasons):
         kind = strip_refusal_details(quote)
         if kind and usual is not None and (agent, kind) not in usual:
-            causes.append(f"the kernel refused {agent}: {quote}")
+            causes.append(describe_refusal(agent, quote))
         else:
-            others.append(f"{agent} logged: {quote}")
+            others.append(f"{agent} logged: {quote_for_root(quote)}")
     return causes, others

@@ -40,7 +40,8 @@ from trialboot.core.packages.transaction import (
     Transaction,
     count_changed_packages,
 )
-from trialboot.core.text.safe_text import shorten_text
+from trialboot.core.text.safe_text import shorten_sentence, shorten_text
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.timestamp import Timestamp
 
 QUIET: Final = 60.0
@@ -438,7 +439,7 @@ def _finalize_transaction(last: Transaction, condition: PackageDatabaseState) ->
         return replace(last, state=PackageRunState.INTERRUPTED, why="apt never logged its end")
     broken = [row.what for row in list_half_installed_packages(condition)]
     if record is not None and record.error:
-        broken.append(f"apt says: {record.error}")
+        broken.append(f"apt says: {mask_secrets(record.error)}")
     if broken:
         return replace(last, state=PackageRunState.FAILED, why="; ".join(broken))
     parts = (condition.half_done, condition.updates, condition.unfinished)
@@ -474,7 +475,7 @@ def _trim_package_journal(journal: Iterable[Transaction]) -> Journal:
             each,
             command=shorten_text(each.command, MAX_TEXT),
             user=each.user[:MAX_TEXT],
-            why=shorten_text(each.why, MAX_TEXT),
+            why=shorten_sentence(each.why, MAX_TEXT),
         )
         if not kept:
             short = _truncate_changes(short, ROWS - len(short.planned))

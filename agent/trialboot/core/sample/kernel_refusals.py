@@ -7,9 +7,10 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import groupby
 from typing import ClassVar, Final
 
-from trialboot.core.sample.cni_profiles import DECISIVE, REFUSAL
+from trialboot.core.sample.cni_profiles import DECISIVE, PROGRAMS, REFUSAL
 from trialboot.core.text.safe_text import shorten_text
 from trialboot.core.text.secret_masking import mask_log_line
 
@@ -26,6 +27,10 @@ _SUBJECT: Final = re.compile(
     r"\bprog(?:ram)? '?\w+'?: |\bip(?:6?tables[-a-z]*|set) v[\d.]+(?: \(\w+\))?: "
 )
 """The refused program, or the tool that was refused."""
+_ERROR_NAME: Final = re.compile(
+    r"(?<=load program:) (?:cannot allocate memory|resource temporarily|interrupted"
+    r"|permission denied|invalid argument|argument list too long)"
+)
 _QUOTE_MARK: Final = re.compile(r'(?<!\\)"')
 
 
@@ -62,6 +67,15 @@ def strip_refusal_details(quote: str) -> str:
     """Return a quote without the details that follow its decisive words; empty if it has none."""
     match = DECISIVE.search(quote)
     return quote[: match.end()] if match else ""
+
+
+def keep_only_known_words(quote: str) -> str:
+    """Return a quote with «…» for all but the words by which a verdict judges it."""
+    names = (re.escape(name) for name in sorted(PROGRAMS, key=len, reverse=True))
+    signs = (REFUSAL, _SUBJECT, _ERROR_NAME, "|".join(names))
+    kept = {at for sign in signs for x in re.finditer(sign, quote) for at in range(*x.span())}
+    runs = groupby(range(len(quote)), kept.__contains__)
+    return "".join("".join(quote[at] for at in run) if is_kept else " … " for is_kept, run in runs)
 
 
 def select_refusal_quotes(quotes: Iterable[str]) -> tuple[str, ...]:

@@ -1,4 +1,8 @@
-"""Masks passwords and tokens in a text. `core.text.safe_text` applies this to all output.
+"""Masks passwords and tokens in a value that somebody else has written.
+
+Call it where the value enters: before it becomes part of a sentence, is cut, or is quoted for a
+shell. No output masks anything. A rule that ran over our own words would garble them, and one that
+ran over a command could remove its quotes. tests/unit/test_secrets.py has a row for each entry.
 
 A secret is recognised by its place, as in a URL; by a name that says it is secret; or because it
 looks random. Each rule takes linear time, because others write the text. Masking twice changes
@@ -66,7 +70,7 @@ _TAKES_NAMES: Final = (
     "apt-mark hold|apt-get remove|dpkg --remove|dnf (?:install|remove|versionlock)"
 )
 _PUBLIC_FORMS: Final = (
-    # Our own commands and lists of packages. `passwd` is a package, and a version no password.
+    # Commands and lists of packages. `passwd` is a package, and a version no password.
     rf"apt-get install --allow-downgrades(?: --no-remove)?(?: {_PINNED})+",
     rf"(?:{_TAKES_NAMES})(?: '?\w[\w.+~^:-]*'?)+",
     rf"{_PACKAGE} {_VERSION} (?:→ {_VERSION}|\((?:new|other packages of it)\))",

@@ -8,6 +8,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.features.bundle.bundle_file import pack_bundle, read_bundle
 from trialboot.features.bundle.kept_verdicts import FOLDER, list_kept_verdicts
+from trialboot.features.bundle.rules.pod_output import without_pod_output
 from trialboot.features.bundle.rules.retention import KeptVerdict, choose_for_report
 from trialboot.features.bundle.screen import content_rows, verdict_rows
 from trialboot.host.files import reraise_oserror_as
@@ -31,7 +32,8 @@ def export_bundle(host: Host, boot: str, output: str) -> list[Block]:
         raise HostError("only root may read the verdicts: run it with sudo") from error
     chosen = _choose(kept, boot)
     bundle = replace(read_bundle(host, f"{FOLDER}/{chosen.name}"), menu=_describe_menu(host))
-    content, output = pack_bundle(bundle), output or f"trialboot-{chosen.boot[:8]}.json.gz"
+    content = pack_bundle(without_pod_output(bundle))
+    output = output or f"trialboot-{chosen.boot[:8]}.json.gz"
     with reraise_oserror_as(HostError, output):
         host.path(str(Path(output).absolute())).write_bytes(content)
     others = _list_boots([one for one in kept if one.boot != chosen.boot])

@@ -20,6 +20,7 @@ from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.failure_cause import sort_cause_first
 from trialboot.core.sample.network_facts import ProcessCount, Unit
 from trialboot.core.status_enums import Outcome
+from trialboot.core.text.pod_quotes import drop_quotes
 from trialboot.core.trial.state_machine.second_trial import is_inconclusive_verdict
 from trialboot.core.verdict import NOT_TRIED, Check, Verdict, make_check
 from trialboot.features.bundle.bundle_file import Bundle
@@ -59,7 +60,7 @@ def summarize_verdict(verdict: Verdict) -> dict[str, Any]:
     findings = () if verdict.outcome is Outcome.SOUND else (*verdict.reasons, *verdict.evidence)
     return {
         "outcome": str(verdict.outcome),
-        "cause": "".join(sort_cause_first(findings)[:1]),
+        "cause": drop_quotes("".join(sort_cause_first(findings)[:1])),
         "in_doubt": is_inconclusive_verdict(verdict),
     }
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from trialboot.core.kubernetes.drain_blockers import DrainBlocker
-from trialboot.core.text.safe_text import shorten_text
+from trialboot.core.text.safe_text import shorten_sentence
 from trialboot.report.advice.status_with_advice import REBOOT_IN_TURN
 
 _LONGEST_EVENT: Final = 1000
@@ -88,4 +88,4 @@ def describe_blocked_drain(blockers: Sequence[DrainBlocker]) -> str:
     # An Event is cut after 1024 characters, and a command must not be.
     advice = f". To do: {todo}. Run{where}: {command}"
     what = "the drain is blocked: " + "; ".join(map(describe_blocker, blockers))
-    return shorten_text(what, _LONGEST_EVENT - len(advice)) + advice
+    return shorten_sentence(what, _LONGEST_EVENT - len(advice)) + advice

@@ -22,12 +22,13 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from typing import Final, NamedTuple, TextIO, TypeAlias
 
-from trialboot.core.text.safe_text import escape_to_single_line, with_ascii_quotes
+from trialboot.core.text.safe_text import escape_for_screen, with_ascii_quotes
 from trialboot.report.layout.text_wrapping import WIDTH, wrap_text
 
 _GAP: Final = "  "
 _NARROWEST: Final = 24
 """A last cell with less room than this moves below its row, unless it fits."""
+_NO_COMMAND: Final = "No command is shown: a name in it has characters that cannot be printed."
 
 
 class TextColor(Enum):
@@ -76,7 +77,7 @@ class Table(NamedTuple):
 
 
 class SuggestedCommand(NamedTuple):
-    """A command to type. It is never broken or quoted."""
+    """A command to type. It is printed exactly, or not at all: never broken, quoted or escaped."""
 
     command: str
     label: str = "Run:"
@@ -159,10 +160,9 @@ def _render_block(block: Block, style: TerminalStyle) -> list[str]:
 
 
 def _render_command(block: SuggestedCommand, style: TerminalStyle) -> list[str]:
-    label, command = (
-        escape_to_single_line(block.label),
-        style.edit(f"«{escape_to_single_line(block.command)}»")[1:-1],
-    )
+    if escape_for_screen(block.command) != block.command:
+        return [_NO_COMMAND]
+    label, command = escape_for_screen(block.label), style.edit(f"«{block.command}»")[1:-1]
     shown = _colorize(command, TextColor.STRONG.value, style)
     if len(label) + len(command) < style.width:
         return [f"{label} {shown}".lstrip()]
@@ -226,8 +226,8 @@ def _sanitize_cell(cell: Cell, style: TerminalStyle) -> ColoredText:
     tone, word, rest, most = _as_colored_text(cell)
     return ColoredText(
         tone,
-        style.edit(escape_to_single_line(word)),
-        style.edit(escape_to_single_line(rest)),
+        style.edit(escape_for_screen(word)),
+        style.edit(escape_for_screen(rest)),
         most,
     )
 

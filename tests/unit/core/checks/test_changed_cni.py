@@ -92,4 +92,4 @@ def test_either_image_of_a_rolling_update_is_known_to_the_baseline() -> None:
     learned_from = BaselineCni(agents=("a",), images=(("a", "a:v1"), ("a", "a:v2")), refusals=())
     refused = agent("a", "a:v2", streaks=find_repeated_kernel_refusals([(1.0, "Verifier error")]))
     check = check_cni_agents(learned_from, cni("a", refused))
-    assert check.reasons == ("the kernel has just refused a: Verifier error",)
+    assert check.reasons == ("the kernel has just refused a: ⟦Verifier error⟧",)

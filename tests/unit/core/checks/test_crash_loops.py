@@ -70,8 +70,8 @@ def test_server_that_has_never_answered_is_an_outage() -> None:
 @pytest.mark.parametrize(
     ("refusal", "cause"),
     [
-        ("failed to probe", "flanneld keeps exiting: no VXLAN"),
-        ("Verifier error", "the kernel refused flanneld: Verifier error"),
+        ("failed to probe", "flanneld keeps exiting: ⟦no VXLAN⟧"),
+        ("Verifier error", "the kernel refused flanneld: ⟦Verifier error⟧"),
     ],
 )
 def test_own_error_leads_unless_a_refusal_is_decisive(refusal: str, cause: str) -> None:

@@ -755,7 +755,7 @@ HARMLESS: dict[str, Story] = {
     "an agent was refused three times and stays up without what it wanted": same(
         CILIUM,
         CILIUM.with_agent(restarts=3, age=500.0, refusals=("Verifier error",)),
-        notes=("cilium-agent once said: Verifier error",),
+        notes=("cilium-agent once said: ⟦Verifier error⟧",),
     ),
     "an agent is there that was not": same(CILIUM, WITH_PROXY),
     "kubelet was started again": same(
@@ -1367,7 +1367,7 @@ WORSE_STILL: dict[str, Story] = {
     "an agent waits for the API server, and does without a feature: no proof": worse(
         CILIUM,
         CILIUM.with_agent(restarts=3, age=20.0, refusals=("failed to probe",)),
-        "the kernel refused cilium-agent: failed to probe",
+        "the kernel refused cilium-agent: ⟦failed to probe⟧",
         "cilium-agent does not stay up, its container was restarted 3 times in this boot",
         at=750,
     ),
@@ -1379,8 +1379,8 @@ WORSE_STILL: dict[str, Story] = {
                 agent("cilium-agent", age=0.0, restarts=4, refusals=("Verifier error", "x")),
             )
         ),
-        "the kernel refused cilium-agent: Verifier error",
-        "the kernel refused cilium-agent: x",
+        "the kernel refused cilium-agent: ⟦Verifier error⟧",
+        "the kernel refused cilium-agent: ⟦x⟧",
         "cilium-agent does not stay up, its container was restarted 4 times in this boot",
         at=60,
     ),
@@ -1395,8 +1395,8 @@ WORSE_STILL: dict[str, Story] = {
         WITH_PROXY.with_agent(
             "cilium-agent", restarts=3, age=0.0, refusals=("Verifier error",)
         ).with_agent("kube-proxy", restarts=3, age=0.0, refusals=("failed to probe",)),
-        "the kernel refused cilium-agent: Verifier error",
-        "the kernel refused kube-proxy: failed to probe",
+        "the kernel refused cilium-agent: ⟦Verifier error⟧",
+        "the kernel refused kube-proxy: ⟦failed to probe⟧",
         "cilium-agent does not run, it did before, "
         "its container was restarted 3 times in this boot",
         "kube-proxy does not run, it did before, its container was restarted 3 times in this boot",
@@ -1407,7 +1407,7 @@ WORSE_STILL: dict[str, Story] = {
         CILIUM.with_agent(restarts=2, age=0.0, refusals=("Verifier error",)),
         "cilium-agent does not run, it did before, "
         "its container was restarted 2 times in this boot",
-        notes=("cilium-agent once said: Verifier error",),
+        notes=("cilium-agent once said: ⟦Verifier error⟧",),
     ),
     "an agent does not stay up for two minutes": worse(
         CILIUM,

@@ -179,17 +179,17 @@ STORIES: dict[str, Story] = {
     "Cilium was refused, and the API server is silent": worse(
         CILIUM,
         CILIUM_NEVER_STARTED.with_agent(refusals=(REFUSED,)),
-        f"the kernel refused cilium-agent: {REFUSED}",
+        f"the kernel refused cilium-agent: ⟦{REFUSED}⟧",
         *NO_CILIUM,
         at=60,
-        notes=(f"cilium-agent once said: {REFUSED}",),
+        notes=(f"cilium-agent once said: ⟦{REFUSED}⟧",),
         api=SILENT,
     ),
     "flannel was refused, kube-proxy was not, and the API server is silent": worse(
         FLANNEL,
         WAITING.with_agent("flanneld", refusals=(REFUSED,)),
         *NOT_MADE,
-        notes=(*NO_PODS, f"flanneld once said: {REFUSED}"),
+        notes=(*NO_PODS, f"flanneld once said: ⟦{REFUSED}⟧"),
         api=SILENT,
     ),
     "nothing at all of Cilium is on a drained node while the API server is silent": unsure(

@@ -81,7 +81,7 @@ STORIES: dict[str, Story] = {
     "1 program too large, the log says so: proof": worse(
         cilium_1_12(CILIUM),
         looping(_LXC_BARE, "cilium-agent", TOO_LARGE),
-        f"the kernel refused cilium-agent: {TOO_LARGE}",
+        f"the kernel refused cilium-agent: ⟦{TOO_LARGE}⟧",
         loop_words("cilium-agent"),
         _BARE,
         at=60,
@@ -93,7 +93,7 @@ STORIES: dict[str, Story] = {
     "2 the probe for bpf_set_retval is refused, nothing of Cilium is there": worse(
         CILIUM,
         looping(CILIUM_NEVER_STARTED, "cilium-agent", SET_RETVAL, restarts=3),
-        f"the kernel refused cilium-agent: {SET_RETVAL}",
+        f"the kernel refused cilium-agent: ⟦{SET_RETVAL}⟧",
         loop_words("cilium-agent", 3),
         *NO_CILIUM,
         at=60,
@@ -113,7 +113,7 @@ STORIES: dict[str, Story] = {
     "4 Calico's connect-time programs are refused": worse(
         CALICO_EBPF,
         looping(CALICO_EBPF.less("attachments", "cgroup:root *"), "calico-node", SENDMSG),
-        f"the kernel refused calico-node: {SENDMSG}",
+        f"the kernel refused calico-node: ⟦{SENDMSG}⟧",
         loop_words("calico-node"),
         *_CTLB,
         at=60,
@@ -121,10 +121,10 @@ STORIES: dict[str, Story] = {
     "4 the same, and calico-node stays up without them": worse(
         CALICO_EBPF,
         CALICO_EBPF.less("attachments", "cgroup:root *").with_agent(refusals=(SENDMSG,)),
-        f"the kernel refused calico-node: {SENDMSG}",
+        f"the kernel refused calico-node: ⟦{SENDMSG}⟧",
         *_CTLB,
         at=60,
-        notes=(f"calico-node once said: {SENDMSG}",),
+        notes=(f"calico-node once said: ⟦{SENDMSG}⟧",),
     ),
     # 5: Calico 3810dfb1c7, 6.8.0-1063-gcp
     "5 the program for the host's own interface is too large": worse(
@@ -136,7 +136,7 @@ STORIES: dict[str, Story] = {
     "6 xt_MARK has no IPv6: kube-proxy loops beside a whole datapath": worse(
         _WITH_PROXY,
         looping(_WITH_PROXY, "kube-proxy", MARK_V6),
-        f"the kernel refused kube-proxy: {MARK_V6}",
+        f"the kernel refused kube-proxy: ⟦{MARK_V6}⟧",
         loop_words("kube-proxy"),
         at=60,
     ),
@@ -144,8 +144,8 @@ STORIES: dict[str, Story] = {
     "7 the same bug again under Calico": worse(
         CALICO,
         looping(looping(_BLACKHOLE_ONLY, "calico-node", MARK_REVISION), "kube-proxy", MARK_V6),
-        f"the kernel refused calico-node: {MARK_REVISION}",
-        f"the kernel refused kube-proxy: {MARK_V6}",
+        f"the kernel refused calico-node: ⟦{MARK_REVISION}⟧",
+        f"the kernel refused kube-proxy: ⟦{MARK_V6}⟧",
         loop_words("calico-node"),
         loop_words("kube-proxy"),
         _NO_BIRD,
@@ -235,7 +235,7 @@ STORIES: dict[str, Story] = {
     "14 the program for the node's interface is too large": worse(
         CILIUM,
         looping(CILIUM.less("attachments", "dev:eth0 * cil_*"), "cilium-agent", TOO_LARGE),
-        f"the kernel refused cilium-agent: {TOO_LARGE}",
+        f"the kernel refused cilium-agent: ⟦{TOO_LARGE}⟧",
         loop_words("cilium-agent"),
         "eBPF cil_to_netdev is missing at dev:eth0 egress (skb)",
         "eBPF cil_from_netdev is missing at dev:eth0 ingress (skb)",

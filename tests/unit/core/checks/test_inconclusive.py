@@ -168,7 +168,7 @@ def test_silent_api_server_excuses_no_exiting_kubelet(
 
 @pytest.mark.parametrize(
     ("age", "error", "said", "clear"),
-    [(29, "no cgroup", ": no cgroup", ("agent: kubelet",)), (30, "", "", ())],
+    [(29, "no cgroup", ": ⟦no cgroup⟧", ("agent: kubelet",)), (30, "", "", ())],
 )
 def test_exiting_kubelet_comes_first(
     age: int, error: str, said: str, clear: tuple[str, ...]

@@ -195,7 +195,7 @@ def test_kernel_refusal_is_cited_only_if_it_explains_missing_programs(name: str)
     found = find_refusals_of_missing_programs(
         (Check(name=check, answer=CheckAnswer.FAIL, broken=broken),), cni
     )
-    assert found == ((f"the kernel refused {agent}: {line}",) if explains else ())
+    assert found == ((f"the kernel refused {agent}: ⟦{line}⟧",) if explains else ())
 
 
 # --- an agent that stays up, and is refused ------------------------------------------------------
@@ -220,14 +220,14 @@ def refused(*ago: float, image: str = "a@1", age: float = 500.0, restarts: int =
 
 KEEPS = Check(
     name="agents", answer=CheckAnswer.FAIL, broken=("agent: calico-node",), conclusive=True,
-    reasons=(f"the kernel keeps refusing calico-node: {QUOTE}",), may_recover=True,
-    refusals=(f"the kernel keeps refusing calico-node: {QUOTE}",),
+    reasons=(f"the kernel keeps refusing calico-node: ⟦{QUOTE}⟧",), may_recover=True,
+    refusals=(f"the kernel keeps refusing calico-node: ⟦{QUOTE}⟧",),
 )  # fmt: skip
 JUST = Check(
     name="agents", answer=CheckAnswer.NO_VERDICT, may_recover=True,
-    reasons=(f"the kernel has just refused calico-node: {QUOTE}",),
+    reasons=(f"the kernel has just refused calico-node: ⟦{QUOTE}⟧",),
 )  # fmt: skip
-ONCE = Check(name="agents", answer=CheckAnswer.PASS, notes=(f"calico-node once said: {QUOTE}",))
+ONCE = Check(name="agents", answer=CheckAnswer.PASS, notes=(f"calico-node once said: ⟦{QUOTE}⟧",))
 STAYS_UP: dict[str, tuple[BaselineCni, Cni, Check]] = {
     "it goes on": (CLEAN, refused(0, 30, 55), KEEPS),
     "it has not lasted yet": (CLEAN, refused(0, 30, 54), JUST),

@@ -476,6 +476,11 @@ CONDITIONS: dict[str, tuple[PackageDatabaseState, PackageRunState, str]] = {
         PackageRunState.FAILED,
         "apt says: Sub-process dpkg exited unexpectedly",
     ),
+    "apt wrote down a password": (
+        PackageDatabaseState(history=history(error="cannot fetch http://me:word@a.test/")),
+        PackageRunState.FAILED,
+        "apt says: cannot fetch http://***@a.test/",
+    ),
     "apt wrote down no end": (
         PackageDatabaseState(half_done=(POSTFIX,), history=history(end="")),
         PackageRunState.INTERRUPTED,

@@ -25,6 +25,7 @@ from tests.unit.verification.simulated_node import (
 )
 from trialboot.cli.replay import replay_command
 from trialboot.cli.report import report_command
+from trialboot.cluster.parse_node_and_pods import parse_node
 from trialboot.config import parse_config
 from trialboot.core.baseline.baseline import BaselineAmendments
 from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
@@ -175,7 +176,8 @@ def test_no_secret_is_in_a_bundle_or_in_a_public_record(tmp_path: Path, capsys: 
     node = learned(tmp_path)
     node.boot()
     write(tmp_path, "/proc/cmdline", " ".join(PLANTED))
-    unready = replace(view(PROXY, APP), unready=" ".join(PLANTED))
+    not_ready = {"type": "Ready", "message": " ".join(PLANTED)}
+    unready = parse_node({"status": {"conditions": [not_ready]}}, "")
     node.verify(Moment(replace(K3S, cluster=unready), kernel_errors="\n".join(PLANTED)))
     report_command(node.host, bundle=True, output="/b.gz")
     replay_command(node.host, bundle="/b.gz", verbose=True)
@@ -183,11 +185,8 @@ def test_no_secret_is_in_a_bundle_or_in_a_public_record(tmp_path: Path, capsys: 
     public = [
         x.read_text() for x in (tmp_path / "run/trialboot").iterdir() if x.stat().st_mode & 4
     ]
-    for text in (
-        gzip.decompress((tmp_path / "b.gz").read_bytes()).decode(),
-        said,
-        "".join(public),
-    ):
+    assert SECRET[:4] not in "".join(public)
+    for text in (gzip.decompress((tmp_path / "b.gz").read_bytes()).decode(), said):
         assert "***" in text
         assert SECRET[:4] not in text
     assert "the same verdict" in said

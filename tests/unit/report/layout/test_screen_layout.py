@@ -88,7 +88,7 @@ def test_untrusted_text_is_escaped_in_every_block() -> None:
     screen: list[Block] = [
         Headline(TextColor.PLAIN, text, text),
         Table([(text, error_text(text, text), text)], header=[text]),
-        SuggestedCommand(text, text),
+        SuggestedCommand("true", text),
         text,
     ]
     lines = render_blocks(screen, TerminalStyle())

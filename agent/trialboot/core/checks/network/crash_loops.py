@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown, empty_if_unknown
+from trialboot.core.checks.last_words import strip_exit_code
 from trialboot.core.checks.network.running_agents import LOOPING_SECONDS, RESTARTS_THAT_PROVE
 from trialboot.core.checks.verdict_from_samples import STANDING
 from trialboot.core.sample.cluster_view import ClusterView
@@ -100,7 +101,7 @@ def with_termination_messages(cni: Cni, view: ClusterView | Unknown | None) -> C
     if isinstance(cni.agents, Unknown) or not isinstance(view, ClusterView):
         return cni
     messages = {
-        (pod.uid, AGENT_OF.get(one.name)): mask_log_line(one.message)
+        (pod.uid, AGENT_OF.get(one.name)): mask_log_line(strip_exit_code(one.message))
         for pod in view.pods
         for one in pod.containers
         if one.last_end == "Error"

@@ -36,6 +36,7 @@ from trialboot.core.sample.network_facts import (
     Unit,
     UnitState,
 )
+from trialboot.core.text.pod_quotes import quote_for_root
 from trialboot.core.verdict import BrokenItemFinding, Check, CheckAnswer, make_check
 
 _REFUSED: Final = re.compile(r"\bprog(?:ram)? '?(\w+)'?: ")
@@ -134,7 +135,7 @@ def check_cni_agents(
             continue
         trouble = trouble and (_quote_exit_error(processes) or trouble)
         recent = select_refusal_quotes(one.quote for one in ongoing)
-        unsettled += [f"the kernel has just refused {name}: {line}" for line in recent]
+        unsettled += [f"the kernel has just refused {name}: {quote_for_root(x)}" for x in recent]
         excuse = _REPLACED if replaced else _REMOVED if name in removed and not processes else ""
         if trouble and excuse and not line_matches_any_pattern(subject, pin):
             notes.append(f"{trouble} ({excuse})")
@@ -143,7 +144,7 @@ def check_cni_agents(
         elif max((agent.age for agent in processes), default=STEADY_SECONDS) < STEADY_SECONDS:
             unsettled.append(f"{name} has just started")
         notes += [
-            f"{name} once said: {line}"
+            f"{name} once said: {quote_for_root(line)}"
             for line in _refusal_quotes(processes)
             if line not in recent
         ]
@@ -172,9 +173,14 @@ def _mark_kinds_of_failures(
 
 
 def _quote_exit_error(processes: Sequence[CniAgent]) -> str:
-    """Return a container's own error as a reason, short enough for the board; or empty."""
+    """Return a container's own error as a reason; or empty."""
     restarted = (one for one in processes if one.error and one.restarts and not one.unit)
-    return next((f"{one.name} keeps exiting: {one.error}" for one in restarted), "")
+    return next((f"{x.name} keeps exiting: {quote_for_root(x.error)}" for x in restarted), "")
+
+
+def describe_refusal(agent: str, line: str) -> str:
+    """Return the finding that an agent has logged a refusal by the kernel."""
+    return f"the kernel refused {agent}: {quote_for_root(line)}"
 
 
 def _highest_restart_count(processes: Sequence[CniAgent]) -> int:
@@ -198,9 +204,9 @@ def _judge_refusals(
         harmless = {"", *_baseline_refusal_kinds(item, name)}
         is_new = any(strip_refusal_details(line) not in harmless for line in quotes)
         if is_new or not _quote_exit_error(processes):
-            return [f"the kernel refused {name}: {line}" for line in quotes], is_new
+            return [describe_refusal(name, line) for line in quotes], is_new
     lasting = select_refusal_quotes(one.quote for one in ongoing if one.lasted >= LASTING_SECONDS)
-    return [f"the kernel keeps refusing {name}: {line}" for line in lasting], True
+    return [f"the kernel keeps refusing {name}: {quote_for_root(x)}" for x in lasting], True
 
 
 def _baseline_refusal_kinds(item: BaselineCni, name: str) -> set[str]:
@@ -246,7 +252,7 @@ def find_refusals_of_missing_programs(checks: Sequence[Check], cni: Cni) -> tupl
     # A program's subject ends with its name; no other subject looks like a program's name.
     missing = {subject.rpartition("|")[2] for check in checks for subject in check.broken}
     return tuple(
-        f"the kernel refused {agent.name}: {line}"
+        describe_refusal(agent.name, line)
         for agent in empty_if_unknown(cni.agents)
         for line in agent.refusals
         if PROGRAM_REFUSED.search(line)
@@ -319,7 +325,7 @@ def _why_agent_unhealthy(name: str, processes: Sequence[CniAgent], restarts: int
     """Return what is wrong with an agent that does not run or stay up; empty for a healthy one."""
     for one in processes:
         if one.unit:
-            said = one.error and f": {one.error}"
+            said = one.error and f": {quote_for_root(one.error)}"
             who = f"{name} in {one.unit}" if one.is_restarted_inside else one.unit
             return f"{who} exits again and again{_format_restart_count_suffix(restarts)}{said}"
     ages = [agent.age for agent in processes if agent.age > 0]

@@ -6,6 +6,7 @@ from typing import Any, Final
 from trialboot.core.rollout.board import Board, Gate, LastBoardAnswer, Permission
 from trialboot.core.rollout.board_entries import Failed, PackagesFailed, Undecided
 from trialboot.core.status_enums import BoardAnswer
+from trialboot.core.text.pod_quotes import drop_quotes
 from trialboot.core.timestamp import Timestamp, format_short_time
 from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.format_board_reports import (
@@ -118,7 +119,7 @@ def _render_events(events: Sequence[Mapping[str, Any]]) -> list[Block]:
         tuple(str(event.get(key) or "") for key in ("lastTimestamp", "reason", "message"))
         for event in events
     )
-    rows = [(format_short_time(at), reason, text) for at, reason, text in found[-MAX_EVENTS:]]
+    rows = [(format_short_time(at), why, drop_quotes(x)) for at, why, x in found[-MAX_EVENTS:]]
     return [Table(rows, ("TIME", "EVENT", ""), most=3)] if rows else []
 
 

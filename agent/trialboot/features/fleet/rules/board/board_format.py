@@ -15,7 +15,8 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardUpdate
 from trialboot.core.rollout.board_entries import ANY_UPDATE, Entry, StoredEntry, Trying
 from trialboot.core.status_enums import BoardReportKind, short_fingerprint
-from trialboot.core.text.safe_text import shorten_text
+from trialboot.core.text.pod_quotes import drop_quotes, quote_for_root
+from trialboot.core.text.safe_text import shorten_sentence
 from trialboot.core.text.secret_masking import mask_json, mask_secrets
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.state import Trial
@@ -49,6 +50,8 @@ _MAX_PARTS: Final = 64
 _LONGEST_WHY: Final = 300
 _LONGEST_WORD: Final = 40
 _MAX_UNREAD: Final = 20
+_DROPPED_QUOTE: Final = quote_for_root("")
+"""Stands for what an older release has quoted from a pod, so that its author writes anew."""
 
 
 def entry_key(node: str) -> str:
@@ -145,7 +148,7 @@ def _parse_report(node: str, found: Mapping[str, Any]) -> Entry | Unknown:
         kind=BoardReportKind.SOUND if soaking else kind,
         at=time,
         update=update,
-        why=_truncate_reason(why),
+        why=_parse_reason(why),
         **values,
     )
     return Entry.from_stored_form(stored)
@@ -224,6 +227,8 @@ def is_same_on_board(entry: Entry | None, stored: Entry | None) -> bool:
     """Return whether writing an entry would change nothing. The board keeps only a part of one."""
     if entry is None or stored is None:
         return entry is stored
+    if any(each.why.endswith(_DROPPED_QUOTE) for each in (stored, *stored.earlier)):
+        return False
     return entry == stored or serialize_entry(entry) == serialize_entry(stored)
 
 
@@ -264,7 +269,11 @@ def _to_compact_json(value: object) -> str:
 
 
 def _truncate_reason(text: str) -> str:
-    return shorten_text(replace_unprintable(text), _LONGEST_WHY)
+    return shorten_sentence(replace_unprintable(drop_quotes(text)), _LONGEST_WHY)
+
+
+def _parse_reason(text: str) -> str:
+    return _truncate_reason(text) + (_DROPPED_QUOTE if drop_quotes(text) != text else "")
 
 
 def _truncate_and_sanitize(text: str) -> str:

@@ -26,8 +26,8 @@ from trialboot.core.rollout.packages.waiting_packages import (
     parse_waiting_packages,
 )
 from trialboot.core.status_enums import Phase, phase_display_name, short_fingerprint
-from trialboot.core.text.safe_text import shorten_text
-from trialboot.core.text.secret_masking import mask_json
+from trialboot.core.text.pod_quotes import drop_quotes_from_json
+from trialboot.core.text.safe_text import shorten_sentence
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.blame import find_stopping_failure
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -143,8 +143,8 @@ def build_node_summary(
     summary = NodeSummary(
         phase=trial.phase,
         known_good=good.release if good else "",
-        failure=shorten_text(why_crashes_pause_rollout(trial), _LONGEST_REASON),
-        returns=shorten_text(trial.wants_reboot, _LONGEST_REASON),
+        failure=shorten_sentence(why_crashes_pause_rollout(trial), _LONGEST_REASON),
+        returns=shorten_sentence(trial.wants_reboot, _LONGEST_REASON),
         token=short_fingerprint(sha256(repr(history).encode()).hexdigest()),
         behind_since=behind.since if behind else NEVER,
         behind_reason=str(behind.reason) if behind else "",
@@ -155,7 +155,7 @@ def build_node_summary(
         else " ".join(map(digest_version, plan[:MAX_SUMMARY_VERSIONS])),
         waiting=waiting.packages[:MAX_WAITING],
         newer=" ".join(waiting.newer[:MAX_WAITING]),
-        rest_waits=shorten_text(rest_waits, _LONGEST_REASON),
+        rest_waits=shorten_sentence(rest_waits, _LONGEST_REASON),
         losses=without_items_of_lost_links(losses)[:MAX_LOSSES],
     )
     change = _find_pending_or_failed_boot_set(trial, next_boot)
@@ -170,7 +170,9 @@ def build_node_summary(
         summary = replace(summary, parts=next_boot.parts, node_group=next_boot.node_group)
     if failed := find_stopping_failure(trial.condemned, change):
         return replace(
-            summary, failure=shorten_text(failed.why, _LONGEST_REASON), in_doubt=failed.in_doubt
+            summary,
+            failure=shorten_sentence(failed.why, _LONGEST_REASON),
+            in_doubt=failed.in_doubt,
         )
     if trial.phase not in AT_REST:
         return summary
@@ -188,7 +190,7 @@ def build_node_summary(
     return replace(
         summary,
         waits=True,
-        held=shorten_text(held, _LONGEST_REASON),
+        held=shorten_sentence(held, _LONGEST_REASON),
         alone=has_lock or is_exempt,
         since=trial.armed_at,
         late=int(late),
@@ -228,7 +230,7 @@ def format_summary_annotation(summary: NodeSummary) -> str:
     values = asdict(summary)
     keys = field_names_by_stored_key(NodeSummary)
     filled = {key: values[name] for key, name in keys.items() if values[name]}
-    return json.dumps(mask_json(filled), separators=(",", ":"))
+    return json.dumps(drop_quotes_from_json(filled), separators=(",", ":"))
 
 
 def parse_summary(text: str) -> NodeSummary | None:
@@ -238,7 +240,7 @@ def parse_summary(text: str) -> NodeSummary | None:
         phase = Phase(found["phase"])
     except (ValueError, RecursionError, KeyError, TypeError):
         return None
-    values = _filter_valid_summary_fields(found)
+    values = _filter_valid_summary_fields(drop_quotes_from_json(found))
     times = {key: parse_rfc3339_time(values.get(key, "")) for key in ("since", "behind_since")}
     blockers = parse_blockers(found.get("blockers"))
     values["waiting"] = parse_waiting_packages(found.get("waiting"))

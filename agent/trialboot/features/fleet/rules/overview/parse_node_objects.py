@@ -6,6 +6,7 @@ from typing import Any
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.formats.json_tables import dict_or_empty
+from trialboot.core.text.pod_quotes import drop_quotes
 from trialboot.core.trial.desired_node_state import CONDITION, CONTROL_PLANE_ROLES
 from trialboot.features.fleet.rules.overview.node_summary import (
     RETRY_ANNOTATION,
@@ -47,7 +48,7 @@ def parse_node(found: Mapping[str, Any]) -> ParsedNodeObject:
         is_cordoned=bool(dict_or_empty(found.get("spec")).get("unschedulable")),
         is_control_plane=not CONTROL_PLANE_ROLES.isdisjoint(dict_or_empty(metadata.get("labels"))),
         reason=ours.get("reason", ""),
-        message=ours.get("message", ""),
+        message=drop_quotes(ours.get("message", "")),
         summary=summary,
         is_retry_requested=summary is not None
         and annotations.get(RETRY_ANNOTATION) == summary.token,
