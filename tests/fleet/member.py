@@ -12,7 +12,6 @@ from typing import Final
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.answer_sizes import board_bytes, table_bytes
 from tests.fleet.api import Api, list_digests
-from tests.fleet.clocks import OwnClock
 from tests.fleet.node import Node
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.application_health import update_known_workloads
@@ -54,6 +53,7 @@ from trialboot.features.fleet.rules.board.evidence_on_update import RECENT_DAYS
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.polls import poll_times
 from trialboot.features.fleet.rules.polls.board_poll import build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.polls.own_report_dates import OwnDates
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     PollResult,
     collect_own_node_facts,
@@ -150,13 +150,15 @@ class Member(Node):
     def _start_daemon(self) -> None:
         self.asked: LastBoardAnswer | None = None
         self._reading: VolumeReading | None = None
+        self._dates = OwnDates()
         self._has_flag = self.is_undrainable = False
         self._api.members[self] = None
         self._not_before = self._stirred = self._agenda.seconds
 
-    def date_boot(self, clock: OwnClock) -> Timestamp:
-        """Return when this boot began. The first has begun long before the simulation."""
-        return clock.count_back_to(self.started) if self._boots > 1 else NEVER
+    @property
+    def booted(self) -> Timestamp:
+        """When this boot began. The first has begun long before the simulation."""
+        return self.clock.count_back_to(self.started) if self._boots > 1 else NEVER
 
     def hangs(self) -> None:
         self._timer += 1
@@ -222,7 +224,7 @@ class Member(Node):
         before, running = self.work, self.running.boot_set.fingerprint
         now = self._agenda.timestamp()
         self.work = update_known_workloads(
-            before, view, running, given_up, now, booted=self.date_boot(self.clock)
+            before, view, running, given_up, now, booted=self.booted
         )
         new = (
             list_application_results(before.usual).items()
@@ -450,6 +452,12 @@ class Member(Node):
 
     def read_uptime(self) -> float:
         return self._agenda.seconds - self.started
+
+    def load_own_dates(self) -> OwnDates:
+        return self._dates
+
+    def store_own_dates(self, dates: OwnDates) -> None:
+        self._dates = dates
 
     def is_armed(self) -> bool:
         return True

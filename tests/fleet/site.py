@@ -410,8 +410,7 @@ class Site:
             for pod in host.pods
         ]
         has_agent = host.agent_since is not None and seconds - host.agent_since >= START_SECONDS
-        clock = self.api.clock
-        minute = bool(clock.steps or node.clock.steps) and (seconds + clock.ahead) // MINUTE
+        minute = bool(node.clock.steps) and (seconds + node.clock.ahead) // MINUTE
         inputs = (pods, ages, has_agent, usual, node.baseline, seen, minute)
         if host.observed is None or host.observed[0] != inputs:
             found = check_workloads_during_soak(
@@ -420,8 +419,8 @@ class Site:
                 usual=usual,
                 ignored=self.ignored,
                 soak=soak,
-                now=clock.timestamp(),
-                booted=node.date_boot(clock),
+                now=node.clock.timestamp(),
+                booted=node.booted,
             )
             host.observed = inputs, replace(found, trouble=seen.trouble or found.trouble)
         return host.observed[1]

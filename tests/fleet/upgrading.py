@@ -153,8 +153,8 @@ class UpgradingMember(CommandMember):
             usual=watch.before,
             ignored=ignored,
             soak=soak,
-            now=self.read_server_time(),
-            booted=self.date_boot(self._api.clock),
+            now=self._agenda.timestamp(),
+            booted=self.booted,
         )
 
     def _kind(self) -> Hashable:

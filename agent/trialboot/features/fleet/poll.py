@@ -17,6 +17,12 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.packages.package_reports import list_package_failures
 from trialboot.features.fleet.rules.packages.package_soak import must_read_pods_for_packages
+from trialboot.features.fleet.rules.polls.own_report_dates import (
+    OwnDates,
+    follow_server_clock,
+    remember_dates,
+    with_true_dates,
+)
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     PollResult,
     decide_poll,
@@ -48,6 +54,12 @@ class PollAccess(Protocol):
 
     def read_uptime(self) -> float:
         """Return the seconds since the boot."""
+
+    def load_own_dates(self) -> OwnDates:
+        """Return what the last poll of this boot has stored; nothing if there was none."""
+
+    def store_own_dates(self, dates: OwnDates) -> None:
+        """Store the dates for the next poll of this boot."""
 
     def is_armed(self) -> bool:
         """Return whether the node is known to be in armed mode."""
@@ -96,11 +108,15 @@ def run_poll(
     boot: BootId,
 ) -> FinishedPoll | None:
     """Bring a node's entry up to date. Return None if the board was deleted meanwhile."""
-    this = _with_pods_observed(access, board, this)
+    now = access.read_server_time()
+    dates = follow_server_clock(access.load_own_dates(), now, access.read_uptime())
+    seen = _with_pods_observed(access, *with_true_dates(board, this, dates, now), now)
+    this = replace(this, upgraded=seen.upgraded, observed=seen.observed)
     board = access.add_node_facts(board, this)
     this = access.add_volumes(board, this)
-    now = access.read_server_time()
-    was_missed = has_reboot_skipped_update(this.trial, now, access.read_uptime())
+    now, uptime = access.read_server_time(), access.read_uptime()
+    dates = follow_server_clock(dates, now, uptime)
+    was_missed = has_reboot_skipped_update(this.trial, now, uptime)
     if must_request_reboot(this, held, was_missed=was_missed):
         this = replace(this, needs_reboot_request=not access.is_reboot_requested_by_others())
     this = without_unused_reservation(
@@ -110,15 +126,19 @@ def run_poll(
     renews, results = must_reserve and access.consume_reservation_request(), []
 
     def decide(current: Board) -> Entry | None:  # it runs again if another node writes first
-        clock = access.read_clock()
+        clock, (current, dated) = access.read_clock(), with_true_dates(current, this, dates, now)
         results.append(
-            decide_poll(current, this, held, renews=renews, boot=boot, clock=clock, now=now)
+            decide_poll(current, dated, held, renews=renews, boot=boot, clock=clock, now=now)
         )
         return results[-1].entry
 
     settled = access.update_entry(board, decide)
     if settled is None:
         return None
+    turn, soak = this.packages.turn, results[-1].orders.soak
+    read = (board.entry_for_node(this.node), turn.soak if turn else None)
+    written = (results[-1].entry, soak.report if soak else None)
+    access.store_own_dates(remember_dates(dates, read, written, now))
     nodes, received = access.measure_cluster(board)
     failures = list_package_failures(settled)
     asked = replace(
@@ -132,9 +152,11 @@ def run_poll(
     return FinishedPoll(replace(results[-1], asked=asked), board, settled)
 
 
-def _with_pods_observed(access: PollAccess, board: Board, this: OwnNodeFacts) -> OwnNodeFacts:
+def _with_pods_observed(
+    access: PollAccess, board: Board, this: OwnNodeFacts, now: Timestamp
+) -> OwnNodeFacts:
     """Add what the API server shows of this node's work, if it watches packages or an update."""
-    now, soak = access.read_server_time(), board.rules.soak
+    soak = board.rules.soak
     update, watch = find_watched_update(board, this), this.packages.results.watch
     if watch and must_read_pods_for_packages(board, this, now):
         this = replace(this, upgraded=access.observe_packages(watch, soak=soak))

@@ -1,6 +1,7 @@
 """Gives a poll of the board its access to this host and to the API server."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from typing import Final
@@ -8,6 +9,8 @@ from typing import Final
 from trialboot.cluster.api import ApiClient
 from trialboot.cluster.read_node_and_pods import read_node_and_pods
 from trialboot.config import is_armed
+from trialboot.core.daemon_paths import RUN
+from trialboot.core.errors import StoreError
 from trialboot.core.rollout.board import Board, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.packages.package_results import PackageWatch
@@ -18,12 +21,15 @@ from trialboot.features.fleet.large_cluster_polls import prune_board, remember_c
 from trialboot.features.fleet.read_other_nodes import read_node_facts
 from trialboot.features.fleet.read_storage import with_volumes
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.polls.own_report_dates import OwnDates
 from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_packages, judge_soak
 from trialboot.host.host import Host
+from trialboot.host.records import Record
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.writers import reboot_required_file
 
+_OWN_DATES: Final = Record(f"{RUN}/report-dates.json", OwnDates)
 _INTENT_LASTS: Final = 60.0
 """Seconds for which `may-reboot` may still be waiting for its reservation."""
 
@@ -46,6 +52,16 @@ class HostPollAccess:
         """Return the seconds since the boot."""
         return self._host.uptime()
 
+    def load_own_dates(self) -> OwnDates:
+        """Return the stored dates. They are in /run, and so of this boot."""
+        stored = _OWN_DATES.load(self._host)
+        return stored if isinstance(stored, OwnDates) else OwnDates()
+
+    def store_own_dates(self, dates: OwnDates) -> None:
+        """Store the dates. Without room for them, the answer of the poll is still needed."""
+        with suppress(StoreError):
+            _OWN_DATES.save(self._host, dates)
+
     def is_armed(self) -> bool:
         """Return whether the configuration can be read, and says `armed`."""
         return is_armed(self._host) is True
@@ -56,8 +72,8 @@ class HostPollAccess:
 
     @cached_property
     def _pods(self) -> tuple[Timestamp, ClusterView]:
-        """The time, and this node's pods. They are read once for both observations."""
-        now = self._api.server_time()
+        """The host's time, by which its kubelet dates pods, and the pods. They are read once."""
+        now = self._host.timestamp()
         return now, read_node_and_pods(self._api, self._node, self._host.boot_id())
 
     def observe_packages(self, watch: PackageWatch, *, soak: float) -> SoakObservation:

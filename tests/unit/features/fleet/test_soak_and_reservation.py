@@ -11,11 +11,13 @@ from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.pki import PKI
+from tests.fakes.pod_states import add_working_pod
 from tests.unit.core.checks.cluster_views import view
 from tests.unit.core.trial.next_boots import NEXT_BOOT
 from tests.unit.features.fleet.rules.applications import app, seen
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, says
+from trialboot.cluster.api import ApiClient
 from trialboot.cluster.parse_node_and_pods import parse_pods_that_should_run
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.baseline.cluster_items import ExtendedResource
@@ -26,6 +28,7 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
 from trialboot.core.trial.state import Decision, Trial
+from trialboot.features.fleet.poll_access import HostPollAccess
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.turns.etcd_quorum import new_control_plane_turn
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer, read_reservation
@@ -54,7 +57,8 @@ class Node:
         server.cluster.report_boot("node-a", BLESSED.boot)
         kubelet.install(root, keys, server.url)
         write(root, "/proc/sys/kernel/random/boot_id", f"{BLESSED.boot}\n")
-        write(root, "/proc/uptime", "5000.00 9.00\n")
+        self.server_ahead = self.node_ahead = 0
+        """The minutes by which each clock is wrong."""
         write(root, "/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
         records.save(
             self.at(0),
@@ -63,8 +67,12 @@ class Node:
         )
 
     def at(self, minute: int) -> Host:
-        now = NOON + timedelta(minutes=minute)
-        self.server.date = now.strftime("%a, %d %b %Y %H:%M:%S GMT")
+        now, server_now = (
+            NOON + timedelta(minutes=minute + ahead)
+            for ahead in (self.node_ahead, self.server_ahead)
+        )
+        self.server.date = server_now.strftime("%a, %d %b %Y %H:%M:%S GMT")
+        write(self.root, "/proc/uptime", f"{5000 + 60 * minute}.00 9.00\n")
         jobs = "  412 reboot.target start waiting\n"
         return folder_host(self.root, now=lambda: now, run=lambda *_, **__: jobs)
 
@@ -117,6 +125,26 @@ def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:
     assert why_unconfirmed(soaking.poll(0)) == "it is cordoned, and so gets no load"
     soaking.server.uncordon_as("kured")
     assert [why_unconfirmed(soaking.poll(minute)) for minute in (40, 69, 70)] == ["", "", None]
+
+
+@pytest.mark.parametrize("minutes", [180, -180])
+def test_soak_lasts_its_time_by_the_uptime_if_the_clock_steps(soaking: Node, minutes: int) -> None:
+    soaking.poll(0)
+    soaking.server_ahead = minutes
+    assert why_unconfirmed(soaking.poll(6)) == ""
+    soaking.server_ahead = soaking.node_ahead = -minutes
+    assert [why_unconfirmed(soaking.poll(minute)) for minute in (29, 30)] == ["", None]
+
+
+def test_pods_are_as_old_as_the_clock_of_their_kubelet_says(soaking: Node) -> None:
+    soaking.node_ahead = -180  # the pod starts at minute 0
+    add_working_pod(soaking.server.cluster.pods, "web", "node-a", soaking.at(60).timestamp())
+    with ApiClient(host := soaking.at(0)) as api:
+        access = HostPollAccess(host, api, "node-a", 0)
+        assert not access.observe_soak(CLAIM, soak=1800, has_soaked=False, is_new=True).working
+    with ApiClient(host := soaking.at(10)) as api:
+        access = HostPollAccess(host, api, "node-a", 0)
+        assert access.observe_soak(CLAIM, soak=1800, has_soaked=False, is_new=False).working
 
 
 def test_lost_gpu_blocks_soak_even_after_baseline_is_relearned(soaking: Node) -> None:

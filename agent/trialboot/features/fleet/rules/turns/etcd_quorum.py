@@ -83,7 +83,8 @@ def keep_control_plane_turn(
     if is_same_boot:
         lasts = RESERVATION_LASTS if board.nodes.is_draining else UNUSED_TURN_LASTS
         return held if seconds_between(held.at, now) < lasts else None
-    if is_sound_but_for_mere_loss(trial.judged) or held.at <= trial.forgiven_at:
+    # A retry that a wrong clock has dated in the future is older than the turn.
+    if is_sound_but_for_mere_loss(trial.judged) or held.at <= trial.forgiven_at <= now:
         return None
     return replace(held, is_in_service=_does_server_work(trial))
 

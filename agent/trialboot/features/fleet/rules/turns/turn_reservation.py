@@ -18,6 +18,7 @@ from trialboot.core.trial.state import Trial, is_permission_for_withdrawn_failur
 from trialboot.core.trial.state_machine.failure_list import find_blame_ended_by_new_dependency
 from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
 from trialboot.core.trial.state_types import BootSetWithEntry
+from trialboot.core.trial.timeline_tags import TimelineTag
 
 RESERVATION_LASTS: Final = 3600.0
 """Seconds from `may-reboot` to the shutdown, which include a drain."""
@@ -64,8 +65,14 @@ def reservation_for_this_boot(
 
 
 def has_reboot_skipped_update(trial: Trial, now: Timestamp, uptime: float) -> bool:
-    """Return whether the update was armed before this boot, so that a reboot has missed it."""
-    return find_armed_update(trial) is not None and seconds_between(trial.armed_at, now) > uptime
+    """Return whether the update was armed before this boot, so that a reboot has missed it.
+
+    The trial's timeline names that boot. Once it has dropped the line, the dates tell.
+    """
+    lines = (each for each in reversed(trial.story) if each.tag is TimelineTag.ARMED)
+    by_date = seconds_between(trial.armed_at, now) > uptime
+    is_earlier = next((each.boot != trial.boot for each in lines), by_date)
+    return find_armed_update(trial) is not None and is_earlier
 
 
 def is_second_trial_armed(trial: Trial) -> bool:

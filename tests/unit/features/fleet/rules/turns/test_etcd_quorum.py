@@ -85,6 +85,7 @@ def test_second_server_gets_no_yes_and_no_flag(first: OwnNodeFacts, start: Board
         (replace(REBOOTED, judged=trials.WORSE), 999, HELD),
         (flat_replace(REBOOTED, phase=Phase.CONDEMNED), 999, HELD),
         (replace(REBOOTED, judged=trials.WORSE, forgiven_at=at(200)), 999, None),
+        (replace(REBOOTED, judged=trials.WORSE, forgiven_at=at(1000)), 999, HELD),
         (replace(REBOOTED, judged=trials.UNSURE), 999, HELD),
         (REBOOTED, 101, None),
         (replace(REBOOTED, running=None), 101, None),

@@ -9,6 +9,8 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.rollout.board import BoardSettings, Gate
 from trialboot.core.status_enums import IN_VAIN, BoardReportKind, Phase
+from trialboot.core.trial.state import with_timeline_entry
+from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.features.fleet.rules.polls.board_poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turns.turn_reservation import (
@@ -101,6 +103,14 @@ def test_candidate_still_armed_from_earlier_boot_counts_as_skipped_by_reboot() -
         False,
     ]
     assert not has_reboot_skipped_update(flat_replace(armed, phase=Phase.TRIAL), at(10), 5)
+
+
+def test_boot_that_has_armed_the_candidate_counts_and_not_the_date() -> None:
+    armed = with_timeline_entry(
+        flat_replace(WAITING, armed_at=at(0)), at(0), "", TimelineTag.ARMED
+    )
+    assert not has_reboot_skipped_update(armed, at(999), 60)
+    assert has_reboot_skipped_update(replace(armed, boot=SECOND.boot), at(0), 60)
 
 
 def test_renewed_reservation_counts_from_now_and_in_this_boot() -> None:
