@@ -26,16 +26,19 @@ Key: TypeAlias = tuple[str, ...]
 _BOM: Final = b"\xef\xbb\xbf"
 _UTF_16: Final = (b"\xff\xfe", b"\xfe\xff")
 _MAX_MISTAKES: Final = 20
-"""The search stops at this many, because each syntax error costs another parse of the file."""
+"""The search stops at this many, and sooner in a large file: each one costs several parses."""
 _MAX_BYTES: Final = 128 * 1024
 """The maximum file size: no hand-written file is larger, and each mistake takes several parses."""
+_MAX_DEPTH: Final = 32
+"""The most levels of a key and its value. The time of `tomllib` grows with their square."""
 _TOKEN: Final = re.compile(
     r'"""(?:[^\\]|\\.)*?"{3,5}'
     r"|'''.*?'{3,5}"
     r'|"(?:[^"\\\n]|\\.)*"'
     r"|'[^'\n]*'"
     r"|#[^\n]*"
-    r"|[\[\]{}\n]",
+    r'|\\[\\"]'  # or each escaped quote of an unclosed string would begin another search
+    r"|[\[\]{}\n.,]",
     re.DOTALL,
 )
 _PLACE: Final = re.compile(r" \(at (?:line (\d+), column \d+|end of document)\)$")
@@ -81,10 +84,9 @@ class TomlDocument:
         statement = self._statements_by_key[key]
         if item is None:
             return statement.line
-        rows = statement.text.split("\n")
         forms = (f'"{item}"', f"'{item}'", item)  # escapes or blanks defeat the quoted forms
-        lines = (n for form in forms for n, row in enumerate(rows) if form in row)
-        return statement.line + next(lines, 0)
+        places = (at for at in map(statement.text.find, forms) if at >= 0)
+        return statement.line + statement.text.count("\n", 0, next(places, 0))
 
     @cached_property
     def _statements_by_key(self) -> Mapping[Key, _Statement]:
@@ -137,14 +139,35 @@ def parse_document(raw: bytes) -> TomlDocument:
         why = f"this file has more than {_MAX_BYTES >> 10} KiB: too large for a configuration"
         return TomlDocument(mistakes=(ConfigMistake(1, why),))
     text = decode_toml_bytes(raw)
+    if line := _find_line_nested_too_deeply(text):
+        why = f"this is nested more than {_MAX_DEPTH} levels deep, by its dots or open brackets"
+        return TomlDocument(mistakes=(ConfigMistake(line, why),))
     mistakes: list[ConfigMistake] = []
-    while len(mistakes) < _MAX_MISTAKES:
+    most = min(_MAX_MISTAKES, 2 * _MAX_BYTES // (len(raw) + 1) + 1)
+    while len(mistakes) < most:
         table = _try_parse_toml(text)
         if not isinstance(table, str):
             return TomlDocument(table, (*mistakes, *_iter_encoding_errors(text)), text)
         mistake, text = _extract_first_syntax_error(text, table)
         mistakes.append(mistake)
     return TomlDocument(mistakes=tuple(mistakes))
+
+
+def _find_line_nested_too_deeply(text: str) -> int:
+    """Return the first line with too many levels of dotted keys and brackets; 0 without one."""
+    depth, outer = 0, [0]
+    for token in _TOKEN.finditer(text):
+        if token[0] in {"[", "{", "."}:
+            depth += 1
+            if token[0] != ".":
+                outer.append(depth)
+        elif token[0] in {"]", "}", ",", "\n"}:
+            if token[0] in {"]", "}"} and len(outer) > 1:
+                outer.pop()
+            depth = outer[-1]
+        if depth > _MAX_DEPTH:
+            return text.count("\n", 0, token.start()) + 1
+    return 0
 
 
 def _try_parse_toml(text: str) -> dict[str, Any] | str:

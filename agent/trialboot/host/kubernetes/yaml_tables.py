@@ -2,13 +2,20 @@
 
 import re
 from collections.abc import Mapping
-from typing import Any, Final
+from itertools import takewhile
+from typing import Any, Final, NamedTuple
 
 import yaml
 
+from trialboot.report.state.state_json_types import require_present
+
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # ten times as fast, if it is there
-_CONVERSION_ERRORS: Final = (ValueError, TypeError, AttributeError, OverflowError, RecursionError)
-"""What PyYAML raises for numbers and nesting that it cannot convert."""
+_MAX_DEPTH: Final = 64
+"""PyYAML recurses for each level. Older releases do that in C, until the process crashes."""
+_MAX_REPEATED: Final = 1 << 20
+"""The characters that aliases may stand for. Ten lines of them can stand for billions."""
+_CONVERSION_ERRORS: Final = (ValueError, TypeError, AttributeError, OverflowError, LookupError)
+"""What PyYAML raises for a value that it cannot convert to the type of its tag."""
 _WRONG_BLANKS: Final = {"\t": "a tab", "\N{NO-BREAK SPACE}": "a no-break space"}
 _QUOTED: Final = re.compile(r"'[^' ]{2,}'")
 """Matches the words of the file that PyYAML repeats in a message, such as the name of a tag."""
@@ -24,9 +31,23 @@ class _Loader(_LOADER):  # type: ignore[misc,valid-type]  # which one is known o
         is_list = isinstance(node, yaml.SequenceNode)
         return self.construct_sequence(node) if is_list else node.value
 
+    def construct_number(self, node: yaml.ScalarNode) -> object:
+        """Return a number. Go has none in base 60, and PyYAML needs minutes for a long one."""
+        is_text = ":" in node.value
+        return node.value if is_text else _LOADER.yaml_constructors[node.tag](self, node)
+
 
 for _tag in (None, "tag:yaml.org,2002:timestamp"):
     _Loader.add_constructor(_tag, _Loader.construct_untagged)
+for _tag in ("tag:yaml.org,2002:int", "tag:yaml.org,2002:float"):
+    _Loader.add_constructor(_tag, _Loader.construct_number)
+
+
+class _Extent(NamedTuple):
+    """The characters and the levels of a node, with its aliases written out."""
+
+    size: int = 1
+    levels: int = 0
 
 
 def parse_yaml_table(text: str) -> Mapping[Any, Any]:
@@ -43,14 +64,45 @@ def parse_yaml_pairs(text: str) -> list[tuple[Any, Any]]:
     The programs of Kubernetes read no further either. Raises `ValueError` like `parse_yaml_table`.
     """
     try:
-        pairs = _load_first_document(text)
+        excess = _why_too_large(text)
+        pairs = None if excess else _load_first_document(text)
     except yaml.YAMLError as error:
         raise ValueError(f"is not YAML: {_describe_yaml_error(error, text)}") from error
     except _CONVERSION_ERRORS as error:
-        raise ValueError("has an invalid number, or is nested too deeply") from error
+        raise ValueError("has an invalid number, or a value that does not fit its tag") from error
     if pairs is None:
-        raise ValueError("is not a table of keys")
+        raise ValueError(excess or "is not a table of keys")
     return pairs
+
+
+def _why_too_large(text: str) -> str:
+    """Measure the first document by its events, which PyYAML yields without recursion."""
+    anchors: dict[str | None, _Extent] = {}
+    parents: list[tuple[str | None, _Extent]] = [(None, _Extent())]
+    repeated = 0
+    events = yaml.parse(text, _Loader)
+    for event in takewhile(lambda each: not isinstance(each, yaml.DocumentEndEvent), events):
+        anchor, extent = getattr(event, "anchor", None), _Extent()
+        if isinstance(event, yaml.CollectionStartEvent):
+            parents.append((anchor, _Extent(size=0)))
+            anchors[anchor] = _Extent(levels=_MAX_DEPTH)  # for an alias within itself
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, extent = parents.pop()
+            anchors[anchor] = extent
+        elif isinstance(event, yaml.AliasEvent):
+            extent = anchors.get(anchor, extent)
+            repeated += extent.size
+        else:
+            extent = anchors[anchor] = _Extent(size=len(getattr(event, "value", "")) + 1)
+        name, parent = parents[-1]
+        levels = max(parent.levels, extent.levels + 1)
+        parents[-1] = name, _Extent(parent.size + extent.size, levels)
+        if len(parents) - 1 + extent.levels > _MAX_DEPTH:
+            line = require_present(event.start_mark).line + 1
+            return f"is nested more than {_MAX_DEPTH} levels deep, in line {line}"
+        if repeated > _MAX_REPEATED:
+            return f"has aliases that stand for more than {_MAX_REPEATED >> 20} MiB"
+    return ""
 
 
 def _load_first_document(text: str) -> list[tuple[Any, Any]] | None:

@@ -166,3 +166,36 @@ def test_arbitrary_input_is_parsed_as_by_tomllib_or_reported_as_error(raw):
         assert document.table == tomllib.loads(toml_file.decode_toml_bytes(raw))
         for key in document.table:
             assert 1 <= document.find_line_number((key,)) <= document.text.count("\n") + 1
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "a." * 2000 + "a = 1",
+        '"a" . ' * 33 + "a = 1",
+        "[" + "a." * 60_000 + "a]",
+        "a = " + "{a.a.a.a = " * 9 + "1" + "}" * 9,
+        "a = " + "[" * 33 + "]" * 33,
+    ],
+    ids=["key", "quoted key", "header", "inline tables", "lists"],
+)
+def test_deep_nesting_is_one_mistake_with_its_line(statement):
+    (mistake,) = toml_file.parse_document(f"ok = 1\n{statement}\n".encode()).mistakes
+    assert mistake.line == 2
+    assert mistake.why.startswith("this is nested more than 32 levels deep")
+
+
+def test_dots_and_brackets_that_do_not_nest_are_no_mistake():
+    rows = "".join(f"a.b{n} = [{{c.d = 1.5}}]\n" for n in range(40))
+    text = f"{rows}x = [{'1.5, [2.5], ' * 40}]\ny = '{'.[' * 40}' # {'.{' * 40}\n{'z.' * 32}z = 1"
+    assert toml_file.parse_document(text.encode()).mistakes == ()
+
+
+def test_unclosed_string_of_escaped_quotes_is_one_mistake():
+    (mistake,) = toml_file.parse_document(b'a = "' + b'\\"' * 60_000).mistakes
+    assert mistake.line == 1
+
+
+def test_search_for_mistakes_stops_sooner_in_a_large_file():
+    small, large = (f"#{' ' * size}\n".encode() + b"?\n" * 30 for size in (10_000, 100_000))
+    assert [len(toml_file.parse_document(each).mistakes) for each in (small, large)] == [20, 3]
