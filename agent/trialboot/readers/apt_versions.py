@@ -5,10 +5,12 @@ No program that it runs takes a lock or uses the network. Each takes up to a sec
 """
 
 import gzip
+import io
 import zlib
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
+from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
@@ -22,13 +24,20 @@ from trialboot.core.packages.apt_answers import (
     parse_simulated_install,
 )
 from trialboot.core.packages.package_changes import PackageChange
-from trialboot.core.packages.snapshot_archive import SOURCES_FILE, list_times_when_listed
+from trialboot.core.packages.snapshot_archive import (
+    SOURCES_FILE,
+    LoggedChange,
+    list_times_when_listed,
+    parse_dpkg_log,
+)
 from trialboot.core.timestamp import Timestamp
 from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
 from trialboot.host.host import Host
 
 _CACHE: Final = "/var/cache/apt/archives"
 _MAX_BYTES: Final = 1 << 24
+_MAX_LOGGED: Final = 16 << 20
+"""The unpacked bytes of all of dpkg's logs together. That is about 30,000 upgrades."""
 _SECONDS: Final = 60.0
 
 
@@ -75,14 +84,21 @@ class InstalledApt:
         return parse_simulated_install(said, has_failed=done.code != 0)
 
     @cached_property
-    def _log(self) -> str:
-        """All of dpkg's logs that can be read, also the rotated ones."""
-        parts = []
-        for path in self._host.path("/var/log").glob("dpkg.log*"):
+    def _log(self) -> dict[str, list[LoggedChange]]:
+        """The changes in dpkg's logs, the newest logs first, as far as `_MAX_LOGGED` reaches.
+
+        The logs only improve a guess, so one that cannot be read is left out.
+        """
+        parts, room = [], _MAX_LOGGED
+        paths = self._host.path("/var/log").glob("dpkg.log*")
+        for path in sorted(paths, key=_read_modification_time, reverse=True):
             with suppress(OSError, EOFError, zlib.error):
-                raw = read_with_size_limit(path, _MAX_BYTES)
-                parts.append(gzip.decompress(raw) if path.suffix == ".gz" else raw)
-        return b"\n".join(parts).decode(errors="replace")
+                stored = io.BytesIO(read_with_size_limit(path, _MAX_LOGGED))
+                plain = gzip.GzipFile(fileobj=stored) if path.suffix == ".gz" else stored
+                part = plain.read(room)
+                room -= len(part)
+                parts.append(part[: part.rfind(b"\n") + 1].decode(errors="replace"))
+        return parse_dpkg_log("".join(parts))
 
     def list_times_when_listed(self, row: PackageChange) -> list[Timestamp]:
         """Return when its archive may have listed the version `before`, the likeliest first."""
@@ -99,6 +115,13 @@ def read_held_packages(host: Host) -> set[str]:
         return {x.partition(":")[0] for x in host.run(("apt-mark", "showhold")).split()}
     except HostError:
         return set()
+
+
+def _read_modification_time(path: Path) -> float:
+    try:
+        return path.stat().st_mtime
+    except OSError:
+        return 0.0
 
 
 def _name_with_architecture(row: PackageChange) -> str:

@@ -13,6 +13,7 @@ from typing import BinaryIO, Final, TypeAlias
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.formats import cpio_archive
+from trialboot.core.formats.compressed_initrd import MAX_UNPACKED_INITRD
 from trialboot.core.record_codec import parse_record, to_shallow_json
 from trialboot.core.update.file_tree import HashedFileTree
 from trialboot.host.file_systems.hashes import Cache
@@ -25,8 +26,6 @@ Initrd: TypeAlias = tuple[str, int, int | None]
 _FIRMWARE: Final = re.compile(r"(?:\.?/)?(?:usr/)?lib/firmware/(.+)")
 _MODULE: Final = re.compile(r".*lib/modules/.*/([^/]+)\.ko(?:\.\w+)?")
 _PIECE: Final = 1 << 18
-_MAX_UNPACKED: Final = 2 << 30
-"""The bytes in one initrd. One with the firmware of all GPUs has less than half of that."""
 _MAX_MEMBERS: Final = 200_000
 _MAX_PADDING: Final = 16 << 20
 _ALIGNMENT: Final = 4
@@ -114,7 +113,7 @@ def _select(pattern: re.Pattern[str], paths: Iterable[str]) -> list[str]:
 class _Limits:
     """What may still be read of one initrd, in all its archives."""
 
-    size: int = _MAX_UNPACKED
+    size: int = MAX_UNPACKED_INITRD
     members: int = _MAX_MEMBERS
     padding: int = _MAX_PADDING
 
@@ -124,7 +123,7 @@ class _Limits:
         self.members -= members
         self.padding -= padding
         if self.size < 0:
-            raise HostError(f"it unpacks to more than {_MAX_UNPACKED >> 30} GiB")
+            raise HostError(f"it unpacks to more than {MAX_UNPACKED_INITRD >> 30} GiB")
         if self.members < 0:
             raise HostError(f"it has more than {_MAX_MEMBERS} files")
         if self.padding < 0:
@@ -217,7 +216,8 @@ def _iter_archives(stream: _Stream) -> Iterator[_Found]:
             hard_links.clear()
         elif is_file and member.links > 1:
             # cpio stores the content with the last of its names.
-            paths = hard_links[member.inode] = [*hard_links.get(member.inode, ()), *paths]
+            paths = hard_links.setdefault(member.inode, [])
+            paths.append(name)
             is_file = member.size > 0
         if is_file or (stat.S_ISLNK(member.mode) and member.size <= cpio_archive.NAME_LIMIT):
             yield paths, member, stream.iter_until(member.content_at + member.size)

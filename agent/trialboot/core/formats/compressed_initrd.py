@@ -21,6 +21,8 @@ _RLE_BLOCK: Final = 1
 """The type of a zstd block that repeats one byte."""
 LZ4_BLOCK: Final = 0x808200
 """The largest block, in bytes: 8 MiB of incompressible data. A larger number is not a length."""
+MAX_UNPACKED_INITRD: Final = 2 << 30
+"""The bytes in one initrd. One with the firmware of all GPUs has less than half of that."""
 _XZ_FOOTER: Final = 12
 """The size of the footer, in bytes: checksum, index size, the header's flags, and `YZ`."""
 _CHUNK_BYTES: Final = 1 << 20
@@ -93,14 +95,16 @@ def _is_xz_truncated(piece: Piece, at: int, size: int) -> bool:
     return True
 
 
-def _is_gzip_truncated(piece: Piece, at: int, size: int) -> bool:
+def _is_gzip_truncated(piece: Piece, at: int, size: int, room: int = MAX_UNPACKED_INITRD) -> bool:
     unpacker = zlib.decompressobj(_GZIP_WINDOW)
     try:
         while at < size and not unpacker.eof:
             packed = piece(_CHUNK_BYTES, at)
             at += len(packed)
             while packed and not unpacker.eof:
-                unpacker.decompress(packed, _CHUNK_BYTES)
+                room -= len(unpacker.decompress(packed, _CHUNK_BYTES))
+                if room < 0:
+                    return False  # too large to tell
                 packed = unpacker.unconsumed_tail
     except zlib.error:
         return False  # damaged in another way, or not gzip at all

@@ -7,10 +7,10 @@ Ubuntu's snapshots have all architectures below one address.
 
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Final
+from typing import Final, TypeAlias
 
 from trialboot.core.packages.apt_answers import ListedVersion, PackageIndex
 from trialboot.core.packages.package_changes import PackageChange
@@ -28,6 +28,8 @@ _OF_OTHER_ARCHIVE: Final = re.compile(r"(?i)[+~.\d](?:esm|fips|ppa|cloud)[.\d]")
 _UBUNTU_PRO: Final = ("UbuntuESM", "UbuntuFIPS")
 """The beginnings of its origins."""
 _LOGGED: Final = re.compile(r"(?m)^(\S+ \S+) (?:install|upgrade) ([^\s:]+):\S+ (\S+) (\S+)$")
+LoggedChange: TypeAlias = tuple[str, str, str]
+"""The local time, and the versions before and after."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -163,7 +165,17 @@ def build_commands_to_add(
     )
 
 
-def list_times_when_listed(log: str, row: PackageChange, now: Timestamp) -> list[Timestamp]:
+def parse_dpkg_log(log: str) -> dict[str, list[LoggedChange]]:
+    """Return the installations and upgrades in dpkg's log, by the name of their package."""
+    found: dict[str, list[LoggedChange]] = {}
+    for match in _LOGGED.finditer(log):
+        found.setdefault(match[2], []).append((match[1], match[3], match[4]))
+    return found
+
+
+def list_times_when_listed(
+    log: Mapping[str, Sequence[LoggedChange]], row: PackageChange, now: Timestamp
+) -> list[Timestamp]:
     """Return when an archive may have listed a package's previous version, the likeliest first.
 
     That is when dpkg's log says that it was installed, or a day before, because apt's lists may be
@@ -171,8 +183,8 @@ def list_times_when_listed(log: str, row: PackageChange, now: Timestamp) -> list
     """
     runs = [
         (at, old, new)
-        for text, name, old, new in _LOGGED.findall(log)
-        if name == row.name and (at := _parse_local_time(text))
+        for text, old, new in log.get(row.name, ())
+        if (at := _parse_local_time(text))
     ]
     came = min((at for at, old, new in runs if new == row.before != old), default=None)
     # The result must not change by the minute, or no snapshot would ever count as added.

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.unit.core.formats.compressed_files import PACKED, cut
+from tests.unit.core.formats.compressed_files import PACKED, TEXT, cut
+from trialboot.core.formats.compressed_initrd import _is_gzip_truncated
 
 
 @pytest.mark.parametrize("content", PACKED.values(), ids=PACKED)
@@ -27,3 +28,12 @@ def test_truncated_xz_is_detected_despite_false_footer_magic() -> None:
 @pytest.mark.parametrize("content", [b"", b"070701", b"\x1f\x8bno gzip at all", bytes(200)])
 def test_unrecognized_format_is_not_reported_as_truncated(content: bytes) -> None:
     assert not cut(content)
+
+
+@pytest.mark.parametrize(("room", "is_told"), [(len(TEXT), True), (len(TEXT) // 2, False)])
+def test_gzip_is_unpacked_only_up_to_a_limit(room: int, *, is_told: bool) -> None:
+    short = PACKED["gzip"][:-4]
+    assert (
+        _is_gzip_truncated(lambda count, at: short[at : at + count], 0, len(short), room)
+        is is_told
+    )

@@ -10,6 +10,7 @@ from trialboot.core.packages.snapshot_archive import (
     build_commands_to_add,
     list_snapshots,
     list_times_when_listed,
+    parse_dpkg_log,
 )
 from trialboot.core.timestamp import add_seconds, to_timestamp
 
@@ -130,7 +131,7 @@ UPGRADED = f"{WENT} upgrade runc:amd64 1 2\n2025-05-03 07:00:00 upgrade runc:amd
 
 def test_version_is_looked_for_when_it_was_installed():
     log = f"{UPGRADED}{CAME} install runc:amd64 <none> 1\n2025-01-01 00:00:00 upgrade a:all 0 1\n"
-    assert list_times_when_listed(log, row("runc"), AT) == [
+    assert list_times_when_listed(parse_dpkg_log(log), row("runc"), AT) == [
         local(CAME),
         add_seconds(local(CAME), -DAY),
         add_seconds(local(WENT), -DAY),
@@ -138,10 +139,11 @@ def test_version_is_looked_for_when_it_was_installed():
 
 
 def test_version_of_unknown_age_is_looked_for_before_its_upgrade():
-    found = list_times_when_listed(f"x y install runc:amd64 0 1\n{UPGRADED}", row("runc"), AT)
+    log = parse_dpkg_log(f"x y install runc:amd64 0 1\n{UPGRADED}")
+    found = list_times_when_listed(log, row("runc"), AT)
     assert found == [add_seconds(local(WENT), -days * DAY) for days in (1, 7, 30, 120)]
 
 
 def test_times_without_a_log_stay_the_same_all_day():
-    early, late = (list_times_when_listed("", row("a"), x) for x in (AT, add_seconds(AT, 3600)))
+    early, late = (list_times_when_listed({}, row("a"), x) for x in (AT, add_seconds(AT, 3600)))
     assert early == late
