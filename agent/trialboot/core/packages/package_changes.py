@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import Package
+from trialboot.core.grouping import group_by
 from trialboot.core.packages.version_text import describe_versions
 from trialboot.core.packages.vital_packages import is_c_library, is_vital_package
 
@@ -73,6 +74,17 @@ def merge_package_changes(
     )
 
 
+def merge_many_package_changes(
+    differences: Iterable[tuple[PackageChange, ...]],
+) -> tuple[PackageChange, ...]:
+    """Merge consecutive differences. Each takes time only for the packages that it has."""
+    merged: dict[str, list[PackageChange]] = {}
+    for rows in differences:
+        earlier = tuple(x for name in {row.name for row in rows} for x in merged.pop(name, ()))
+        merged |= group_by(merge_package_changes(earlier, rows), lambda row: row.name)
+    return tuple(sorted(row for rows in merged.values() for row in rows))
+
+
 def removed_and_added_versions(
     changes: tuple[PackageChange, ...],
 ) -> tuple[set[Package], set[Package]]:
@@ -124,9 +136,7 @@ def _make_change(old: Package, new: Package) -> PackageChange:
 
 def group_by_source(changes: Iterable[PackageChange]) -> tuple[SourceChange, ...]:
     """Return one change for each source package, in the order in which they first appear."""
-    groups: dict[str, list[PackageChange]] = {}
-    for row in changes:
-        groups.setdefault(row.source or row.name, []).append(row)
+    groups = group_by(changes, lambda row: row.source or row.name)
     return tuple(_make_source_change(name, rows) for name, rows in groups.items())
 
 

@@ -72,7 +72,7 @@ def build_apt_command(arguments: Sequence[str], *, may_downgrade: bool = True) -
 
 def name_previous_version(row: PackageChange, rows: Sequence[PackageChange]) -> str:
     """Return apt's word for a package's previous version, in a command for all `rows`."""
-    return f"{_name_for_apt(row, rows)}={row.before}"
+    return f"{_name_for_apt(row, is_native=_is_native(rows))}={row.before}"
 
 
 def build_source_hold_command(sources: Sequence[SourceChange]) -> str:
@@ -92,7 +92,8 @@ def build_hold_command(changed: ChangedPackages) -> str:
         return ""
     if is_rpm(rows):
         return shlex.join(["dnf", "versionlock", "add", *dict.fromkeys(row.name for row in rows)])
-    return shlex.join(["apt-mark", "hold", *(_name_for_apt(row, rows) for row in rows)])
+    is_native = _is_native(rows)
+    return shlex.join(["apt-mark", "hold", *(_name_for_apt(x, is_native=is_native) for x in rows)])
 
 
 def is_rpm(rows: Sequence[PackageChange]) -> bool:
@@ -100,6 +101,9 @@ def is_rpm(rows: Sequence[PackageChange]) -> bool:
     return any(row.architecture in RPM_ARCHITECTURES for row in rows)
 
 
-def _name_for_apt(row: PackageChange, rows: Sequence[PackageChange]) -> str:
-    is_plain = row.architecture == "all" or {x.architecture for x in rows} - {"all"} in _NATIVE
-    return row.name if is_plain else f"{row.name}:{row.architecture}"
+def _is_native(rows: Sequence[PackageChange]) -> bool:
+    return {row.architecture for row in rows} - {"all"} in _NATIVE
+
+
+def _name_for_apt(row: PackageChange, *, is_native: bool) -> str:
+    return row.name if is_native or row.architecture == "all" else f"{row.name}:{row.architecture}"

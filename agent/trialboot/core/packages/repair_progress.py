@@ -97,10 +97,11 @@ def find_start_of_repair(
 
     The failure's own time would be too late, because an operator may downgrade before the verdict.
     """
+    repairs = {*earlier_repairs}
     times = (
         run.time
         for run, source in list_source_changes(journal, NEVER)
-        if (source.name, source.after) in versions or source in earlier_repairs
+        if (source.name, source.after) in versions or source in repairs
     )
     return max((time for time in times if time <= failed_at), default=NEVER)
 
@@ -118,8 +119,10 @@ def list_downgrades_before_last(
 ) -> tuple[SourceChange, ...]:
     """Return those downgrades in effect that a later one of them has had to follow."""
     in_effect = list_downgrades_in_effect(journal, versions)
-    times = {x.name: run.time for run, x in list_source_changes(journal, NEVER) if x in in_effect}
-    return tuple(each for each in in_effect if times[each.name] < max(times.values()))
+    wanted = {*in_effect}
+    times = {x.name: run.time for run, x in list_source_changes(journal, NEVER) if x in wanted}
+    last = max(times.values(), default=NEVER)
+    return tuple(each for each in in_effect if times[each.name] < last)
 
 
 def list_source_changes(

@@ -13,7 +13,7 @@ from trialboot.core.packages.package_changes import (
     group_by_source,
     has_boot_package,
     is_vital_change,
-    merge_package_changes,
+    merge_many_package_changes,
 )
 from trialboot.core.packages.package_run_journal import KEPT
 from trialboot.core.packages.transaction import Journal, Transaction
@@ -60,10 +60,9 @@ def list_changed_packages(
     A package fits the fault if the verdict names it, or if a failed check depends on it.
     """
     runs = [run for run in journal if since <= run.time <= until]
-    rows: tuple[PackageChange, ...] = ()
-    for run in runs:
-        if not isinstance(run.changes, Unknown):
-            rows = merge_package_changes(rows, run.changes)
+    rows = merge_many_package_changes(
+        x.changes for x in runs if not isinstance(x.changes, Unknown)
+    )
     with_settings = {name for run in runs for name in run.with_settings}
     why_incomplete = _why_incomplete(journal, runs, since)
     return rank_changed_packages(rows, verdict, why_incomplete, with_settings)

@@ -88,8 +88,20 @@ def _look_up_suspects(
 ) -> Iterator[SourceChange]:
     """Yield each suspect's change since a time, or else in the run that has brought it."""
     changed = list_changed_packages(journal, since, failure.at).sources if since else ()
-    for name, version in map(split_version, failure.suspects):
-        fits = [x for x in changed if (x.name, x.after) == (name, version)]
-        if not fits and (at := find_start_of_suspects(journal, {(name, version)}, failure.at)):
-            fits = [x for x in list_changed_packages(journal, at, at).sources if x.name == name]
-        yield fits[0] if fits else SourceChange(name=name, before="", after=version, packages=())
+    found = {(each.name, each.after): each for each in changed}
+    versions = [*map(split_version, failure.suspects)]
+    missing = {*versions} - found.keys()
+    brought = {
+        (source.name, source.after): run.time
+        for run, source in list_source_changes(journal if missing else (), NEVER)
+        if run.time <= failure.at and (source.name, source.after) in missing
+    }
+    in_run = {
+        (at, each.name): each
+        for at in set(filter(None, brought.values()))
+        for each in list_changed_packages(journal, at, at).sources
+    }
+    for name, version in versions:
+        lost = SourceChange(name=name, before="", after=version, packages=())
+        at = brought.get((name, version), NEVER)
+        yield found.get((name, version)) or in_run.get((at, name), lost)
