@@ -8,6 +8,7 @@ from __future__ import annotations  # Python 3.10 resolves no name in quotes wit
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from math import ceil
 from typing import ClassVar, Final
 
@@ -94,7 +95,7 @@ class NodeObjectFacts:
 NO_NODE_FACTS: Final = NodeObjectFacts()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Board:
     """The fleet's whole state."""
 
@@ -110,7 +111,11 @@ class Board:
 
     def entry_for_node(self, node: str) -> Entry | None:
         """Return a node's entry; None if it has none."""
-        return next((entry for entry in self.entries if entry.node == node), None)
+        return self._entries_by_node.get(node)
+
+    @cached_property
+    def _entries_by_node(self) -> Mapping[str, Entry]:
+        return {entry.node: entry for entry in reversed(self.entries)}
 
     def with_entry(self, node: str, entry: Entry | None) -> Board:
         """Return the board as it will be once a node has written or removed its entry."""

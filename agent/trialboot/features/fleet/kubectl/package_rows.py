@@ -1,10 +1,11 @@
 """Lays out packages in the plugin: soaks, failures, and the nodes that have the suspects."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import asdict, replace
 from typing import Final
 
+from trialboot.core.grouping import group_by
 from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
@@ -50,41 +51,81 @@ _HOLDABLE: Final = re.compile(r"(?!linux(?:-|$))[a-z0-9][-a-z0-9+.]+")
 """A source package, but none of the kernel: holding Ubuntu's linux-meta ends kernel updates."""
 
 
+class _NodesWithSuspects:
+    """Looks up which nodes have, await or leave out the suspects of the board's failures."""
+
+    def __init__(self, found: Sequence[NodeRolloutStatus], board: Board) -> None:
+        suspects = {version for each in list_package_failures(board) for version in each.suspects}
+        digests = set(map(digest_version, suspects))
+        self._having: dict[str, list[str]] = {}
+        self._skipping: dict[str, list[str]] = {}
+        self._lacking: dict[str, list[str]] = {}
+        summaries = {x.node.name: x.node.summary for x in found if suspects and x.node.summary}
+        self.newer = {version for each in summaries.values() for version in each.newer.split()}
+        self.rest_waits = {name: each.rest_waits for name, each in summaries.items()}
+        for name, summary in summaries.items():
+            left_out = (x.version for x in summary.waiting if x.what == "upgrade")
+            for index, keys in (
+                (self._having, digests.intersection(summary.unbooted.split())),
+                (self._skipping, digests.intersection(summary.planned.split())),
+                (self._lacking, suspects.intersection(left_out)),
+            ):
+                for key in keys:
+                    index.setdefault(key, []).append(name)
+
+    def has_any(self, versions: Iterable[str]) -> bool:
+        """Return whether `find` would name a node."""
+        return any(
+            x in self._lacking or digest in self._having or digest in self._skipping
+            for x in versions
+            for digest in (digest_version(x),)
+        )
+
+    def find(self, versions: Collection[str]) -> tuple[list[str], list[str], list[str]]:
+        """Return the nodes that have not booted a version, wait with it, and leave it out."""
+        digests = [*map(digest_version, versions)]
+        having = {name for x in digests for name in self._having.get(x, ())}
+        skipping = {name for x in digests for name in self._skipping.get(x, ())}
+        lacking = {name for x in versions for name in self._lacking.get(x, ())}
+        return sorted(having), sorted(skipping), sorted(lacking - skipping)
+
+
 def _list_current_failures(
-    found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
+    nodes: _NodesWithSuspects, board: Board, now: Timestamp
 ) -> list[PackagesFailed]:
     """Return the failures of packages that are recent or awaited: lasting and new ones first."""
     failures = sorted(
         list_package_failures(board), key=lambda x: (x.is_unhealthy, x.at), reverse=True
     )
     since = add_seconds(now, -_SHOWN_FOR)
-    return [
-        each
-        for each in failures
-        if each.at > since or each.overflows or any(_find_nodes(found, each.suspects))
-    ]
+    return [x for x in failures if x.at > since or x.overflows or nodes.has_any(x.suspects)]
 
 
 def with_package_soaks(
     found: Sequence[NodeRolloutStatus], board: Board
 ) -> list[NodeRolloutStatus]:
     """Return the standings, with the versions that each upgrading node soaks for the others."""
-    return [_with_soak(each, board) for each in found]
+    planned = {x for each in board.reports if isinstance(each, Upgrading) for x in each.suspects}
+    new = {*list_new_versions(board, planned)}
+    return [_with_soak(each, board, new) for each in found]
 
 
-def _with_soak(standing: NodeRolloutStatus, board: Board) -> NodeRolloutStatus:
+def _with_soak(
+    standing: NodeRolloutStatus, board: Board, new: Collection[str]
+) -> NodeRolloutStatus:
     if standing.stage is not RolloutStage.UPGRADING or not board.rules.soak:
         return standing
     turns = (x for x in board.reports_by(standing.node.name) if isinstance(x, Upgrading))
-    new = sorted(version for turn in turns for version in list_new_versions(board, turn.suspects))
-    return replace(standing, why=f"it soaks {join_names(new, 2)}") if new else standing
+    own = sorted(version for turn in turns for version in turn.suspects if version in new)
+    return replace(standing, why=f"it soaks {join_names(own, 2)}") if own else standing
 
 
 def with_package_failures(
     found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
 ) -> list[NodeRolloutStatus]:
     """Return the standings, with a stage of its own for an idle node on which a package failed."""
-    failures = {each.node: each for each in reversed(_list_current_failures(found, board, now))}
+    current = _list_current_failures(_NodesWithSuspects(found, board), board, now)
+    failures = {each.node: each for each in reversed(current)}
     return [_with_failure(each, failures.get(each.node.name)) for each in found]
 
 
@@ -106,11 +147,14 @@ def find_package_headlines(
     found: Sequence[NodeRolloutStatus], board: Board, now: Timestamp
 ) -> Iterator[Headline]:
     """Yield a headline for each failure that lasts, or holds an upgrade or a reboot."""
-    for each in _list_current_failures(found, board, now):
-        is_felt = each.is_unhealthy or any(_find_nodes(found, each.suspects))
+    nodes = _NodesWithSuspects(found, board)
+    failures = _list_current_failures(nodes, board, now)
+    all_stopped = _find_stopped_versions(board, failures)
+    for each in failures:
+        is_felt = each.is_unhealthy or nodes.has_any(each.suspects)
         if each.overflows:
             yield Headline(TextColor.BAD, "STOPPED", _TOO_MANY.format(each.node))
-        elif is_felt and (stopped := _list_stopped(board, each)):
+        elif is_felt and (stopped := [x for x in each.suspects if x in all_stopped]):
             text = f"{join_names(stopped, 2)} failed on {each.node}"
             yield Headline(TextColor.BAD, "STOPPED", text)
 
@@ -122,45 +166,52 @@ def render_package_failures(
     summaries = [each.node.summary for each in found if each.node.summary]
     if waits := [*describe_waiting_packages(asdict(x) for y in summaries for x in y.waiting)]:
         yield from ("", Table(waits))
-    failures = _list_current_failures(found, board, now)
+    nodes = _NodesWithSuspects(found, board)
+    failures = _list_current_failures(nodes, board, now)
+    all_stopped = _find_stopped_versions(board, failures)
     for node in sorted({each.node for each in failures if each.overflows}):
         yield SuggestedCommand(f"kubectl trialboot retry {node}", _NARROW.format(node))
-    for each in {x.suspects: x for x in failures if x.suspects}.values():
-        same = [x for x in failures if x.suspects == each.suspects]
-        stopped = _list_stopped(board, each)
-        having, skipping, lacking = _find_nodes(found, each.suspects)
-        wanted = [version for version in stopped if any(_find_nodes(found, (version,)))]
-        newer = [version for summary in summaries for version in summary.newer.split()]
-        chosen = (choose_step(x, wanted, newer, is_gone=x.node in board.nodes.gone) for x in same)
-        steps = dict.fromkeys(filter(None, chosen if stopped else ()))
-        them = "some" if each.suspects[1:] else "them"
-        by_hand = [version for version in stopped if is_node_suspect(version)]
-        packages = [version for version in stopped if version not in by_hand]
-        held = _find_waits_of_other_updates(found, lacking)
-        free = [name for name in lacking if name not in held]
-        is_repaired = not any(x.is_unhealthy for x in same)
-        is_final = len(stopped) == len(each.suspects)
-        rows = (
-            ("suspects", join_names(each.suspects, 16)),
-            *(("failed" if is_final else "inconclusive", f"on {x.node}: {x.why}") for x in same),
-            (f"have {them}", having and f"{join_names(having)}: not rebooted since"),
-            (f"lack {them}", free and f"{join_names(free)}: other updates go on"),
-            *((f"lack {them}", f"{x}: other updates wait too: {why}") for x, why in held.items()),
-            ("waiting", skipping and f"{join_names(skipping)}: the whole upgrade waits"),
-            ("by hand", by_hand and _BY_HAND.format(join_names(by_hand))),
-            ("the play", packages and _PLAY.format("" if is_repaired else "after the repair, ")),
-            ("to do", "" if steps else _WAIT if stopped else _GOES_ON),
-        )
-        yield ""
-        yield Table([(label, text) for label, text in rows if text], most=4)
-        yield from (SuggestedCommand(step.command, step.text) for step in steps)
-        if skipping:
-            label = f"To let other updates go on, with apt on {join_names(skipping)}:"
-            yield from _suggest_hold(packages, label)
-        elif is_repaired and not (lacking or steps):
-            yield from _suggest_hold(
-                packages, "For the play, with apt on each node that lacks it:"
-            )
+    named = (each for each in failures if each.suspects)
+    for suspects, same in group_by(named, lambda each: each.suspects).items():
+        stopped = [version for version in suspects if version in all_stopped]
+        yield from _render_same_failures(same, stopped, nodes, board)
+
+
+def _render_same_failures(
+    same: Sequence[PackagesFailed], stopped: Sequence[str], nodes: _NodesWithSuspects, board: Board
+) -> Iterator[Block]:
+    """Yield the failures that have the same suspects, of which these are stopped."""
+    suspects, newer, rest_waits = same[0].suspects, nodes.newer, nodes.rest_waits
+    having, skipping, lacking = nodes.find(suspects)
+    wanted = [version for version in stopped if nodes.has_any((version,))]
+    chosen = (choose_step(x, wanted, newer, is_gone=x.node in board.nodes.gone) for x in same)
+    steps = dict.fromkeys(filter(None, chosen if stopped else ()))
+    them = "some" if suspects[1:] else "them"
+    by_hand = [version for version in stopped if is_node_suspect(version)]
+    packages = [version for version in stopped if version not in by_hand]
+    held = {name: rest_waits[name] for name in lacking if rest_waits[name]}
+    free = [name for name in lacking if name not in held]
+    is_repaired = not any(x.is_unhealthy for x in same)
+    is_final = len(stopped) == len(suspects)
+    rows = (
+        ("suspects", join_names(suspects, 16)),
+        *(("failed" if is_final else "inconclusive", f"on {x.node}: {x.why}") for x in same),
+        (f"have {them}", having and f"{join_names(having)}: not rebooted since"),
+        (f"lack {them}", free and f"{join_names(free)}: other updates go on"),
+        *((f"lack {them}", f"{x}: other updates wait too: {why}") for x, why in held.items()),
+        ("waiting", skipping and f"{join_names(skipping)}: the whole upgrade waits"),
+        ("by hand", by_hand and _BY_HAND.format(join_names(by_hand))),
+        ("the play", packages and _PLAY.format("" if is_repaired else "after the repair, ")),
+        ("to do", "" if steps else _WAIT if stopped else _GOES_ON),
+    )
+    yield ""
+    yield Table([(label, text) for label, text in rows if text], most=4)
+    yield from (SuggestedCommand(step.command, step.text) for step in steps)
+    if skipping:
+        label = f"To let other updates go on, with apt on {join_names(skipping)}:"
+        yield from _suggest_hold(packages, label)
+    elif is_repaired and not (lacking or steps):
+        yield from _suggest_hold(packages, "For the play, with apt on each node that lacks it:")
 
 
 def _suggest_hold(stopped: Sequence[str], label: str) -> Iterator[Block]:
@@ -171,30 +222,6 @@ def _suggest_hold(stopped: Sequence[str], label: str) -> Iterator[Block]:
         yield "A held package gets no security fixes: unhold it when a newer version is out."
 
 
-def _list_stopped(board: Board, failure: PackagesFailed) -> list[str]:
-    found = find_failures_by_version(board, failure.suspects)
-    return [version for version, failures in found.items() if is_version_stopped(failures)]
-
-
-def _find_waits_of_other_updates(
-    found: Sequence[NodeRolloutStatus], names: Sequence[str]
-) -> dict[str, str]:
-    """Return those of the nodes that do not install the rest of an upgrade yet, and why."""
-    waits = {x.node.name: x.node.summary.rest_waits for x in found if x.node.summary}
-    return {name: waits[name] for name in names if waits[name]}
-
-
-def _find_nodes(
-    found: Sequence[NodeRolloutStatus], versions: Sequence[str]
-) -> tuple[list[str], list[str], list[str]]:
-    """Return the nodes that have not booted a version, wait with it, and leave it out."""
-    digests = set(map(digest_version, versions))
-    nodes = {each.node.name: each.node.summary for each in found if each.node.summary}
-    having = [name for name, x in nodes.items() if not digests.isdisjoint(x.unbooted.split())]
-    skipping = [name for name, x in nodes.items() if not digests.isdisjoint(x.planned.split())]
-    lacking = [
-        name
-        for name, summary in nodes.items()
-        if any(x.what == "upgrade" and x.version in versions for x in summary.waiting)
-    ]
-    return having, skipping, [name for name in lacking if name not in skipping]
+def _find_stopped_versions(board: Board, failures: Iterable[PackagesFailed]) -> set[str]:
+    found = find_failures_by_version(board, {x for each in failures for x in each.suspects})
+    return {version for version, some in found.items() if is_version_stopped(some)}

@@ -24,9 +24,10 @@ def find_users_of_budget(
     """Return the nodes that count against the budget for any of the waiting changes."""
     summaries = (each.node.summary for each in found)
     waiting = dict.fromkeys(each.update for each in summaries if each and each.waits)
+    by_parts = {each.parts: each for each in reversed(waiting)}  # node groups share the budget
     return {
         name: exposure
-        for update in waiting or (ANY_UPDATE,)
+        for update in [*reversed(by_parts.values())] or (ANY_UPDATE,)
         for name, exposure in find_nodes_at_risk(board, update, now).items()
     }
 

@@ -4,8 +4,8 @@ A waiting node publishes only what it wants to try. Its answer is computed here,
 the node applies itself, so it is as current as the board.
 """
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
@@ -14,7 +14,6 @@ from trialboot.core.rollout.board import (
     Board,
     BoardSettings,
     NodeObjectFacts,
-    Permission,
     is_soak_confirmation_overdue,
 )
 from trialboot.core.rollout.board_entries import (
@@ -22,9 +21,8 @@ from trialboot.core.rollout.board_entries import (
     Broken,
     Entry,
     PackageReport,
-    Passed,
-    Proven,
     Rebooting,
+    RebootRequested,
     Rejected,
     Soaking,
     Stalled,
@@ -40,22 +38,17 @@ from trialboot.features.fleet.rules.application_comparison import is_comparison_
 from trialboot.features.fleet.rules.board.board_format import NOTE_PREFIX
 from trialboot.features.fleet.rules.board.board_settings import find_recalled_part
 from trialboot.features.fleet.rules.board.evidence_on_update import (
-    DAY,
     is_confirmed_success,
     is_entry_about_any_part,
     is_unexpired_reboot_request,
-    list_reports_on_parts,
 )
 from trialboot.features.fleet.rules.overview.node_summary import NodeSummary
 from trialboot.features.fleet.rules.overview.parse_node_objects import ParsedNodeObject
+from trialboot.features.fleet.rules.overview.predicted_answers import PredictedAnswers
 from trialboot.features.fleet.rules.soaks.bad_soak import BAD_SOAK_LASTS
 from trialboot.features.fleet.rules.soaks.soak import describe_soak_trouble
-from trialboot.features.fleet.rules.trials.new_update_limit import YOUNG_SOAKS
 from trialboot.features.fleet.rules.trials.recall import is_report_on_non_trial_reboot
-from trialboot.features.fleet.rules.trials.turn_decision import (
-    decide_permission,
-    is_named_as_canary,
-)
+from trialboot.features.fleet.rules.trials.turn_decision import is_named_as_canary
 from trialboot.features.fleet.rules.turns.at_risk import OVERDUE
 from trialboot.features.fleet.rules.turns.broken_nodes import is_report_on_boot_without_trial
 from trialboot.features.fleet.rules.turns.budget import find_nodes_at_risk, is_reboot_overdue
@@ -113,10 +106,15 @@ class NodeRolloutStatus:
     parts: tuple[str, ...] = ()
     why: str = ""
     since: Timestamp = NEVER
-    until: Timestamp = NEVER
-    """The earliest end of a soak or of a wait; empty if that is not known."""
+    find_end: Callable[[], Timestamp] = field(default=lambda: NEVER, compare=False, repr=False)
+    """Returns `until`. That takes time, and most screens show it only for a few nodes."""
     is_queued: bool = False
     """As in `Permission`."""
+
+    @property
+    def until(self) -> Timestamp:
+        """The earliest end of a soak or of a wait; empty if that is not known."""
+        return self.find_end()
 
 
 _BY_REASON: Final = {
@@ -146,7 +144,7 @@ def derive_node_statuses(
     board = board and with_node_facts(board, nodes)
     found = [_derive_node_status(node, board, now) for node in nodes]
     found = [*_with_permissions(found, board, now)]
-    wanted = [*{part for each in found if each.stage in WAITING_STAGES for part in each.parts}]
+    wanted = frozenset(x for each in found if each.stage in WAITING_STAGES for x in each.parts)
     for name in board.nodes.gone if board else ():
         reported = board.reports_by(name) if board else ()
         turns = (e for e in reported if e.is_under_way or isinstance(e, Soaking))
@@ -177,28 +175,50 @@ def with_node_facts(board: Board, nodes: Sequence[ParsedNodeObject]) -> Board:
 def _with_permissions(
     found: Sequence[NodeRolloutStatus], board: Board | None, now: Timestamp
 ) -> Iterator[NodeRolloutStatus]:
-    """Add the board's answer to each waiting node. Nodes that ask alike share one."""
-    known: dict[object, NodeRolloutStatus] = {}
+    """Yield the standings, with the board's answer for each waiting node, in any order."""
+    alike: dict[object, list[tuple[NodeRolloutStatus, NodeSummary]]] = {}
     at_risk = find_nodes_at_risk(board, ANY_UPDATE, now) if board else {}
     for each in found:
         node, summary = each.node, each.node.summary
         if each.stage is not RolloutStage.WAITING or summary is None:
             yield each
-            continue
-        reported = board.reports_by(node.name) if board else ()
-        own = (e for e in reported if is_entry_about_any_part(e, summary.parts))
-        is_special = node.is_control_plane or any(own) or node.name in at_risk
-        asks = replace(
-            summary, token="", behind_since=NEVER, since=summary.since if summary.late else NEVER
-        )
-        key = (
-            node.name
-            if is_special
-            else (asks, board and is_named_as_canary(board.rules, node.name))
-        )
-        if key not in known:
-            known[key] = _status_of_waiting_node(each, summary, board, now)
-        yield replace(known[key], node=node)
+        elif summary.held or summary.phase is not Phase.ARMED:
+            yield replace(each, stage=RolloutStage.HELD, why=summary.held or "it is not armed yet")
+        elif board is None or summary.alone:
+            yield replace(each, stage=RolloutStage.CLEARED, why="the board has no say")
+        elif not summary.parts:
+            yield replace(each, why="what it changes is not known yet")
+        else:
+            key = node.name if node.name in at_risk else _identify_question(node, summary, board)
+            alike.setdefault(key, []).append((each, summary))
+    if board:
+        for group in alike.values():
+            answers = PredictedAnswers(board, [(x.node, summary) for x, summary in group], now)
+            yield from (_with_answer(each, summary.since, answers) for each, summary in group)
+
+
+def _identify_question(node: ParsedNodeObject, summary: NodeSummary, board: Board) -> object:
+    """Return a value that is equal for nodes which get the same answers.
+
+    A worker's request for a reboot matters only to servers, and to nodes that request one too.
+    """
+    own = (x for x in board.reports_by(node.name) if not isinstance(x, RebootRequested))
+    if node.is_control_plane or any(is_entry_about_any_part(x, summary.parts) for x in own):
+        return node.name
+    return summary.update, summary.late, is_named_as_canary(board.rules, node.name)
+
+
+def _with_answer(
+    found: NodeRolloutStatus, since: Timestamp, answers: PredictedAnswers
+) -> NodeRolloutStatus:
+    permission = answers.answer_now(since)
+    if permission.is_granted:
+        why = "it may take the next turn" if permission.must_report_turn else permission.why
+        return replace(found, stage=RolloutStage.CLEARED, why=why)
+    if permission.answer is BoardAnswer.FAILED:
+        return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
+    find_end = partial(answers.find_end_of_wait, since)
+    return replace(found, why=permission.why, find_end=find_end, is_queued=permission.is_queued)
 
 
 def find_unmatched_settings(found: Sequence[NodeRolloutStatus], board: Board) -> Iterator[str]:
@@ -364,8 +384,10 @@ def _status_if_soaking(
             yield replace(soak, stage=RolloutStage.STALLED, why=report.why)
         elif trouble:
             yield replace(soak, stage=RolloutStage.UNHEALTHY, why=trouble)
+        elif report.why:
+            yield replace(soak, why=report.why)
         else:
-            yield replace(soak, why=report.why, until=NEVER if report.why else end)
+            yield replace(soak, find_end=partial(add_seconds, report.at, rules.soak))
 
 
 def _status_from_summary(
@@ -387,86 +409,6 @@ def _status_from_summary(
     if node.reason in WORSE_REASONS:
         return replace(found, stage=RolloutStage.WORSE, why=node.message)
     return replace(found, stage=RolloutStage.WAITING) if summary.waits else found
-
-
-def _status_of_waiting_node(
-    found: NodeRolloutStatus, summary: NodeSummary, board: Board | None, now: Timestamp
-) -> NodeRolloutStatus:
-    """Return the standing of a node with an update that it has not tried."""
-    if summary.held or summary.phase is not Phase.ARMED:
-        return replace(found, stage=RolloutStage.HELD, why=summary.held or "it is not armed yet")
-    if board is None or summary.alone:
-        return replace(found, stage=RolloutStage.CLEARED, why="the board has no say")
-    if not summary.parts:
-        return replace(found, stage=RolloutStage.WAITING, why="what it changes is not known yet")
-    answer = partial(_predict_permission, board, found.node, summary)
-    permission = answer(now, confirmed=False)
-    if permission.is_granted:
-        why = "it may take the next turn" if permission.must_report_turn else permission.why
-        return replace(found, stage=RolloutStage.CLEARED, why=why)
-    if permission.answer is BoardAnswer.FAILED:
-        return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
-    ends = (
-        end
-        for end in _times_when_permission_may_change(board, summary, now)
-        if answer(end, confirmed=True).is_granted
-    )
-    return replace(
-        found,
-        stage=RolloutStage.WAITING,
-        why=permission.why,
-        until=next(ends, NEVER),
-        is_queued=permission.is_queued,
-    )
-
-
-def _predict_permission(
-    board: Board, node: ParsedNodeObject, summary: NodeSummary, now: Timestamp, *, confirmed: bool
-) -> Permission:
-    """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
-    if confirmed:
-        board = replace(
-            board, entries=tuple(_as_if_confirmed(each, now) for each in board.entries)
-        )
-    return decide_permission(
-        board,
-        node.name,
-        summary.update,
-        now=now,
-        late=summary.late,
-        since=summary.since,
-        control_plane=node.is_control_plane,
-    )
-
-
-def _as_if_confirmed(entry: Entry, now: Timestamp) -> Entry:
-    """Return an entry as it will be if its node stays healthy, and reports its soak and days."""
-    entry = replace(entry, earlier=tuple(_as_if_confirmed(each, now) for each in entry.earlier))
-    if isinstance(entry, Passed) and not entry.why:
-        return entry.as_kind(Proven, days=int(seconds_between(entry.at, now) / DAY))
-    return entry
-
-
-def _times_when_permission_may_change(
-    board: Board, summary: NodeSummary, now: Timestamp
-) -> list[Timestamp]:
-    """Return the future times at which the answer may change by itself, in their order."""
-    successes = [
-        each
-        for each in list_reports_on_parts(board, summary.parts)
-        if each.kind is BoardReportKind.SOUND
-    ]
-    if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
-        return []
-    delays = (
-        board.rules.soak,
-        summary.late,
-        board.rules.servers_wait,
-        YOUNG_SOAKS * board.rules.soak,
-        DAY,
-    )
-    ends = {add_seconds(each.at, delay) for each in successes for delay in delays}
-    return sorted(end for end in (*ends, add_seconds(summary.since, summary.late)) if end > now)
 
 
 def _status_from_reports(

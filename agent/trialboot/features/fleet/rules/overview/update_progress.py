@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from trialboot.core.grouping import group_by
 from trialboot.core.rollout.board import Board, BoardSettings
 from trialboot.core.rollout.board_entries import Entry, Rejected, Undecided
 from trialboot.core.timestamp import Timestamp
@@ -43,20 +44,26 @@ def summarize_updates(
     reports = sorted(reported, key=lambda each: each.at, reverse=True)
     own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)
     changes = dict.fromkeys(filter(None, (*(each.update.parts for each in reports), *own)))
-    every = [_summarize_update(parts, found, reports, board.rules, now) for parts in changes]
+    reports_on = group_by(reports, lambda each: each.update.parts)
+    nodes_with = group_by(found, lambda each: each.parts)
+    every = [
+        _summarize_update(parts, nodes_with[parts], reports_on[parts], board.rules, now)
+        for parts in changes
+    ]
     done = [each for each in every if not (each.trying or each.waiting or each.failed)]
-    return [each for each in every if each not in done[1:]]
+    older = {each.parts for each in done[1:]}
+    return [each for each in every if each.parts not in older]
 
 
 def _summarize_update(
     parts: tuple[str, ...],
     found: Sequence[NodeRolloutStatus],
-    reports: Sequence[Entry],
+    reported: Sequence[Entry],
     rules: BoardSettings,
     now: Timestamp,
 ) -> UpdateProgress:
-    reported = [each for each in reports if each.update.parts == parts]
-    stages = {each.node.name: each.stage for each in found if each.parts == parts}
+    """Count the nodes and the reports that have exactly these parts."""
+    stages = {each.node.name: each.stage for each in found}
     proven = {each.node for each in reported if is_confirmed_success(each, rules, now)}
     failed = {
         each.node
