@@ -14,6 +14,7 @@ test of a later package run then counts only against that run.
 
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
+from functools import cache, partial
 from typing import Final
 
 from trialboot.core.kubernetes.remembered_pods import (
@@ -216,6 +217,7 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
 
     A node that is no control only says that it has worked, and whether that was under the update.
     """
+    list_blamed = cache(partial(_list_blamed, board, this))
     for report in board.reports_by_others(this.node):
         if isinstance(report, Passed) and report.failing:
             suffix = _digest_update(report.update.parts)
@@ -228,7 +230,7 @@ def _list_answers(board: Board, this: OwnNodeFacts, now: Timestamp) -> Iterator[
             results, suffix = {}, ""
         else:
             continue
-        void = _list_blamed(board, this, report.update) if report.failing else set()
+        void = list_blamed(report.update) if report.failing else set()
         for digest in report.failing:
             if digest in results and (results[digest] or digest not in void):
                 yield digest + suffix, results[digest]

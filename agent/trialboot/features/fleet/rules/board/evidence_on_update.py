@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import Final
 
 from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate
@@ -76,13 +77,14 @@ def gather_evidence(
     alike = (each for each in successes if each.update.node_group == update.node_group)
     proven = tuple(each for each in alike if seconds_between(each.at, now) >= late)
     has_worked = any(not each.idle for each in proven)
-    split = list_failures_that_firmware_may_explain(reports, node, update)
+    split = {*list_failures_that_firmware_may_explain(reports, node, update)}
+    alone = [x for x in board.reports if is_final_failure(x) and is_only_firmware(x.update)]
     counting = (x for x in reports if x.node != node or count_inconclusive_failures(x))
     applying = [
         each
         for each in counting
         if _applies_to(each, update, is_gone=each.node in board.nodes.gone)
-        if not (each in split or _is_set_aside_for_firmware(board, each, update))
+        if not (each in split or _is_set_aside_for_firmware(board, each, update, alone))
     ]
     against = tuple(
         each
@@ -141,18 +143,19 @@ def _applies_to(report: Entry, update: BoardUpdate, *, is_gone: bool) -> bool:
     return not (tried or has_nobody_to_narrow_it)
 
 
-def _is_set_aside_for_firmware(board: Board, report: Entry, update: BoardUpdate) -> bool:
+def _is_set_aside_for_firmware(
+    board: Board, report: Entry, update: BoardUpdate, alone: Sequence[Entry]
+) -> bool:
     """Return whether an update lacks the failed firmware, or has it without the kernel."""
-    is_explained = _is_explained_by_firmware(board, report, update)
+    is_explained = _is_explained_by_firmware(report, update, alone)
     return is_explained or is_firmware_due_for_own_trial(board, report, update)
 
 
-def _is_explained_by_firmware(board: Board, report: Entry, update: BoardUpdate) -> bool:
-    """Return whether a kernel had firmware that fails alone, and that the update lacks."""
+def _is_explained_by_firmware(report: Entry, update: BoardUpdate, alone: Sequence[Entry]) -> bool:
+    """Return whether a kernel had firmware that has failed `alone`, and that the update lacks."""
     if isinstance(report, Proven) or not find_kernel_part(report.update):
         return False
-    lacked = {*select_firmware_parts(report.update.parts)}.difference(update.all_parts)
-    alone = (e for e in board.reports if is_final_failure(e) and is_only_firmware(e.update))
+    lacked = {*select_firmware_parts({*report.update.parts}.difference(update.all_parts))}
     return bool(lacked) and any(
         lacked.issuperset(list_suspect_firmware(each))
         or any(map(stands_for_many_firmware_files, lacked.intersection(each.update.parts)))
@@ -183,7 +186,12 @@ def is_only_firmware(update: BoardUpdate) -> bool:
 
 def find_kernel_part(update: BoardUpdate) -> str:
     """Return the part that names an update's kernel; empty if it keeps the kernel."""
-    return next(iter(select_parts(update.parts, PartKind.KERNEL)), "")
+    return _find_kernel_among(update.parts)
+
+
+@lru_cache(256)  # thousands of reports name a few updates
+def _find_kernel_among(parts: tuple[str, ...]) -> str:
+    return next(iter(select_parts(parts, PartKind.KERNEL)), "")
 
 
 def find_kernel_release(update: BoardUpdate) -> str:

@@ -3,7 +3,7 @@
 from itertools import islice
 from typing import Final
 
-from trialboot.core.rollout.board import Board
+from trialboot.core.rollout.board import Board, BoardUpdate
 from trialboot.core.rollout.board_entries import Entry, PackageReport, Proven
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.core.timestamp import Timestamp, seconds_between
@@ -27,20 +27,28 @@ def find_obsolete_entries(board: Board, now: Timestamp) -> list[str]:
     """
     gone = (entry for entry in board.entries if entry.node in board.nodes.gone)
     old = (e for e in gone if all(_is_obsolete(each, now) for each in e.all_reports))
-    return [*islice((e.node for e in old if not _may_have_hung(board, e, now)), MAX_AT_ONCE)]
+    known: dict[BoardUpdate, bool] = {}
+    return [
+        *islice((e.node for e in old if not _may_have_hung(board, e, now, known)), MAX_AT_ONCE)
+    ]
 
 
-def _may_have_hung(board: Board, entry: Entry, now: Timestamp) -> bool:
-    """Return whether the limit for a young update needs an entry. A full board stops all."""
+def _may_have_hung(
+    board: Board, entry: Entry, now: Timestamp, known: dict[BoardUpdate, bool]
+) -> bool:
+    """Return whether the limit for a young update needs an entry. A full board stops all.
+
+    `known` keeps for each update whether it has lasted, because that takes a pass over the board.
+    """
     if board.size > CROWDED:
         return False
     successes = [each for each in entry.all_reports if isinstance(each, Proven)]
     last = max(successes, key=lambda each: each.at, default=None)
-    return (
-        last is not None
-        and is_node_deleted_within_a_day(board, last)
-        and not has_peer_run_update_for_a_day(board, last, now)
-    )
+    if last is None or not is_node_deleted_within_a_day(board, last):
+        return False
+    if last.update not in known:
+        known[last.update] = has_peer_run_update_for_a_day(board, last, now)
+    return not known[last.update]
 
 
 def _is_obsolete(report: Entry, now: Timestamp) -> bool:

@@ -4,6 +4,8 @@ The drain of a broken node moves its pods to the emptiest node, which is usually
 the update after it. So a node without load rolls back too, and does so first.
 """
 
+from collections.abc import Callable
+from functools import cache, partial
 from typing import Final
 
 from trialboot.core.rollout.board import Board, Recall
@@ -97,8 +99,9 @@ def why_idle_node_rolls_back_too(
     lacks_load = seen and seen.missing_work
     if not (good and own and lacks_load):
         return None
+    list_idle = partial(_list_last_idle_nodes, board)
     for other in board.reports_by_others(node):
-        if isinstance(other, Failed) and _may_follow(board, own, other, now):
+        if isinstance(other, Failed) and _may_follow(board, own, other, now, list_idle):
             why = f"applications fail on {other.node}, whose drain would move them here"
             return Recall(fingerprint=good.fingerprint, part="", trouble=why, in_doubt=True)
     return None
@@ -108,14 +111,21 @@ def find_idle_node_about_to_roll_back(board: Board, own: Failed, now: Timestamp)
     """Return a node that may be about to ask for its rollback before a broken one; or empty."""
     if seconds_between(own.at, now) >= min(FOLLOWER_WAIT, 2 * board.rules.soak):
         return ""
+    list_idle = cache(partial(_list_last_idle_nodes, board))
     for other in board.reports_by_others(own.node):
         has_followed = isinstance(other, Failed) and other.is_unhealthy and not other.blamed
-        if has_followed or _may_follow(board, other, own, now):
+        if has_followed or _may_follow(board, other, own, now, list_idle):
             return other.node
     return ""
 
 
-def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> bool:
+def _may_follow(
+    board: Board,
+    report: Entry,
+    broken: Failed,
+    now: Timestamp,
+    list_idle: Callable[[Failed], list[str]],
+) -> bool:
     """Return whether a node goes back with a broken one, provided that it has no load.
 
     A second trial is not given up for another node's first, or this could repeat.
@@ -129,7 +139,7 @@ def _may_follow(board: Board, report: Entry, broken: Failed, now: Timestamp) -> 
     # A soak that began after the failure had permission in spite of it.
     if seconds_between(broken.at, report.since or report.at) >= FOLLOWER_WAIT:
         return False
-    if not (isinstance(report, Soaking) or report.node in _list_last_idle_nodes(board, broken)):
+    if not (isinstance(report, Soaking) or report.node in list_idle(broken)):
         return False
     against = gather_evidence(board, report.node, report.update, now).against
     return any(each.node == broken.node for each in against)

@@ -1,8 +1,10 @@
 """Lists the firmware and microcode that the board stops, so that kernels can go without them."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
+from trialboot.core.grouping import group_by
 from trialboot.core.rollout.board import ENOUGH, Board
 from trialboot.core.rollout.board_entries import Entry, Failed, Proven
 from trialboot.core.timestamp import Timestamp
@@ -37,13 +39,21 @@ def list_firmware_failures(board: Board, node: str, now: Timestamp) -> tuple[Fir
     )
     reports = list_reports_on_parts(board, select_firmware_parts(named))
     others = (each for each in reports if each.node != node and each.update.parts)
-    troubles = (
+    troubles = [
         each
         for each in others
         if (isinstance(each, Failed) and not each.shared)
         or is_node_report_overdue(board, each, now)
-    )
-    return (*(_describe_failure(board, each, reports, now) for each in troubles), *recalls)
+    ]
+    # Hundreds of nodes may report the same, and each description takes a pass over the board.
+    alike = {_identify_trouble(each): each for each in troubles}
+    described = {key: _describe_failure(board, x, reports, now) for key, x in alike.items()}
+    return (*(replace(described[_identify_trouble(x)], node=x.node) for x in troubles), *recalls)
+
+
+def _identify_trouble(report: Entry) -> object:
+    """Return all that `_describe_failure` reads of a report, but for its node."""
+    return report.update, is_final_failure(report), isinstance(report, Failed) and report.contents
 
 
 def _describe_failure(
@@ -80,9 +90,7 @@ def _find_cleared_node_groups(
     loaded = (each for each in same if each.update.loads_firmware or not has_files)
     successes = [e for e in select_successes_of_healthy_nodes(board, loaded, now) if not e.idle]
     is_rare = count_distinct_nodes(filter(is_final_failure, same)) < board.rules.failures
-    for node_group, update in {each.update.node_group: each.update for each in successes}.items():
-        count = count_distinct_nodes(
-            each for each in successes if each.update.node_group == node_group
-        )
-        if not is_same_node_group(report, update) or (is_rare and count >= ENOUGH):
+    for node_group, some in group_by(successes, lambda each: each.update.node_group).items():
+        count = count_distinct_nodes(some)
+        if not is_same_node_group(report, some[0].update) or (is_rare and count >= ENOUGH):
             yield node_group

@@ -75,7 +75,7 @@ def find_reports_that_stop_update(
     """
     inconclusive_ones = find_inconclusive_failures(board, evidence, now)
     local = (each for each in inconclusive_ones if isinstance(each, Failed) and each.local)
-    foreign = [each for each in local if not is_same_node_group(each, update)]
+    foreign = {each for each in local if not is_same_node_group(each, update)}
     kinds = Failed if evidence.proven else Rejected
     failures: list[Entry] = [
         each
@@ -84,10 +84,11 @@ def find_reports_that_stop_update(
         and count_inconclusive_failures(each) != 1
         and each not in foreign
     ]
+    conclusive = {*failures}
     sources = {
         each.update.node_group if each in foreign else each.node: each
         for each in inconclusive_ones
-        if each not in failures and not _is_repeated_after_shared_fault(each)
+        if each not in conclusive and not _is_repeated_after_shared_fault(each)
     }
     single = [*sources.values()]
     final = [e for e in single if not (evidence.works_somewhere and will_same_node_retry(e, now))]
