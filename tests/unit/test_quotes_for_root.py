@@ -19,6 +19,7 @@ from trialboot.features.fleet.rules.overview.node_summary import (
     format_summary_annotation,
 )
 from trialboot.features.fleet.rules.overview.parse_node_objects import CONDITION, parse_node
+from trialboot.records.skipped_upgrade_records import load_skipped_upgrade, save_skipped_upgrade
 from trialboot.report import state_file
 from trialboot.report.advice.accept_command_hint import build_accept_command
 from trialboot.report.layout.screen_layout import SuggestedCommand, TerminalStyle, render_blocks
@@ -47,6 +48,12 @@ def test_files_that_all_users_may_read_have_no_quote(tmp_path: Path) -> None:
         assert [(x, x.stat().st_mode & 0o777) for x in files] == [
             (host.path(state_file.QUOTES_FOR_ROOT), 0o600)
         ]
+
+
+def test_reason_of_a_skipped_upgrade_has_no_quote(tmp_path: Path) -> None:
+    host = folder_host(tmp_path)
+    save_skipped_upgrade(host, MARKED, "")
+    assert load_skipped_upgrade(host).why.strip() == "flanneld keeps exiting"
 
 
 def _failing(*reasons: str) -> dict[str, Any]:

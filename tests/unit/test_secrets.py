@@ -152,6 +152,10 @@ ERRORS: Final[dict[str, Callable[[], object]]] = {
     "a line that GRUB cannot pass on": lambda: quote_command_line(f'{ARGUMENT} "a'),
     "a syntax error for GRUB": lambda: _raised(lambda: parse_script(f"for a {ARGUMENT}")),
     "several commands in an entry": lambda: _boot_entry(f"{ARGUMENT} a;b"),
+    "a word of an entry that depends on the boot": lambda: _boot_entry(f"{ARGUMENT}${{a}}"),
+    "arguments in another order": lambda: describe_argument_changes(
+        f"ro {ARGUMENT}", f"{ARGUMENT} ro"
+    ),
     "options that no entry can hold": lambda: _raised(
         lambda: format_known_good_entry("6", (), f"{ARGUMENT}\na")
     ),

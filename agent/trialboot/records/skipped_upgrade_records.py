@@ -6,6 +6,7 @@ from typing import Final
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
 from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade, is_skip_recent
+from trialboot.core.text.pod_quotes import drop_quotes
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
@@ -25,7 +26,7 @@ def load_skipped_upgrade(host: Host) -> SkippedUpgrade | None:
 
 def save_skipped_upgrade(host: Host, why: str, taker: str) -> None:
     """Store that an automatic upgrade is skipped. Never raises: the journal says so too."""
-    skipped = SkippedUpgrade(at=host.timestamp(), why=why, taker=taker)
+    skipped = SkippedUpgrade(at=host.timestamp(), why=drop_quotes(why), taker=taker)
     for record in _SKIPPED:
         with suppress(StoreError):
             record.save(host, skipped)

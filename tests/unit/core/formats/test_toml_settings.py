@@ -71,6 +71,7 @@ def test_given_keys_are_read_and_missing_keys_get_defaults():
         ),
         ("door.colour = []", 'door.colour must be "red" or "light-blue", not []'),
         ("door.open = 'yes'", 'door.open must be true or false, not "yes"; write true'),
+        ("door.names = 'token=a'", 'door.names must be a list of names, not "token=***"'),
         ("door.names = 'a,b'", 'door.names must be a list of names, not "a,b"; write ["a", "b"]'),
         ("door.names = ['a', 1]", 'door.names must be a list of names, not ["a", 1]'),
         ("seconds = '3'", 'seconds must be a number of seconds, not "3"; write 3'),
