@@ -40,6 +40,7 @@ from trialboot.features.fleet.stored_board_answers import (
     read_last_fleet_answer,
     read_local_fleet_state,
 )
+from trialboot.host.unstored_records import list_unstored
 from trialboot.records import fleet_records
 from trialboot.writers import reboot_required_file
 
@@ -236,7 +237,9 @@ class FleetPollScheduler:
                 repeats = not has_reboot_skipped_update(
                     trial, self._host.timestamp(), self._host.uptime()
                 )
-            if (
+            if list_unstored(self._host):  # it would try nothing, and ask again after the boot
+                reboot_required_file.clear_reboot_required(self._host)
+            elif (
                 repeats
                 or returns
                 or (requests_reboot and find_armed_update(trial) and self.is_member)

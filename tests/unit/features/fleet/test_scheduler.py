@@ -272,6 +272,19 @@ def test_flag_for_new_pods_lasts_only_while_that_reboot_is_due(desk: FleetDesk, 
     assert not desk.host.exists(reboot_required_file.FLAG)
 
 
+def test_node_with_a_full_disk_asks_for_no_reboot(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.calls = True
+    desk.later(20)
+    draft = desk.host.path(POLL_STATE).with_name(".looked.json.draft")
+    draft.mkdir()
+    desk.later(SOON)
+    assert not desk.host.exists(reboot_required_file.FLAG)
+    draft.rmdir()
+    desk.later(SOON)
+    assert desk.host.exists(reboot_required_file.FLAG)
+
+
 def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
     records.save(desk.host, POLL_STATE, PollState(boot=trials.LATER, requests_reboot=True))
     desk.remembers(BoardMembership(seen=True, polled_at=at(719)))
