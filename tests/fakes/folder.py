@@ -41,6 +41,13 @@ def _without(what: str) -> Callable[..., Any]:
     return refuse
 
 
+class TickingHost(Host):
+    """A host whose uptime goes on with its monotonic clock."""
+
+    def uptime(self) -> float:
+        return Host.uptime(self) + self.monotonic()
+
+
 def folder_host(root: Path, **doubles: Any) -> Host:
     """Return a host with these files, whose programs and bus do not answer but for `doubles`."""
     clock = Clock()

@@ -220,6 +220,7 @@ class Node(ABC):
             behind=self.behind,
             asked=asked,
             is_member=self.membership.seen,
+            uptime=self._agenda.seconds - self.started,
         )
 
     def _is_reboot_useful_and_safe(self, asked: LastBoardAnswer | None) -> bool:

@@ -1,12 +1,13 @@
 """A simulated node that follows its package runs as the daemon does, and asks for its turn."""
 
 from collections.abc import Callable, Hashable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from types import SimpleNamespace
 
-from tests.fakes.folder import folder_host, write
 from tests.fleet.commands import CommandMember
+from tests.fleet.member import Member
 from trialboot.cli import upgrade_question
+from trialboot.core.basic_host_facts import BootId
 from trialboot.core.checks.package_run_losses import has_package_run_followed_baseline
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import PackageRunState, Transaction
@@ -24,7 +25,6 @@ from trialboot.core.rollout.packages.upgrade_stops import (
 )
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, Outcome
-from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.events import Event, Judgement, Retried
 from trialboot.daemon.history import HistoryRecorder
 from trialboot.daemon.package_results import PackageResultTracker
@@ -36,8 +36,22 @@ from trialboot.features.fleet.rules.soaks.soak_checks import (
     SoakBaseline,
     check_workloads_during_soak,
 )
+from trialboot.host.host import Host
 from trialboot.records.verdict_records import LAST_SOUND
 from trialboot.records.workload_records import WORK
+
+
+@dataclass(frozen=True, kw_only=True)
+class _HostOfNode(Host):
+    """A node's folder. Its boot and uptime are not in files, which would be written very often."""
+
+    node: Member
+
+    def boot_id(self) -> BootId:
+        return self.node.boot
+
+    def uptime(self) -> float:
+        return self.node.read_uptime()
 
 
 class UpgradingMember(CommandMember):
@@ -49,15 +63,13 @@ class UpgradingMember(CommandMember):
     upgrade_pause = upgrade_question.PAUSE
     """Seconds after a no until «may-upgrade» asks again, which are more in a large cluster."""
     _request: UpgradeRequest | None = None
-    _learned_at = NEVER
+    _baseline = SimpleNamespace(boot="", uptime=0.0)
 
     def _start_daemon(self) -> None:
-        agenda = self._agenda
         if self._boots == 1:
-            self._disk = folder_host(self.root, now=agenda.now, monotonic=agenda.monotonic)
+            self._disk = _HostOfNode(root=self.root, now=self.clock.now, node=self)
             self._runs = SimpleNamespace(journal=())
         LAST_SOUND.remove(self._disk)
-        write(self.root, "/proc/sys/kernel/random/boot_id", f"{self.boot}\n")
         self._history = HistoryRecorder(self._disk, self.boot)
         due = SimpleNamespace(mark=self.verify_after)
         self._tracker = PackageResultTracker(self._disk, self._runs, due, lambda: None)
@@ -94,15 +106,14 @@ class UpgradingMember(CommandMember):
     @property
     def follows_package_run(self) -> bool:
         """Whether a verification is strict. A node's stored baseline has no real date."""
-        baseline = SimpleNamespace(learned_at=self._learned_at)
-        return has_package_run_followed_baseline(self._runs.journal, baseline, self.boot)
+        return has_package_run_followed_baseline(self._runs.journal, self._baseline, self.boot)
 
     def _advance(self, event: Event) -> None:
         if not isinstance(event, Judgement):
             super()._advance(event)
             return
         if event.verdict.outcome is Outcome.SOUND:
-            self._learned_at = event.at
+            self._baseline = SimpleNamespace(boot=self.boot, uptime=self.read_uptime())
             LAST_SOUND.save(self._disk, event)
         if event.verdict.outcome is Outcome.WORSE:
             self._store_work()
@@ -110,7 +121,6 @@ class UpgradingMember(CommandMember):
         super()._advance(self._tracker.follow_verdict(self.trial, event))
         is_news = was.judged is None or was.judged.outcome is not event.verdict.outcome
         if is_news or was.phase is not self.trial.phase:
-            write(self.root, "/proc/uptime", f"{self._agenda.seconds - self.started:.2f} 0.00\n")
             self._history.record(self.trial, None)
         self._record_packages()
         if self._read_packages() != before:
@@ -186,7 +196,10 @@ class UpgradingMember(CommandMember):
         if self.membership.polled_at and not self.membership.seen:  # it has found no board
             return True
         plan = tuple(name_version(name, str(version)) for name, version in versions.items())
-        request = UpgradeRequest(at=self._agenda.timestamp(), plan=plan, taker="timer")
+        now = self._disk.moment()
+        request = UpgradeRequest(
+            at=now.at, boot=now.boot, uptime=now.uptime, plan=plan, taker="timer"
+        )
         is_stopped = find_remembered_stop(find_upgrade_stops(self._api.board), plan)
         self._request = request if is_stopped else continue_wait(self._request, request)
         asked = self.poll()

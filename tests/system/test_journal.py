@@ -11,6 +11,7 @@ from tests.system import toys
 from tests.system.conftest import on_each_suite
 from tests.system.packages import Installed, apt
 from trialboot.core.basic_host_facts import BootId, Package
+from trialboot.core.moment import Moment
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.package_changes import diff_packages
 from trialboot.core.packages.package_run_journal import (
@@ -19,7 +20,6 @@ from trialboot.core.packages.package_run_journal import (
 )
 from trialboot.core.packages.transaction import (
     NO_REPORT,
-    ClockReading,
     Journal,
     PackageRunState,
     Transaction,
@@ -79,7 +79,7 @@ class Daemon:
             journal,
             read_dpkg_database(self._host).condition,
             diff_packages(before, self._packages),
-            now=ClockReading(boot=boot, uptime=Host().uptime(), time=NOW),
+            now=Moment(boot=boot, uptime=Host().uptime(), at=NOW),
             alive=frozenset(),
             locked=False,
         )

@@ -25,6 +25,7 @@ from trialboot.core.packages.repair_step import (
     choose_repair_step,
     plan_reinstall,
 )
+from trialboot.core.packages.run_order import find_start_of_period
 from trialboot.core.packages.snapshot_archive import SOURCES_FILE
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.packages.failure_states import BLAMING, FailureState
@@ -34,6 +35,7 @@ from trialboot.core.rollout.packages.package_failure_suspects import (
 )
 from trialboot.core.rollout.packages.package_results import (
     PackageFailure,
+    find_place_of_failure,
     get_source,
     split_version,
 )
@@ -134,12 +136,15 @@ def _read_progress(
 ) -> RepairProgress:
     """Return the progress with the reported suspects, or else all since the node was sound."""
     trial = read_trial(host)
-    last_sound = read_last_sound_boot_time_if_needed(host, trial, journal)
+    last_sound = read_last_sound_boot_time_if_needed(host, trial)
     if not lasting:
-        return find_repair_progress(journal, last_sound, trial.boot, trial.judged)
-    since = find_start_of_failures(journal, lasting, last_sound) or min(x.at for x in lasting)
-    start = min(find_start_of_repair(journal, _split(x.suspects), x.at, blamed) for x in lasting)
-    found = find_repair_progress(journal, since, trial.boot, trial.judged, repair_start=start)
+        start = find_start_of_period(journal, last_sound) if last_sound else None
+        return find_repair_progress(journal, start, trial.boot, trial.judged)
+    before = [(journal[: find_place_of_failure(journal, x)], x.suspects) for x in lasting]
+    start = find_start_of_failures(journal, lasting, last_sound)
+    start = min(len(runs) for runs, _ in before) if start is None else start
+    repair = min(find_start_of_repair(runs, _split(suspects), blamed) for runs, suspects in before)
+    found = find_repair_progress(journal, start, trial.boot, trial.judged, repair_start=repair)
     names = frozenset(get_source(version) for each in lasting for version in each.suspects)
     return replace(found, suspects=names)
 

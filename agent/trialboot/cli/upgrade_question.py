@@ -20,7 +20,6 @@ from trialboot.core.rollout.packages.package_results import (
 )
 from trialboot.core.rollout.packages.upgrade_stops import find_remembered_stop
 from trialboot.core.status_enums import BoardAnswer
-from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host
 from trialboot.host.records import store_unstored
 from trialboot.readers.package_hook_notes import read_package_hook_notes
@@ -97,7 +96,7 @@ def ask_board(host: Host, versions: tuple[str, ...] | Unknown, taker: str) -> An
     while host.monotonic() < end:
         host.sleep(1.0)
         asked = LAST_ANSWER.load(host)
-        if abs(seconds_between(request.at, host.timestamp())) >= ASKER_WAITS:
+        if host.moment().seconds_since(request.asked) >= ASKER_WAITS:
             break  # a poll takes no turn for so old a question
         if not isinstance(asked, LastBoardAnswer) or asked == before:
             continue
@@ -124,18 +123,16 @@ def _find_answer(asked: LastBoardAnswer, request: UpgradeRequest) -> Answer | No
 
 def _store_question(host: Host, versions: tuple[str, ...] | Unknown, taker: str) -> UpgradeRequest:
     """Store a question under a time of its own: that time names its answer and its turn."""
-    before, done_at = REQUEST.load(host), DONE.load(host)
+    before = REQUEST.load(host)
     if isinstance(before, UpgradeRequest) and before.at == host.timestamp():
         host.sleep(1.0)
-    request, stops = (
-        UpgradeRequest(at=host.timestamp(), plan=versions, taker=taker),
-        STOPS.load(host),
+    now, stops = host.moment(), STOPS.load(host)
+    request = UpgradeRequest(
+        at=now.at, boot=now.boot, uptime=now.uptime, plan=versions, taker=taker
     )
     # During a pause or a stop, no canary has had its chance.
     if isinstance(before, UpgradeRequest) and not find_remembered_stop(stops, versions):
         request = continue_wait(before, request)
-    if isinstance(done_at, str) and done_at > request.at:  # the clock was set back
-        DONE.remove(host)
     REQUEST.save(host, request)
     return request
 

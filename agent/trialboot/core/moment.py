@@ -2,8 +2,7 @@
 
 from dataclasses import dataclass
 
-from trialboot.core.basic_host_facts import BootId
-from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -11,7 +10,8 @@ class Moment:
     """One moment on a node. Its date is for people, and its uptime for decisions."""
 
     at: Timestamp
-    boot: BootId
+    boot: str
+    """Empty if an older release has stored only the date."""
     uptime: float
     """Seconds since the kernel of `boot` started."""
 
@@ -21,6 +21,15 @@ class Moment:
         No clock runs through a reboot, so then the dates tell, unless they give less than this
         boot has lasted. A time that must have passed for certain begins anew in each boot.
         """
-        if earlier.boot == self.boot:
-            return self.uptime - earlier.uptime
-        return max(self.uptime, seconds_between(earlier.at, self.at))
+        by_date = seconds_between(earlier.at, self.at)
+        if not earlier.boot:
+            return abs(by_date)
+        return (
+            self.uptime - earlier.uptime
+            if earlier.boot == self.boot
+            else max(self.uptime, by_date)
+        )
+
+    def redate(self, earlier: "Moment") -> Timestamp:
+        """Return the date that an earlier moment has by the clock as it is set now."""
+        return add_seconds(self.at, -round(self.seconds_since(earlier)))

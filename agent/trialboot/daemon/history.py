@@ -6,6 +6,7 @@ from datetime import timedelta
 
 from trialboot import __version__
 from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.packages.run_order import find_start_of_period
 from trialboot.core.packages.run_times_and_restarts import (
     is_during_package_run,
     list_services_that_may_explain,
@@ -126,20 +127,21 @@ def add_changed_packages(
     verdict = judgement.verdict
     if verdict.outcome is not Outcome.WORSE:
         return judgement
-    since = read_last_sound_boot_time(host, judgement.at, runs)
+    since = read_last_sound_boot_time(host, judgement.at)
     lasting = list_lasting_failures(failures, verdict.outcome)
     if lasting or would_suspects_be_recorded(trial):
         return replace(judgement, packages=list_suspects(runs, lasting, since, verdict).rows)
-    changed = list_changed_packages(runs, since, judgement.at, verdict).rows if since else ()
+    start = find_start_of_period(runs, since) if since else len(runs)
+    changed = list_changed_packages(runs, verdict, start).rows
     return replace(judgement, packages=changed)
 
 
 def add_restarted_services(host: Host, runs: Journal, judgement: Judgement) -> Judgement:
     """Add to a worse verdict the services whose restart in a package run may explain it."""
     is_worse = judgement.verdict.outcome is Outcome.WORSE
-    if not (is_worse and (since := read_last_sound_boot_time(host, judgement.at, runs))):
+    if not (is_worse and (since := read_last_sound_boot_time(host, judgement.at))):
         return judgement
-    times = list_times_of_package_runs(tuple(x for x in runs if x.time >= since), judgement.boot)
+    times = list_times_of_package_runs(runs[find_start_of_period(runs, since) :], judgement.boot)
     restarted = tuple(
         unit
         for unit in list_services_that_may_explain(judgement.verdict)

@@ -69,16 +69,12 @@ class PackageResultTracker:
         if self._journal is not self._runs.journal:
             self._journal = journal = self._runs.journal
             host, work = self._host, load_known_workloads(self._host).usual
-            self._store(
-                with_package_runs(
-                    self._results, journal, host.boot_id(), work=work, now=host.timestamp()
-                )
-            )
+            self._store(with_package_runs(self._results, journal, work=work, now=host.moment()))
         turn = self._turn.turn and with_last_run(self._turn.turn, self._results.last_run)
         if turn:
             done = DONE.load(self._host)
             given_back = Timestamp(done) if isinstance(done, str) else NEVER
-            turn = end_if_unused(turn, given_back, self._host.timestamp())
+            turn = end_if_unused(turn, given_back, self._host.moment())
         self._turn.change(turn)
 
     def follow_poll(self, orders: PollOrders) -> None:
@@ -117,6 +113,7 @@ class PackageResultTracker:
             trial,
             judgement,
             journal,
+            uptime=self._host.uptime(),
             is_half_installed=is_half,
             last_start=load_known_workloads(self._host).last_start,
         )

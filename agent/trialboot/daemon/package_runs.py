@@ -10,6 +10,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import BootId, Unknown, empty_if_unknown
 from trialboot.core.errors import StoreError
+from trialboot.core.moment import Moment
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.node_upgrades import (
     add_node_upgrade,
@@ -27,7 +28,6 @@ from trialboot.core.packages.package_run_journal import (
     merge_database_diff_into_journal,
 )
 from trialboot.core.packages.transaction import (
-    ClockReading,
     Journal,
     Transaction,
     find_open_transaction,
@@ -39,7 +39,6 @@ from trialboot.host.host import Host
 from trialboot.readers import package_hook_notes
 from trialboot.records import package_records
 from trialboot.records.package_records import JOURNAL
-from trialboot.records.package_result_records import load_package_failures
 
 MAX_BYTES: Final = 8 << 20
 """The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""
@@ -115,7 +114,7 @@ class PackageRuns:
             self.journal,
             next_boot.condition,
             next_boot.packages,
-            now=ClockReading(boot=self._boot, uptime=self._host.uptime(), time=time),
+            now=Moment(boot=self._boot, uptime=self._host.uptime(), at=time),
             alive=package_hook_notes.find_live_pids(
                 self._host, list_pids_to_check_for_exit(self.journal)
             ),
@@ -153,9 +152,8 @@ class PackageRuns:
             return None
         with suppress(StoreError):  # the next verification finds the same change
             if rows := self.list_unrecorded_node_changes():
-                now = ClockReading(boot=self._boot, uptime=host.uptime(), time=host.timestamp())
-                failed_at = [each.at for each in load_package_failures(host)]
-                self._save_package_journal(add_node_upgrade(before, rows, seen, now, failed_at))
+                now = Moment(boot=self._boot, uptime=host.uptime(), at=host.timestamp())
+                self._save_package_journal(add_node_upgrade(before, rows, seen, now))
             known = package_records.load_node_versions(host)
             if (merged := merge_node_versions(known, seen.versions)) != known:
                 package_records.NODE_VERSIONS.save(host, merged)

@@ -347,9 +347,7 @@ class Daemon:
             ends=next_and_past_boot_records.load_boot_ends(self._host),
             probation_seconds=runner.policy.probation_seconds,
             failed_differences=read_changes_of_failed_update(self._host, trial),
-            last_sound_start=read_last_sound_boot_time_if_needed(
-                self._host, trial, snapshots.runs.journal
-            ),
+            last_sound_start=read_last_sound_boot_time_if_needed(self._host, trial),
             foreseen_settings=read_foreseen_settings(self._host, trial),
             behind=self._behind.behind,
             observed=runner.observed,

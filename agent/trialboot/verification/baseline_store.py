@@ -26,6 +26,7 @@ from trialboot.core.checks.wait_for_baseline import (
     is_cni_replaced,
 )
 from trialboot.core.errors import StoreError
+from trialboot.core.packages.run_order import find_place_after_run
 from trialboot.core.packages.service_shippers import select_shippers_of_services
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.sample.network_facts import Cni, NodeSample
@@ -141,6 +142,7 @@ def _learn_and_store(host: Host, judgement: Judgement, seen: NodeSample) -> Base
     if not is_first:
         baseline = renew_baseline(older[0], fresh, amendments.pin)
         baseline = keep_known_losses(baseline, older[0], judgement.verdict, seen.network)
+    baseline = replace(baseline, uptime=host.uptime())
     BASELINES.save(host, (baseline, *older)[:BASELINES_KEPT])
     expire_accepted_losses(host, baseline)
     return baseline
@@ -177,7 +179,7 @@ def _may_packages_be_to_blame(host: Host, baseline: Baseline, lost: set[str]) ->
 
     results = load_package_facts(host).results
     journal = empty_if_unknown(JOURNAL.load(host) or ())
-    unbooted = (run for run in journal if run.time > (results.booted_run or NEVER))
+    unbooted = journal[find_place_after_run(journal, results.booted_run or NEVER) :]
     is_open = select_shippers_of_services(unbooted, lost)
     if is_open or does_baseline_precede_package_run(host, baseline):
         return not lost.issubset(results.old_losses)

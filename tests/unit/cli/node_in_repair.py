@@ -10,6 +10,7 @@ from typing import Any, Final
 from tests.unit.report.states import PROVEN, state, trial
 from trialboot.cli.package_repair import find_repair_advice
 from trialboot.core.basic_host_facts import BootId
+from trialboot.core.moment import Moment
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
 from trialboot.core.rollout.board import PackageFinding
@@ -20,7 +21,7 @@ from trialboot.core.rollout.packages.package_failures import (
 )
 from trialboot.core.rollout.packages.package_results import PackageResults
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision, Trial
@@ -65,13 +66,17 @@ class NodeInRepair:
         )
         return replace(found, boot=BootId(f"boot-{self.boots}"))
 
+    @property
+    def uptime(self) -> float:
+        return seconds_between(BEGIN, self.now)
+
     def record_run(self, *changes: PackageChange) -> None:
         self.now = add_seconds(self.now, 60)
         run = Transaction(
             key=self.now,
             manager="apt",
             boot=self.trial.boot,
-            opened_at=1,
+            opened_at=self.uptime,
             time=self.now,
             state=PackageRunState.CLOSED,
             changes=changes,
@@ -82,10 +87,11 @@ class NodeInRepair:
     def judge(self, verdict: Verdict) -> None:
         self.now, self.verdict, self.is_verdict_due = add_seconds(self.now, 60), verdict, False
         event = Judgement(boot=self.trial.boot, at=self.now, verdict=verdict)
-        results = with_package_runs(
-            self.results, self.journal, event.boot, work=None, now=self.now
+        now = Moment(at=self.now, boot=event.boot, uptime=self.uptime)
+        results = with_package_runs(self.results, self.journal, work=None, now=now)
+        self.results, _ = with_package_verdict(
+            results, None, self.trial, event, self.journal, uptime=self.uptime
         )
-        self.results, _ = with_package_verdict(results, None, self.trial, event, self.journal)
 
     def reboot(self, verdict: Verdict) -> None:
         self.boots += 1
@@ -107,6 +113,7 @@ class NodeInRepair:
         due = () if self.is_verdict_due else None
         facts = {"at": self.now, "transactions": self.journal, "last_sound_start": BEGIN}
         facts |= {"package_failures": self.results.failures, "failing_so_far": due}
+        facts |= {"uptime": self.uptime}
         return state(self.trial, **{**facts, **inputs})
 
     def why(self, *, verbose: bool = False, **inputs: Any) -> str:

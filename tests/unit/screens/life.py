@@ -524,9 +524,8 @@ class Life(Node):
                 transactions=self.journal,
                 package_failures=load_package_failures(self.host),
                 failed_differences=read_changes_of_failed_update(self.host, trial),
-                last_sound_start=read_last_sound_boot_time_if_needed(
-                    self.host, trial, self.journal
-                ),
+                last_sound_start=read_last_sound_boot_time_if_needed(self.host, trial),
+                uptime=self.host.uptime(),
                 foreseen_settings=read_foreseen_settings(self.host, trial),
                 behind=self.behind,
                 observed=duration_and_counter_records.load_observed_boots(self.host),

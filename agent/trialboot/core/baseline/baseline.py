@@ -109,7 +109,7 @@ class Baseline:
     STORED_KEYS: ClassVar[dict[str, str]] = {"services": "daemons", "named_services": "services"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"policies", "static_routes", "virtual_functions", "services", "cards", "known_losses"}
-    ) | {"daemons"}
+    ) | {"daemons", "uptime"}
 
     format: int
     learned_at: Timestamp
@@ -123,6 +123,8 @@ class Baseline:
     routes: tuple[NodeRoute, ...]
     remote_routes: tuple[RemoteRoutes, ...]
     rules: tuple[NodeRule, ...]
+    uptime: float = 0.0
+    """When in `boot` it was learned."""
     ways: tuple[tuple[str, str], ...] = ()
     mac_origins: tuple[PodMacAssignment, ...] = ()
     pod_routes: tuple[PodRoutes, ...] = ()

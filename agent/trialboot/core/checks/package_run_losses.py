@@ -16,7 +16,6 @@ from trialboot.core.packages.transaction import (
     PackageRunState,
     Transaction,
 )
-from trialboot.core.timestamp import seconds_between
 
 _AFTERMATH: Final = 300.0
 """Seconds after a run in which the services that it has restarted may still fail."""
@@ -30,5 +29,5 @@ def has_package_run_followed_baseline(journal: Journal, baseline: Baseline, boot
 def _may_have_acted_after(run: Transaction, baseline: Baseline) -> bool:
     if run.state is PackageRunState.OPEN:
         return True
-    after_end = seconds_between(run.time, baseline.learned_at) - measure_run_duration(run)
-    return after_end < _AFTERMATH and may_have_changed_packages(run)
+    after_end = baseline.uptime - run.opened_at - measure_run_duration(run)
+    return (baseline.boot != run.boot or after_end < _AFTERMATH) and may_have_changed_packages(run)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.basic_host_facts import Package
+from trialboot.core.moment import Moment
 from trialboot.core.packages.node_versions import DISTRIBUTIONS, VersionSighting
 from trialboot.core.packages.package_changes import (
     PackageChange,
@@ -15,13 +16,12 @@ from trialboot.core.packages.package_changes import (
 from trialboot.core.packages.package_run_journal import add_finished_run
 from trialboot.core.packages.transaction import (
     NO_MANAGER,
-    ClockReading,
     Journal,
     PackageRunState,
     Transaction,
 )
 from trialboot.core.status_enums import Outcome
-from trialboot.core.timestamp import Timestamp, add_seconds, seconds_between
+from trialboot.core.timestamp import add_seconds, seconds_between
 from trialboot.core.verdict import Verdict
 
 _PACKAGE_NAMES: Final = {
@@ -71,21 +71,20 @@ def add_node_upgrade(
     journal: Journal,
     rows: tuple[PackageChange, ...],
     sighting: VersionSighting,
-    now: ClockReading,
-    failed_at: Collection[Timestamp] = (),
+    now: Moment,
 ) -> Journal:
     """Add changed versions as a run, unless the daemon has done that before it died.
 
     The run begins as early as it may have, so that the pods which came with it count against it.
-    But it follows all runs and failures, or a downgrade would not be taken for a repair.
+    But it does not begin before the last run.
     """
     earlier = [run.changes for run in journal if run.manager == NO_MANAGER]
     if earlier[-1:] == [rows]:
         return journal
-    past = (*(run.time for run in journal[-1:]), *failed_at)
-    began = min(max([sighting.earliest, *(add_seconds(at, 1) for at in past)]), now.time)
-    ended = sighting.latest if began <= sighting.latest <= now.time else now.time
-    opened_at = max(now.uptime - seconds_between(began, now.time), 0.0)
+    after_last = (add_seconds(now.redate(run.began), 1) for run in journal[-1:])
+    began = min(max([sighting.earliest, *after_last]), now.at)
+    ended = sighting.latest if began <= sighting.latest <= now.at else now.at
+    opened_at = max(now.uptime - seconds_between(began, now.at), 0.0)
     run = Transaction(
         key="",
         manager=NO_MANAGER,

@@ -7,10 +7,11 @@ difference. Both may be repeated with the same input. At most one transaction is
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
-from itertools import count, takewhile
+from itertools import count
 from typing import Final
 
 from trialboot.core.basic_host_facts import BootId, Package, Unknown, empty_if_unknown
+from trialboot.core.moment import Moment
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.hook_note import (
     NOBODY,
@@ -33,7 +34,6 @@ from trialboot.core.packages.package_contents import (
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     AptHistoryRecord,
-    ClockReading,
     Journal,
     PackageDatabaseState,
     PackageRunState,
@@ -42,7 +42,6 @@ from trialboot.core.packages.transaction import (
 )
 from trialboot.core.text.safe_text import shorten_sentence, shorten_text
 from trialboot.core.text.secret_masking import mask_secrets
-from trialboot.core.timestamp import Timestamp
 
 QUIET: Final = 60.0
 """Seconds after an end note in which the same leader can resume the same transaction.
@@ -262,7 +261,7 @@ def _add_planned_packages(before: tuple[str, ...], note: HookNote) -> tuple[str,
 
 
 def _mark_interrupted_transactions(
-    journal: Journal, boot: BootId, uptime: float, alive: frozenset[int], *, locked: bool
+    journal: Journal, boot: str, uptime: float, alive: frozenset[int], *, locked: bool
 ) -> Journal:
     """End transactions that are over without an end note, unless a database is still locked."""
 
@@ -296,7 +295,7 @@ def merge_database_diff_into_journal(
     condition: PackageDatabaseState,
     changes: tuple[PackageChange, ...] | Unknown,
     *,
-    now: ClockReading,
+    now: Moment,
     alive: frozenset[int],
     locked: bool,
     contents: Collection[PackageContents] = (),
@@ -356,18 +355,6 @@ def add_missing_sources(journal: Journal, installed: Iterable[Package]) -> Journ
     )
 
 
-def find_start_of_finished_runs(journal: Journal, since: Timestamp, until: Timestamp) -> Timestamp:
-    """Return a period's start, moved back to the interrupted runs that its first run has finished.
-
-    `dpkg --configure -a` changes no version, but it is what puts those of such a run to work.
-    """
-    if not any(since <= run.time <= until for run in journal):
-        return since
-    earlier = (run for run in reversed(journal) if run.time < since)
-    cut_short = takewhile(lambda run: run.state is PackageRunState.INTERRUPTED, earlier)
-    return min((run.time for run in cut_short if run.time), default=since)
-
-
 def _with_merged_package_changes(
     last: Transaction, changes: tuple[PackageChange, ...] | Unknown
 ) -> Transaction:
@@ -414,14 +401,14 @@ def _are_changes_already_recorded(journal: Journal, changes: tuple[PackageChange
     return came <= known_came and removed <= known_gone
 
 
-def _make_transaction_without_notes(journal: Journal, now: ClockReading) -> Transaction:
+def _make_transaction_without_notes(journal: Journal, now: Moment) -> Transaction:
     return Transaction(
         key=_make_unique_transaction_key(journal, now.boot, now.uptime, 0),
         manager=NO_REPORT,
         boot=now.boot,
         opened_at=now.uptime,
         closed_at=now.uptime,
-        time=now.time,
+        time=now.at,
         state=PackageRunState.CLOSED,
     )
 

@@ -6,9 +6,8 @@ from dataclasses import dataclass, replace
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.package_changes import SourceChange, group_by_source
 from trialboot.core.packages.suspect_packages import ChangedPackages, list_changed_packages
-from trialboot.core.packages.transaction import Journal, Transaction
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
-from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.verdict import Verdict
 
 
@@ -47,70 +46,64 @@ class RepairProgress:
 
 def find_repair_progress(
     journal: Journal,
-    since: Timestamp,
+    start: int | None,
     boot: str,
     verdict: Verdict | None,
     *,
-    repair_start: Timestamp = NEVER,
+    repair_start: int = 0,
 ) -> RepairProgress:
-    """Return the progress of a repair, if the runs from `since` on are suspected.
+    """Return the progress of a repair, if the runs from the place `start` on are suspected.
 
-    A downgrade up to `repair_start` was made for another reason, so it is no try at this fault.
+    A downgrade before `repair_start` was made for another reason, so it is no try at this fault.
     """
     seen: set[str] = set()
     tried: set[str] = set()
     in_effect: dict[str, tuple[SourceChange, str]] = {}
-    for run, source in list_source_changes(journal, since):
+    for place, source in list_source_changes(journal, start or 0):
         earlier, _ = in_effect.pop(source.name, (source, ""))
-        if source.name in seen and run.time > repair_start and _is_downgrade(source):
+        if source.name in seen and place >= repair_start and _is_downgrade(source):
             tried.add(source.name)
-            in_effect[source.name] = (_join_downgrades(earlier, source), run.boot)
+            in_effect[source.name] = (_join_downgrades(earlier, source), journal[place].boot)
         seen.add(source.name)
-    last = max((run.time for run in journal), default=since)
     return RepairProgress(
-        changed=list_changed_packages(journal, since, last, verdict),
+        changed=list_changed_packages(journal, verdict, start=start),
         tried=frozenset(tried),
         downgraded=tuple(source for source, _ in in_effect.values()),
         has_rebooted=all(boot != other for _, other in in_effect.values()),
     )
 
 
-def find_start_of_suspects(
-    journal: Journal, versions: Collection[tuple[str, str]], failed_at: Timestamp
-) -> Timestamp:
-    """Return the time of the first run that brought a failure's suspects; empty if not known."""
-    brought = {
-        source.name: run.time
-        for run, source in list_source_changes(journal, NEVER)
-        if run.time <= failed_at and (source.name, source.after) in versions
-    }
-    return min(brought.values(), default=NEVER)
+def find_places_of_versions(
+    journal: Journal, versions: Collection[tuple[str, str]]
+) -> dict[tuple[str, str], int]:
+    """Return the place of the last run that has brought each version, if the journal has it."""
+    changes = list_source_changes(journal)
+    return {(x.name, x.after): place for place, x in changes if (x.name, x.after) in versions}
 
 
 def find_start_of_repair(
-    journal: Journal,
+    before_failure: Journal,
     versions: Collection[tuple[str, str]],
-    failed_at: Timestamp,
     earlier_repairs: Collection[SourceChange],
-) -> Timestamp:
-    """Return the time of the last run before a failure that brought a suspect or was a repair.
+) -> int:
+    """Return the place after the last of these runs that brought a suspect or was a repair.
 
-    The failure's own time would be too late, because an operator may downgrade before the verdict.
+    The failure's own place would be too late: an operator may downgrade before the verdict.
     """
     repairs = {*earlier_repairs}
-    times = (
-        run.time
-        for run, source in list_source_changes(journal, NEVER)
+    places = (
+        place + 1
+        for place, source in list_source_changes(before_failure)
         if (source.name, source.after) in versions or source in repairs
     )
-    return max((time for time in times if time <= failed_at), default=NEVER)
+    return max(places, default=0)
 
 
 def list_downgrades_in_effect(
     journal: Journal, versions: Collection[tuple[str, str]]
 ) -> tuple[SourceChange, ...]:
     """Return the downgrades from these sources' versions that no later run has replaced."""
-    last = {source.name: source for _, source in list_source_changes(journal, NEVER)}
+    last = {source.name: source for _, source in list_source_changes(journal)}
     return tuple(x for x in last.values() if (x.name, x.before) in versions and _is_downgrade(x))
 
 
@@ -119,19 +112,16 @@ def list_downgrades_before_last(
 ) -> tuple[SourceChange, ...]:
     """Return those downgrades in effect that a later one of them has had to follow."""
     in_effect = list_downgrades_in_effect(journal, versions)
-    wanted = {*in_effect}
-    times = {x.name: run.time for run, x in list_source_changes(journal, NEVER) if x in wanted}
-    last = max(times.values(), default=NEVER)
-    return tuple(each for each in in_effect if times[each.name] < last)
+    places = {source.name: place for place, source in list_source_changes(journal)}
+    last = max((places[each.name] for each in in_effect), default=0)
+    return tuple(each for each in in_effect if places[each.name] < last)
 
 
-def list_source_changes(
-    journal: Journal, since: Timestamp
-) -> Iterator[tuple[Transaction, SourceChange]]:
-    """Yield each change of a source from a time on, with its run."""
-    for run in journal:
-        if run.time >= since and not isinstance(run.changes, Unknown):
-            yield from ((run, source) for source in group_by_source(run.changes))
+def list_source_changes(journal: Journal, start: int = 0) -> Iterator[tuple[int, SourceChange]]:
+    """Yield each change of a source from a place on, with the place of its run."""
+    for place, run in enumerate(journal[start:], start):
+        if not isinstance(run.changes, Unknown):
+            yield from ((place, source) for source in group_by_source(run.changes))
 
 
 def _is_downgrade(source: SourceChange) -> bool:

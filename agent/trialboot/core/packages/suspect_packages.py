@@ -18,7 +18,6 @@ from trialboot.core.packages.package_changes import (
 from trialboot.core.packages.package_run_journal import KEPT
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.packages.vital_packages import can_package_fail_check, is_vital_package
-from trialboot.core.timestamp import Timestamp
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 
 _NO_CAUSE: Final = re.compile(
@@ -53,18 +52,19 @@ class ChangedPackages:
 
 
 def list_changed_packages(
-    journal: Journal, since: Timestamp, until: Timestamp, verdict: Verdict | None = None
+    journal: Journal, verdict: Verdict | None = None, start: int | None = 0, end: int | None = None
 ) -> ChangedPackages:
-    """Return a period's package changes that no rollback undoes, the likeliest causes first.
+    """Return the changes between two places that no rollback undoes, the likeliest causes first.
 
-    A package fits the fault if the verdict names it, or if a failed check depends on it.
+    A package fits the fault if the verdict names it, or if a failed check depends on it. A `start`
+    of None is not known.
     """
-    runs = [run for run in journal if since <= run.time <= until]
+    runs = journal[start:end]
     rows = merge_many_package_changes(
         x.changes for x in runs if not isinstance(x.changes, Unknown)
     )
     with_settings = {name for run in runs for name in run.with_settings}
-    why_incomplete = _why_incomplete(journal, runs, since)
+    why_incomplete = _why_incomplete(journal, runs, start)
     return rank_changed_packages(rows, verdict, why_incomplete, with_settings)
 
 
@@ -98,15 +98,15 @@ def keep_vital_changes(run: Transaction) -> Transaction:
     return replace(run, changes=tuple(row for source in vital for row in source.packages))
 
 
-def _why_incomplete(journal: Journal, runs: Sequence[Transaction], since: Timestamp) -> str:
+def _why_incomplete(journal: Journal, runs: Sequence[Transaction], start: int | None) -> str:
     for run in runs:
         if isinstance(run.changes, Unknown):
             return run.changes.why
         if run.changed is not None:
             return f"not all {run.changed} changes of a package run are remembered"
-    if not since:
+    if start is None:
         return "it is not known when this node was last sound"
-    if len(journal) >= KEPT and journal[0].time > since:
+    if len(journal) >= KEPT and start == 0:
         return f"only the last {KEPT} package runs are remembered"
     return ""
 

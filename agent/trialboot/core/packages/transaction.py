@@ -3,7 +3,8 @@
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
-from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.moment import Moment
 from trialboot.core.packages.hook_note import NOBODY, PackageManagerProcess
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.python_compat import TextEnum
@@ -70,17 +71,6 @@ WHOLE: Final = PackageDatabaseState()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ClockReading:
-    """One moment, by both clocks."""
-
-    boot: BootId
-    uptime: float
-    """Seconds since the kernel started."""
-    time: Timestamp
-    """RFC 3339, UTC."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Transaction:
     """One run of a package manager with all its cycles, or a change without notes."""
 
@@ -120,6 +110,11 @@ class Transaction:
     """The package database was read after the last note."""
     heard: tuple[float, int] = (0.0, 0)
     """Time and pid of the last note, so that a note that is read twice counts once."""
+
+    @property
+    def began(self) -> Moment:
+        """When it opened."""
+        return Moment(at=self.time, boot=self.boot, uptime=self.opened_at)
 
 
 Journal = tuple[Transaction, ...]

@@ -15,6 +15,7 @@ from typing import ClassVar, Final
 from trialboot.core.basic_host_facts import EntryId, Unknown
 from trialboot.core.board_news import BoardNews
 from trialboot.core.boot_set import Fingerprint
+from trialboot.core.moment import Moment
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.rollout.board_entries import Entry, Soaking
 from trialboot.core.status_enums import BoardAnswer
@@ -258,6 +259,13 @@ class PackageFinding:
     """That is so, and no other cause shows."""
     is_first: bool = False
     """The node is soaking these versions."""
+    boot: str = ""
+    uptime: float = 0.0
+
+    @property
+    def moment(self) -> Moment:
+        """When the poll has found it."""
+        return Moment(at=self.at, boot=self.boot, uptime=self.uptime)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

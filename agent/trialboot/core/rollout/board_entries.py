@@ -399,6 +399,8 @@ class Upgrading(PackageReport):
 
     The note of the node that has soaked them lasts only until its next soak.
     """
+    is_unhealthy: bool = False
+    """A failure has begun in this turn. Releases up to 0.11.0 omit it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -108,8 +108,8 @@ def run_poll(
     boot: BootId,
 ) -> FinishedPoll | None:
     """Bring a node's entry up to date. Return None if the board was deleted meanwhile."""
-    now = access.read_server_time()
-    dates = follow_server_clock(access.load_own_dates(), now, access.read_uptime())
+    this, now = replace(this, boot=boot, uptime=access.read_uptime()), access.read_server_time()
+    dates = follow_server_clock(access.load_own_dates(), now, this.uptime)
     seen = _with_pods_observed(access, *with_true_dates(board, this, dates, now), now)
     this = replace(this, upgraded=seen.upgraded, observed=seen.observed)
     board = access.add_node_facts(board, this)

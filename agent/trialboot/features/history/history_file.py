@@ -7,7 +7,6 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import STATE
-from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
@@ -36,21 +35,20 @@ def read_history(host: Host) -> History | Unknown:
     return () if history is None else history
 
 
-def read_last_sound_boot_time_if_needed(host: Host, trial: Trial, runs: Journal) -> Timestamp:
+def read_last_sound_boot_time_if_needed(host: Host, trial: Trial) -> Timestamp:
     """Return `StateFileInputs.last_sound_start`. It is only read if packages may be to blame."""
     until = find_latest_time_of_suspect_packages(trial, host.timestamp())
-    return read_last_sound_boot_time(host, until, runs) if until else NEVER
+    return read_last_sound_boot_time(host, until) if until else NEVER
 
 
-def read_last_sound_boot_time(host: Host, before: Timestamp, runs: Journal) -> Timestamp:
+def read_last_sound_boot_time(host: Host, before: Timestamp) -> Timestamp:
     """Return since when package runs may have caused a fault at a time; empty if not known."""
     history, last_sound = read_history(host), LAST_SOUND.load(host)
     if isinstance(history, Unknown):
         return NEVER
-    since = find_start_of_suspect_runs(
+    return find_start_of_suspect_runs(
         history, before, None if isinstance(last_sound, Unknown) else last_sound
     )
-    return find_start_of_finished_runs(runs, since, before)
 
 
 def read_foreseen_settings(host: Host, trial: Trial) -> tuple[Change, ...]:

@@ -4,12 +4,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from trialboot.core.moment import Moment
 from trialboot.core.packages.node_versions import is_node_change
 from trialboot.core.packages.package_commands import (
     build_hold_command,
     build_undo_command,
     why_no_undo_command,
 )
+from trialboot.core.packages.run_order import find_end_of_period, find_start_of_period
 from trialboot.core.packages.suspect_packages import ChangedPackages, list_changed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.packages.package_failure_suspects import (
@@ -42,11 +44,15 @@ MAX_PACKAGES: Final = 50
 
 
 def package_failures_to_json(
-    trial: Trial, runs: Journal, last_sound: Timestamp, failures: Sequence[PackageFailure]
+    trial: Trial,
+    runs: Journal,
+    last_sound: Timestamp,
+    failures: Sequence[PackageFailure],
+    now: Moment,
 ) -> Iterator[PackageFailureJson]:
     """Yield the failures that this node reports on the board."""
     lasting = list_lasting_failures(failures, trial.outcome)
-    last_run = runs[-1].time if runs else NEVER
+    last_run = now.redate(runs[-1].began) if runs else NEVER
     for each in failures:
         is_judged = each in lasting and not each.is_of_applications
         since, verdict = (last_sound, trial.judged) if is_judged else (NEVER, None)
@@ -68,9 +74,10 @@ def package_failures_to_json(
 
 def _suspect_run_to_json(runs: Journal, failure: PackageFailure) -> SuspectRunJson | None:
     start = find_start_of_failures(runs, (failure,), NEVER)
-    for run in (each for each in runs if start and each.time == start):
-        return {"command": run.command or run.manager, "user": run.user, "time": run.time}
-    return None
+    if start is None:
+        return None
+    run = runs[start]
+    return {"command": run.command or run.manager, "user": run.user, "time": run.time}
 
 
 def changed_packages_to_json(
@@ -94,12 +101,15 @@ def changed_packages_to_json(
         changed = list_suspects(runs, named, since, trial.judged)
         start = find_start_of_failures(runs, named, since)
         # Only «why» asks apt whether the suspects can be parted from the other changes.
-        is_all = not start or {*list_changed_packages(runs, start, now).rows} == {*changed.rows}
+        is_all = start is None or {*list_changed_packages(runs, None, start).rows} == {
+            *changed.rows
+        }
         obstacle = "" if is_all else "other packages have changed too"
     else:
-        changed = list_changed_packages(runs, since, until, trial.judged)
-        is_current = until == now or (runs and runs[-1].time <= until)
-        obstacle = "" if is_current else "a package run came later"
+        end = len(runs) if until == now else find_end_of_period(runs, until)
+        start = find_start_of_period(runs[:end], since) if since else None
+        changed = list_changed_packages(runs, trial.judged, start, end)
+        obstacle = "" if end == len(runs) else "a package run came later"
     rows, by_hand = changed.rows, [x.name for x in changed.sources if is_node_change(x)]
     obstacle = f"no package has installed {by_hand[0]}" if by_hand else obstacle
     holdable = tuple(source for source in changed.likely if source.name not in by_hand)

@@ -12,6 +12,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.checks.cni_restart import lacks_only_work_of_cni
 from trialboot.core.failure_cause import sort_cause_first
+from trialboot.core.moment import Moment
 from trialboot.core.packages.hung_package_run import find_hung_package_run
 from trialboot.core.packages.transaction import (
     Journal,
@@ -240,7 +241,11 @@ def build_state_json(view: StateFileInputs) -> StateJson:
         ),
         "package_failures": [
             *package_failures_to_json(
-                trial, view.transactions, view.last_sound_start, view.package_failures
+                trial,
+                view.transactions,
+                view.last_sound_start,
+                view.package_failures,
+                Moment(at=view.at, boot=trial.boot, uptime=view.uptime),
             )
         ],
         "refused": to_json_without_type_tags(trial.refused) if trial.refused else None,

@@ -33,20 +33,25 @@ RUN = Transaction(
 @pytest.mark.parametrize(
     ("run", "learned", "is_strict"),
     [
-        (RUN, "05:59:00", True),
-        (RUN, "06:14:59", True),
-        (RUN, "06:15:00", False),
-        (replace(RUN, closed_at=None), "06:05:00", False),
-        (replace(RUN, closed_at=None, state=PackageRunState.OPEN), "09:00:00", True),
-        (replace(RUN, boot="earlier"), "05:59:00", False),
-        (replace(RUN, changed=None), "05:59:00", False),
-        (replace(RUN, changed=None, settled=False), "05:59:00", True),
-        (replace(RUN, changes=Unknown("no database")), "05:59:00", True),
+        (RUN, 940, True),
+        (RUN, 1899, True),
+        (RUN, 1900, False),
+        (replace(RUN, closed_at=None), 1300, False),
+        (replace(RUN, closed_at=None, state=PackageRunState.OPEN), 9000, True),
+        (replace(RUN, boot="earlier"), 940, False),
+        (replace(RUN, changed=None), 940, False),
+        (replace(RUN, changed=None, settled=False), 940, True),
+        (replace(RUN, changes=Unknown("no database")), 940, True),
     ],
 )
 def test_run_counts_until_a_baseline_is_learned_five_minutes_after_it(run, learned, is_strict):
-    newest = replace(baseline(), learned_at=Timestamp(f"2026-01-01T{learned}Z"))
+    newest = replace(baseline(), boot="here", uptime=learned, learned_at="2031-01-01T00:00:00Z")
     assert has_package_run_followed_baseline((run,), newest, "here") is is_strict
+
+
+def test_baseline_of_an_earlier_boot_precedes_each_run_of_this_one():
+    newest = replace(baseline(), boot="earlier", uptime=9000)
+    assert has_package_run_followed_baseline((RUN,), newest, "here")
 
 
 def test_times_are_listed_for_the_runs_of_this_boot_that_changed_something():

@@ -7,6 +7,7 @@ import pytest
 from tests.unit.core.packages.changed_packages import k3s, row, run
 from tests.unit.core.trial.samples import SOUND, WORSE
 from trialboot.core.basic_host_facts import Package
+from trialboot.core.moment import Moment
 from trialboot.core.packages.node_upgrades import (
     add_node_upgrade,
     drop_changes_of_packages,
@@ -17,14 +18,13 @@ from trialboot.core.packages.node_upgrades import (
 )
 from trialboot.core.packages.node_versions import VersionSighting, name_node_versions
 from trialboot.core.packages.run_times_and_restarts import list_times_of_package_runs
-from trialboot.core.packages.transaction import ClockReading
 
 
 def at(minute, second=0):
     return f"2026-01-01T00:{minute:02}:{second:02}Z"
 
 
-NOW = ClockReading(boot="now", uptime=1800.0, time=at(30))
+NOW = Moment(boot="now", uptime=1800.0, at=at(30))
 SEEN = VersionSighting(versions=(), earliest=at(20), latest=at(24), confirmed_at=at(29))
 
 
@@ -77,17 +77,19 @@ def test_version_that_an_installed_package_has_is_no_second_run(change, package,
 
 
 @pytest.mark.parametrize(
-    ("journal", "failed_at", "times"),
+    ("journal", "times"),
     [
-        ((), (), (at(20), at(24))),
-        ((run(row("sed"), time=at(22)),), (), (at(22, 1), at(24))),
-        ((), (at(25),), (at(25, 1), at(30))),
-        ((run(row("sed"), time=at(59)),), (), (at(30), at(30))),
+        ((), (at(20), at(24))),
+        (
+            (replace(run(time=at(22)), boot="now", opened_at=22 * 60, changed=0, settled=True),),
+            (at(22, 1), at(24)),
+        ),
+        ((run(row("sed"), time=at(59)),), (at(20), at(24))),
     ],
-    ids=["alone", "after a run", "after a failure", "the clock was set back"],
+    ids=["alone", "after a run", "the clock was set back"],
 )
-def test_run_lasts_from_the_old_version_to_the_start_of_the_new_one(journal, failed_at, times):
-    added = add_node_upgrade(journal, (k3s(),), SEEN, NOW, failed_at)
+def test_run_lasts_from_the_old_version_to_the_start_of_the_new_one(journal, times):
+    added = add_node_upgrade(journal, (k3s(),), SEEN, NOW)
     assert list_times_of_package_runs(added, "now") == (times,)
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.core.packages.changed_packages import row, run
 from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.moment import Moment
 from trialboot.core.packages.package_contents import (
     PackageContents,
     list_shipped_services,
@@ -14,9 +15,9 @@ from trialboot.core.packages.package_contents import (
 )
 from trialboot.core.packages.package_run_journal import ROWS, merge_database_diff_into_journal
 from trialboot.core.packages.suspect_packages import keep_vital_changes, list_changed_packages
-from trialboot.core.packages.transaction import WHOLE, ClockReading
+from trialboot.core.packages.transaction import WHOLE
 
-NOW = ClockReading(boot="b", uptime=9.0, time="2026-01-01T00:00:00Z")
+NOW = Moment(boot="b", uptime=9.0, at="2026-01-01T00:00:00Z")
 
 
 def package(name, version="2", source=""):
@@ -119,7 +120,7 @@ def test_old_or_new_version_counts_but_no_kernel_does() -> None:
 
 def test_package_with_a_setting_ranks_with_the_vital_ones() -> None:
     upgrade = replace(run(row("curl"), row("libc6"), row("tuned")), with_settings=("tuned",))
-    ranked = list_changed_packages((upgrade,), "1", "9").sources
+    ranked = list_changed_packages((upgrade,)).sources
     assert [each.name for each in ranked] == ["tuned", "libc6", "curl"]
 
 

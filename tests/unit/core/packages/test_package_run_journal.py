@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from trialboot.core.basic_host_facts import BootId, Package, Unknown
+from trialboot.core.moment import Moment
 from trialboot.core.packages.hook_note import NOBODY, HookNote, PackageManagerProcess
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
 from trialboot.core.packages.package_run_journal import (
@@ -20,7 +21,6 @@ from trialboot.core.packages.package_run_journal import (
     SILENT,
     add_missing_sources,
     apply_notes_to_package_journal,
-    find_start_of_finished_runs,
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,
 )
@@ -28,7 +28,6 @@ from trialboot.core.packages.transaction import (
     NO_REPORT,
     WHOLE,
     AptHistoryRecord,
-    ClockReading,
     HalfInstalledPackage,
     Journal,
     PackageDatabaseState,
@@ -44,7 +43,7 @@ BOOT = BootId("11111111-aaaa")
 OLDER = BootId("00000000-bbbb")
 ALIVE = frozenset({100, 200})
 
-NOW = ClockReading(boot=BOOT, uptime=900.0, time="2026-11-25T13:00:00Z")
+NOW = Moment(boot=BOOT, uptime=900.0, at="2026-11-25T13:00:00Z")
 BEGUN = "2026-11-25T12:00:00Z"
 PLAN = "linux-image-6.1 1 amd64 same < 2 amd64 same /var/cache/l.deb"
 LEFT_OVER = "old 1 amd64 same < 1 amd64 same **CONFIGURE**"
@@ -330,7 +329,7 @@ def test_change_without_hook_note_gets_separate_transaction() -> None:
         leader=NOBODY,
         opened_at=900,
         closed_at=900,
-        time=NOW.time,
+        time=NOW.at,
         state=PackageRunState.CLOSED,
         changes=(change("a"),),
         settled=True,
@@ -763,7 +762,7 @@ class Hosts(RuleBasedStateMachine):
         versions = (str(self.told), str(self.told + 1))
         changes = tuple(change(name, *versions) for name in sorted(names))
         condition = PackageDatabaseState(updates=("0001",) if broken else ())
-        now = ClockReading(boot=self.boot, uptime=self.clock, time=NOW.time)
+        now = Moment(boot=self.boot, uptime=self.clock, at=NOW.at)
         alive = frozenset(self.runs)
         known: dict[str, Any] = {"now": now, "alive": alive, "locked": self.locked}
         once = merge_database_diff_into_journal(self.journal, condition, changes, **known)
@@ -819,18 +818,3 @@ def test_sources_that_0_8_0_did_not_record_come_from_the_package_list(recorded, 
     found = completed and group_by_source(completed[1].changes)[0]
     assert (found and (found.name, found.after)) == named
     assert add_missing_sources(completed or journal, [package]) is None
-
-
-@pytest.mark.parametrize(
-    ("states", "until", "start"),
-    [
-        (("closed", "interrupted"), "6", "2"),
-        (("interrupted", "interrupted"), "6", "1"),
-        (("interrupted", "closed"), "6", "3"),
-        (("closed", "failed"), "6", "3"),
-        (("closed", "interrupted"), "4", "3"),
-    ],
-)
-def test_run_that_finishes_interrupted_ones_brings_their_versions(states, until, start):
-    earlier = (past_run(str(n), state=PackageRunState(x)) for n, x in enumerate(states, 1))
-    assert find_start_of_finished_runs((*earlier, past_run("5")), "3", until) == start

@@ -39,7 +39,7 @@ def failing(**reasons):
     ],
 )
 def test_packages_that_fit_the_fault_come_first(reasons, likely):
-    changed = list_changed_packages((RUN,), "1", "9", failing(**reasons))
+    changed = list_changed_packages((RUN,), failing(**reasons))
     assert [source.name for source in changed.likely] == likely.split()
     assert changed.sources[-1].name == "curl"
     assert sorted(changed.rows) == sorted(RUN.changes)
@@ -48,20 +48,20 @@ def test_packages_that_fit_the_fault_come_first(reasons, likely):
 
 def test_without_a_likely_package_the_vital_ones_come_first_and_mere_data_last():
     names = ["iproute2", "glibc", "vim", "libxml2", "tzdata"]
-    changed = list_changed_packages((run(*map(row, sorted(names))),), "1", "9")
+    changed = list_changed_packages((run(*map(row, sorted(names))),))
     assert [source.name for source in changed.others] == names
 
 
 def test_source_fits_by_the_name_of_any_of_its_packages():
     rows = (row("libmount1", source="a"), row("bsdutils", source="a"), row("b"))
-    changed = list_changed_packages((run(*rows),), "1", "9", failing(mounts=""))
+    changed = list_changed_packages((run(*rows),), failing(mounts=""))
     assert [(x.name, len(x.packages)) for x in changed.likely] == [("a", 2)]
 
 
 def test_kernel_packages_and_trialboot_itself_are_left_out():
     names = ("trialboot", "linux-image-amd64", "kernel6.12-tools", "curl")
     kernel = (row("linux-headers-amd64", source="linux"), row("bpftool", source="linux"))
-    changed = list_changed_packages((run(*map(row, names), *kernel),), "1", "9")
+    changed = list_changed_packages((run(*map(row, names), *kernel),))
     assert changed.rows == (row("bpftool"), row("curl"))
 
 
@@ -78,51 +78,50 @@ def test_kernel_packages_and_trialboot_itself_are_left_out():
 )
 def test_what_only_follows_a_kernel_of_any_flavour_is_left_out(name):
     kept = (row("linux-cpupower"), row("linuxptp"))
-    assert list_changed_packages((run(row(name), *kept),), "1", "9").rows == kept
+    assert list_changed_packages((run(row(name), *kept),)).rows == kept
 
 
 def test_names_only_order_the_list_if_a_service_was_restarted():
     verdict = failing(routes="a route is gone")
     plain, restarted = (
-        list_changed_packages((RUN,), "1", "9", replace(verdict, restarted=x))
-        for x in ((), ("a",))
+        list_changed_packages((RUN,), replace(verdict, restarted=x)) for x in ((), ("a",))
     )
     assert (restarted.likely, restarted.sources) == ((), plain.sources)
 
 
 def test_boot_package_stays_with_the_vital_packages_of_its_source():
     rows = (row("libsystemd0", source="systemd"), row("systemd-boot", source="systemd"))
-    assert list_changed_packages((run(*rows),), "1", "9").rows == rows
+    assert list_changed_packages((run(*rows),)).rows == rows
 
 
 def test_only_the_runs_of_the_period_count():
     journal = tuple(run(row(f"p{time}"), time=time) for time in "1234")
-    assert list_changed_packages(journal, "2", "3").rows == (row("p2"), row("p3"))
+    assert list_changed_packages(journal, None, 1, 3).rows == (row("p2"), row("p3"))
 
 
 def test_package_that_was_put_back_is_no_suspect():
     journal = (run(row("runc"), row("curl")), run(row("runc", "2", "1"), time="6"))
-    assert list_changed_packages(journal, "1", "9").rows == (row("curl"),)
+    assert list_changed_packages(journal).rows == (row("curl"),)
 
 
 @pytest.mark.parametrize(
-    ("earlier", "since", "why"),
+    ("earlier", "start", "why"),
     [
-        ([replace(run(), changes=Unknown("unread"))], "1", "unread"),
-        ([replace(run(), changed=2000)], "1", "not all 2000 changes"),
-        ([], "", "it is not known when"),
-        ([run()] * KEPT, "1", "only the last 200"),
+        ([replace(run(), changes=Unknown("unread"))], 0, "unread"),
+        ([replace(run(), changed=2000)], 0, "not all 2000 changes"),
+        ([], None, "it is not known when"),
+        ([run()] * KEPT, 0, "only the last 200"),
     ],
 )
-def test_list_says_why_it_is_incomplete(earlier, since, why):
-    changed = list_changed_packages((*earlier, run(row("tzdata"))), since, "9")
+def test_list_says_why_it_is_incomplete(earlier, start, why):
+    changed = list_changed_packages((*earlier, run(row("tzdata"))), None, start)
     assert changed.rows == (row("tzdata"),)
     assert changed.why_incomplete.startswith(why)
 
 
 def test_gaps_before_the_period_do_not_count():
     journal = [replace(run(time="1"), changed=2000)] * KEPT
-    assert not list_changed_packages((*journal, RUN), "2", "9").why_incomplete
+    assert not list_changed_packages((*journal, RUN), None, KEPT).why_incomplete
 
 
 def test_setting_counts_only_if_it_had_a_value_and_the_verdict_names_it():

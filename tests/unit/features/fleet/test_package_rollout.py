@@ -82,7 +82,9 @@ class Member(Node):
             for name in names
         )
         now = self.host.timestamp()
-        run = Transaction(key=now, manager="apt", boot=HERE, opened_at=0, time=now)
+        run = Transaction(
+            key=now, manager="apt", boot=HERE, opened_at=self.host.uptime(), time=now
+        )
         self.runs.journal += (replace(run, changes=changes, settled=True),)
         self.tracker.follow_journal()
 

@@ -6,13 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.fakes.folder import Clock, write
+from tests.fakes.folder import Clock, TickingHost, write
 from tests.unit.cli.shell import Screen
 from tests.unit.core.trial.samples import HERE, SOUND, STEADY
 from tests.unit.features.fleet.member_host import armed_host, configure, remembers
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
+from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.rollout.board_entries import PACKAGES_FAILED, PackagesFailed
 from trialboot.core.trial.events import Judgement
 from trialboot.daemon.event_loop import DueTime
@@ -44,9 +45,8 @@ class Node(Screen):
             "monotonic": self.clock.monotonic,
             "sleep": self.clock.sleep,
         }
-        self.host = replace(
-            armed_host(root, keys, server), call=self._call, run=self._run, **clock
-        )
+        host = convert_dataclass(armed_host(root, keys, server), TickingHost)
+        self.host = replace(host, call=self._call, run=self._run, **clock)
         configure(self.host)
         remembers(self.host, TRIAL)
         write(self.host.root, "/var/lib/dpkg/status", "")
@@ -111,7 +111,11 @@ class Node(Screen):
         self.clock.sleep(60)
         change = PackageChange(name="systemd", architecture="amd64", before=before, after=after)
         run = Transaction(
-            key=after, manager="apt", boot=HERE, opened_at=0, time=self.host.timestamp()
+            key=after,
+            manager="apt",
+            boot=HERE,
+            opened_at=self.host.uptime(),
+            time=self.host.timestamp(),
         )
         self.runs.journal += (replace(run, changes=(change,), settled=True),)
         self.tracker.follow_journal()

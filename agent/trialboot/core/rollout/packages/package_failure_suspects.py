@@ -4,7 +4,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from trialboot.core.packages.package_changes import SourceChange
-from trialboot.core.packages.repair_progress import find_start_of_suspects, list_source_changes
+from trialboot.core.packages.repair_progress import find_places_of_versions, list_source_changes
+from trialboot.core.packages.run_order import find_start_of_period
 from trialboot.core.packages.suspect_packages import (
     ChangedPackages,
     list_changed_packages,
@@ -13,9 +14,13 @@ from trialboot.core.packages.suspect_packages import (
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
 from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL, LASTING
-from trialboot.core.rollout.packages.package_results import PackageFailure, split_version
+from trialboot.core.rollout.packages.package_results import (
+    PackageFailure,
+    find_place_of_failure,
+    split_version,
+)
 from trialboot.core.status_enums import Outcome
-from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK, list_passed_checks
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Verdict
@@ -40,15 +45,17 @@ def would_suspects_be_recorded(trial: Trial) -> bool:
 
 def find_start_of_failures(
     journal: Journal, failures: Sequence[PackageFailure], last_sound: Timestamp
-) -> Timestamp:
-    """Return the time whose versions a repair goes back to; empty if the journal lacks it."""
-    starts = [
-        find_start_of_suspects(journal, {*map(split_version, each.suspects)}, each.at)
-        for each in failures
-    ]
-    if any(each.followed_boot for each in failures):
-        starts.append(last_sound)
-    return min(filter(None, starts), default=NEVER)
+) -> int | None:
+    """Return the place whose versions a repair goes back to; None if the journal lacks it."""
+    starts = [place for each in failures for place in _find_suspects(journal, each).values()]
+    if last_sound and any(each.followed_boot for each in failures):
+        starts.append(find_start_of_period(journal, last_sound))
+    return min(starts, default=None)
+
+
+def _find_suspects(journal: Journal, failure: PackageFailure) -> dict[tuple[str, str], int]:
+    before = journal[: find_place_of_failure(journal, failure)]
+    return find_places_of_versions(before, {*map(split_version, failure.suspects)})
 
 
 def list_suspects(
@@ -61,8 +68,8 @@ def list_suspects(
 
     One that the journal no longer has comes last, without packages and without an old version.
     """
-    since = find_start_of_failures(journal, failures, last_sound)
-    found = {x.name: x for each in failures for x in _look_up_suspects(journal, each, since)}
+    start = find_start_of_failures(journal, failures, last_sound)
+    found = {x.name: x for each in failures for x in _look_up_suspects(journal, each, start)}
     lost = tuple(source for source in found.values() if not source.packages)
     is_complete = not lost and all(each.is_complete for each in failures)
     ranked = rank_changed_packages(
@@ -76,7 +83,8 @@ def list_suspects(
 
 def is_failure_superseded(journal: Journal, failure: PackageFailure) -> bool:
     """Return whether the node has since installed a newer version of each suspect."""
-    now = {x.name: x.after for _, x in list_source_changes(journal, failure.at)}
+    later = list_source_changes(journal, find_place_of_failure(journal, failure))
+    now = {source.name: source.after for _, source in later}
     return all(
         name in now and is_older_version(version, now[name])
         for name, version in map(split_version, failure.suspects)
@@ -84,24 +92,22 @@ def is_failure_superseded(journal: Journal, failure: PackageFailure) -> bool:
 
 
 def _look_up_suspects(
-    journal: Journal, failure: PackageFailure, since: Timestamp
+    journal: Journal, failure: PackageFailure, start: int | None
 ) -> Iterator[SourceChange]:
-    """Yield each suspect's change since a time, or else in the run that has brought it."""
-    changed = list_changed_packages(journal, since, failure.at).sources if since else ()
-    found = {(each.name, each.after): each for each in changed}
-    versions = [*map(split_version, failure.suspects)]
-    missing = {*versions} - found.keys()
-    brought = {
-        (source.name, source.after): run.time
-        for run, source in list_source_changes(journal if missing else (), NEVER)
-        if run.time <= failure.at and (source.name, source.after) in missing
-    }
-    in_run = {
-        (at, each.name): each
-        for at in set(filter(None, brought.values()))
-        for each in list_changed_packages(journal, at, at).sources
-    }
+    """Yield each suspect's change since a place, or else in the run that has brought it."""
+    end, versions = (
+        find_place_of_failure(journal, failure),
+        [*map(split_version, failure.suspects)],
+    )
+    found = _index_changes(journal, start or 0, end)
+    missing = find_places_of_versions(journal[:end], {*versions} - found.keys())
+    for place in {*missing.values()}:
+        own = _index_changes(journal, place, place + 1).items()
+        found |= {version: source for version, source in own if missing.get(version) == place}
     for name, version in versions:
         lost = SourceChange(name=name, before="", after=version, packages=())
-        at = brought.get((name, version), NEVER)
-        yield found.get((name, version)) or in_run.get((at, name), lost)
+        yield found.get((name, version), lost)
+
+
+def _index_changes(journal: Journal, start: int, end: int) -> dict[tuple[str, str], SourceChange]:
+    return {(x.name, x.after): x for x in list_changed_packages(journal, None, start, end).sources}

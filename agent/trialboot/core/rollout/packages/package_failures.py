@@ -10,7 +10,9 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.remembered_pods import UsualApplicationHealth, digest_text
+from trialboot.core.moment import Moment
 from trialboot.core.packages.node_versions import is_node_suspect
+from trialboot.core.packages.run_order import was_cut_short
 from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.packages.version_order import is_older_version
@@ -34,6 +36,7 @@ from trialboot.core.rollout.packages.package_results import (
     PackageFailure,
     PackageResults,
     PackageWatch,
+    find_place_of_failure,
     get_source,
     list_versions,
     name_version,
@@ -44,12 +47,11 @@ from trialboot.core.rollout.packages.suspect_runs import (
     NO_VERDICT,
     is_more_than_difference,
     select_suspect_runs,
-    was_cut_short,
 )
 from trialboot.core.rollout.packages.turn_states import UNJUDGED, UPGRADED
 from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_verdict
 from trialboot.core.status_enums import Outcome, Phase
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Trial, is_network_drill_active, summarize_verdict_reasons
 from trialboot.core.verdict import (
@@ -94,24 +96,23 @@ def weaken_if_packages_explain(results: PackageResults, verdict: Verdict) -> Ver
 def with_package_runs(
     results: PackageResults,
     journal: Journal,
-    boot: str,
     *,
     work: UsualApplicationHealth | None,
-    now: Timestamp,
+    now: Moment,
 ) -> PackageResults:
     """Return the results with the journal's latest runs. `work` is what runs on the node now."""
     last = journal[-1].time if journal else NEVER
-    own = tuple(run for run in journal if run.boot == boot)
-    watch = update_watch(results, journal, boot, work=work, now=now)
+    own = tuple(run for run in journal if run.boot == now.boot)
+    watch = update_watch(results, journal, work=work, now=now)
     if last != results.last_run:
         results = replace(results, last_run=last, first_verdict=NEVER)
-    installed = list_versions(list_changed_packages(own, NEVER, last).rows)
+    installed = list_versions(list_changed_packages(own).rows)
     return replace(
         results,
         failures=tuple(filter(None, (_with_put_back(x, journal) for x in results.failures))),
         unbooted=tuple(x for x in installed if not is_node_suspect(x)),  # those already run
         recent=tuple(sorted(set(_list_versions_of_runs(journal[-_RECENT_RUNS:])))),
-        booted_run=_find_last_booted_run(journal, boot)
+        booted_run=_find_last_booted_run(journal, now.boot)
         if results.booted_run is None
         else results.booted_run,
         watch=watch,
@@ -119,7 +120,7 @@ def with_package_runs(
 
 
 def _find_last_booted_run(journal: Journal, boot: str) -> Timestamp:
-    return max((run.time for run in journal if run.boot != boot), default=NEVER)
+    return next((run.time for run in reversed(journal) if run.boot != boot), NEVER)
 
 
 def _list_versions_of_runs(runs: Journal) -> Iterator[str]:
@@ -129,7 +130,7 @@ def _list_versions_of_runs(runs: Journal) -> Iterator[str]:
 
 def _with_put_back(failure: PackageFailure, journal: Journal) -> PackageFailure | None:
     """Return a failure with the suspects that later runs have replaced, or put back."""
-    later = _list_versions_of_runs(tuple(run for run in journal if run.time > failure.at))
+    later = _list_versions_of_runs(journal[find_place_of_failure(journal, failure) :])
     now = {get_source(version): version for version in later}
     installed = {each: now.get(get_source(each), each) for each in failure.suspects}
     replaced = (x for x in failure.suspects if x in failure.replaced or _is_newer(installed[x], x))
@@ -164,6 +165,7 @@ def with_package_verdict(
     event: Judgement,
     journal: Journal,
     *,
+    uptime: float,
     is_half_installed: bool = False,
     last_start: Timestamp = NEVER,
 ) -> tuple[PackageResults, UpgradeTurn | None]:
@@ -171,25 +173,31 @@ def with_package_verdict(
 
     `last_start` is when a container has last started on the node.
     """
+    now = Moment(at=event.at, boot=event.boot, uptime=uptime)
     results = with_losses_of_older_verdict(results, list_losses(trial.judged))
     if trial.phase is Phase.TRIAL or is_network_drill_active(trial):
         return results, turn
     # What a run has changed is known only after its end, which another verdict follows.
     if not all(run.settled for run in journal[-1:]):
-        return results, turn and with_verdict(turn, event.at, is_sound=False)
+        return results, turn and with_verdict(turn, now, is_sound=False)
     verdict, losses = event.verdict, list_losses(event.verdict)
     is_blind = NO_VERDICT in losses or is_verdict_without_api_server(verdict)
     results = with_losses_that_older_release_missed(results, losses, is_blind=is_blind)
     new = _find_new_losses(results, turn, verdict)
-    runs = select_suspect_runs(results, event, journal, new, last_start, has_turn=bool(turn))
-    results = _with_new_losses(results, event, runs if trial.is_of_armed_host else (), new)
+    runs = select_suspect_runs(
+        results, verdict, journal, new, last_start, now=now, has_turn=bool(turn)
+    )
+    results = _with_new_losses(results, verdict, runs if trial.is_of_armed_host else (), new, now)
+    if not results.first_verdict:
+        after = sum(now.seconds_since(run.began) for run in journal[-1:])
+        results = replace(results, first_verdict=now.at, judged_after=float(after))
     results = replace(
         results,
-        first_verdict=results.first_verdict or event.at,
         are_new_pods_untested=bool(results.unbooted) and NEVER < last_start < results.last_run,
     )
     if not is_blind:
-        failures = tuple(filter(None, (_recover_by_verdict(x, event) for x in results.failures)))
+        recovered = (_recover_by_verdict(each, verdict, now) for each in results.failures)
+        failures = tuple(filter(None, recovered))
         results = replace(
             results,
             failures=failures,
@@ -200,7 +208,7 @@ def with_package_verdict(
     is_unfinished = is_half_installed and any(map(was_cut_short, journal[-1:]))
     has_failed = any(each.state in NODE_FAILS for each in results.failures)
     is_sound = not (is_blind or has_failed or is_unfinished)
-    turn = turn and with_verdict(turn, event.at, is_sound=is_sound)
+    turn = turn and with_verdict(turn, now, is_sound=is_sound)
     if is_sound and not (turn and turn.state in UNJUDGED):
         failures = tuple(_clear_suspects(results.failures, journal, event.boot))
         results = replace(results, failures=failures)
@@ -218,23 +226,24 @@ def _find_new_losses(
 
 
 def _with_new_losses(
-    results: PackageResults, event: Judgement, runs: Journal, new: Collection[str]
+    results: PackageResults, verdict: Verdict, runs: Journal, new: Collection[str], now: Moment
 ) -> PackageResults:
     """Count new losses against these runs; without any, remember them for other nodes."""
     if not new:
         return results
-    verdict, losses = event.verdict, tuple(sorted(new))
-    since = min((run.time for run in runs), default=NEVER)  # the clock may have been set back
-    changed = list_changed_packages(runs, since, event.at, verdict)
+    losses, changed = tuple(sorted(new)), list_changed_packages(runs, verdict)
     if not changed.rows:
         old = (*results.old_losses, *losses)
-        return _with_onsets(replace(results, old_losses=old), map(digest_text, losses), event.at)
+        return _with_onsets(replace(results, old_losses=old), map(digest_text, losses), now.at)
     # Which symptoms a node has, such as the DNS beside a lost network, depends on its place.
     symptoms = {x for each in verdict.checks if each.stops_work for x in each.broken}
     symptoms -= {x for each in verdict.checks for x in each.stops_work}
     is_hidden = NO_VERDICT in new and verdict.outcome is Outcome.WORSE
     failure = PackageFailure(
-        at=event.at,
+        at=now.at,
+        boot=now.boot,
+        uptime=now.uptime,
+        run=results.last_run,
         why="it does not reach the API server"
         if is_hidden
         else summarize_verdict_reasons(verdict),
@@ -243,7 +252,7 @@ def _with_new_losses(
         losses=losses,
         digests=tuple(digest_text(x) for x in losses if x not in symptoms),
         stops_work=does_work_fail(verdict) or NO_VERDICT in new,
-        followed_boot=any(run.boot != event.boot for run in runs),
+        followed_boot=any(run.boot != now.boot for run in runs),
     )
     is_clear = does_work_fail(verdict) or (has_own_loss(verdict) and not results.old_losses)
     kind = FailureEvent.CLEAR_LOSS if is_clear else FailureEvent.UNCLEAR_LOSS
@@ -259,15 +268,15 @@ def _add_failure(
     results: PackageResults, found: PackageFailure, event: FailureEvent
 ) -> PackageResults:
     """Add a failure, or join it to one with the same suspects. None is ever dropped."""
-    new, others = found.with_state(find_next_failure_state(FailureState.NONE, event)), []
+    new, failures = found.with_state(find_next_failure_state(FailureState.NONE, event)), []
     for old in results.failures:
         is_same = {*old.suspects} == {*new.suspects}
         is_same = is_same and old.is_of_applications == new.is_of_applications
         if is_same and old.state is not FailureState.REPAIRED:
             new = _join_failures(old, new)
         else:
-            others.append(old)
-    return replace(results, failures=tuple(sorted((*others, new), key=lambda each: each.at)))
+            failures.append(old)
+    return replace(results, failures=(*failures, new))
 
 
 def _join_failures(old: PackageFailure, new: PackageFailure) -> PackageFailure:
@@ -282,19 +291,21 @@ def _join_failures(old: PackageFailure, new: PackageFailure) -> PackageFailure:
     return joined.with_state(find_next_failure_state(old.state, _FIRST_EVENTS[new.state]))
 
 
-def _recover_by_verdict(failure: PackageFailure, event: Judgement) -> PackageFailure | None:
+def _recover_by_verdict(
+    failure: PackageFailure, verdict: Verdict, now: Moment
+) -> PackageFailure | None:
     if failure.state not in NODE_FAILS:
         return failure
     # What is left may lie outside the node, so it no longer blames the packages.
-    is_only_elsewhere = failure.state in BLAMING and not has_own_loss(event.verdict)
-    left = list_losses(event.verdict).intersection(failure.losses)
+    is_only_elsewhere = failure.state in BLAMING and not has_own_loss(verdict)
+    left = list_losses(verdict).intersection(failure.losses)
     # A node without its uplink has lost each route, also one that somebody removes meanwhile.
-    works_again = failure.stops_work and not is_more_than_difference(event.verdict, left)
+    works_again = failure.stops_work and not is_more_than_difference(verdict, left)
     is_back = is_only_elsewhere or works_again or not left
-    return _end_failure(failure, event.at) if is_back else failure
+    return _end_failure(failure, now) if is_back else failure
 
 
-def _end_failure(failure: PackageFailure, now: Timestamp) -> PackageFailure | None:
+def _end_failure(failure: PackageFailure, now: Moment) -> PackageFailure | None:
     """Return a failure after the node's recovery; None if it is withdrawn."""
     event = _classify_recovery(failure, now)
     # The first node's failure stands, because it may be what has broken the others' applications.
@@ -304,12 +315,12 @@ def _end_failure(failure: PackageFailure, now: Timestamp) -> PackageFailure | No
     return failure.after(event)
 
 
-def _classify_recovery(failure: PackageFailure, now: Timestamp) -> FailureEvent:
+def _classify_recovery(failure: PackageFailure, now: Moment) -> FailureEvent:
     if failure.put_back:
         return FailureEvent.RECOVERY_AFTER_PUT_BACK
     if failure.is_accepted and failure.state in NODE_FAILS:
         return FailureEvent.RECOVERY_AFTER_ACCEPT
-    was_brief = abs(seconds_between(failure.at, now)) < _BRIEF
+    was_brief = now.seconds_since(failure.began) < _BRIEF
     return FailureEvent.EARLY_RECOVERY if was_brief else FailureEvent.LATE_RECOVERY
 
 
@@ -325,8 +336,7 @@ def _clear_suspects(
     for failure in failures:
         latest = {
             get_source(version): "" if failure.followed_boot and run.boot == boot else version
-            for run in journal
-            if run.time > failure.at
+            for run in journal[find_place_of_failure(journal, failure) :]
             for version in _list_versions_of_runs((run,))
         }
         cleared = set(latest.values()) - failing
@@ -358,6 +368,8 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
         return replace(results, watch=replace(watch, unexplained=(*watch.unexplained, *new)))
     failure = PackageFailure(
         at=found.at,
+        boot=found.boot,
+        uptime=found.uptime,
         why=found.why,
         suspects=suspects,
         is_complete=watch.is_complete,
@@ -365,6 +377,7 @@ def with_finding(results: PackageResults, found: PackageFinding) -> PackageResul
         digests=new,
         untested=untested,
         run=results.last_run,
+        watch=watch.since,
         stops_work=False,
         followed_boot=bool(watch.booted),
         was_first=found.is_first,
@@ -380,7 +393,7 @@ def _list_new_failing_applications(
     """Return what no failure covers. A hold can become a blame only right after its own run."""
     known = {*watch.released, *(() if found.is_right_after else watch.unexplained)}
     for each in results.failures:
-        may_grow = found.is_blamed and each.state not in BLAMING and each.at >= watch.since
+        may_grow = found.is_blamed and each.state not in BLAMING and each.watch == watch.since
         known.update(() if may_grow else each.losses)
     return tuple(sorted({*found.holding} - known))
 
@@ -401,4 +414,4 @@ def _recover_by_finding(failure: PackageFailure, found: PackageFinding) -> Packa
     has_recovered = failure.state in APPLICATIONS_FAIL and {*found.failing}.isdisjoint(
         failure.losses
     )
-    return _end_failure(failure, found.at) if has_recovered else failure
+    return _end_failure(failure, found.moment) if has_recovered else failure

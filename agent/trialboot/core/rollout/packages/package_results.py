@@ -7,7 +7,10 @@ from typing import ClassVar, Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.accepted_losses import list_losses_not_accepted
 from trialboot.core.kubernetes.remembered_pods import UsualApplicationHealth
+from trialboot.core.moment import Moment
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
+from trialboot.core.packages.run_order import find_end_of_period, find_place_after_run
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.packages.failure_states import (
     APPLICATIONS_FAIL,
     BLAMING,
@@ -62,7 +65,9 @@ class PackageFailure:
     untested: tuple[str, ...] = ()
     """For applications: as in `PackageFinding`."""
     run: Timestamp = NEVER
-    """For applications: the time of the last package run before it."""
+    """The last package run before it. Older records may lack it: see `find_place_of_failure`."""
+    watch: Timestamp = NEVER
+    """For applications: the `PackageWatch.since` under which it began."""
     was_first: bool = False
     """For applications: no other node had soaked these versions."""
     is_certain: bool = True
@@ -73,6 +78,13 @@ class PackageFailure:
     """It showed only at a boot, so nothing but a boot can clear a suspect."""
     in_doubt: bool = False
     """The node has recovered, and has put no suspect back."""
+    boot: str = ""
+    uptime: float = 0.0
+
+    @property
+    def began(self) -> Moment:
+        """When it began."""
+        return Moment(at=self.at, boot=self.boot, uptime=self.uptime)
 
     @property
     def state(self) -> FailureState:
@@ -116,6 +128,13 @@ class PackageWatch:
     """The applications that failed before those runs, or that a control or `retry` has cleared."""
     unexplained: tuple[str, ...] = ()
     """The applications that have begun to fail since, without a suspect."""
+    boot: str = ""
+    uptime: float = 0.0
+
+    @property
+    def began(self) -> Moment:
+        """When the last of its runs began, or that boot was first seen."""
+        return Moment(at=self.since, boot=self.boot, uptime=self.uptime)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -123,6 +142,7 @@ class PackageResults:
     """What the daemon knows of this node's package runs."""
 
     failures: tuple[PackageFailure, ...] = ()
+    """The newest last."""
     old_losses: tuple[str, ...] = ()
     """The losses that no package run has caused."""
     onsets: tuple[tuple[str, Timestamp], ...] = ()
@@ -134,6 +154,8 @@ class PackageResults:
     last_run: Timestamp = NEVER
     first_verdict: Timestamp | None = None
     """When that run was first judged; empty until then. None up to 0.9.0."""
+    judged_after: float = 0.0
+    """The seconds from the beginning of that run to its first verdict."""
     booted_run: Timestamp | None = None
     """The last run whose first boot has a verdict. None up to 0.9.0."""
     watch: PackageWatch | None = None
@@ -168,6 +190,13 @@ class UpgradeRequest:
     """When the first question without a yes was asked; empty if that is this one."""
     later: tuple[tuple[str, Timestamp], ...] = ()
     """The versions that have joined the plan since then, each with its first question."""
+    boot: str = ""
+    uptime: float = 0.0
+
+    @property
+    def asked(self) -> Moment:
+        """When it was asked."""
+        return Moment(at=self.at, boot=self.boot, uptime=self.uptime)
 
     @property
     def known_plan(self) -> tuple[str, ...]:
@@ -182,7 +211,7 @@ class UpgradeRequest:
     def measure_wait(self, versions: Collection[str]) -> float:
         """Return the seconds for which the node has waited for each of these versions."""
         joined = (at for version, at in self.later if version in versions)
-        return abs(seconds_between(max((self.since or self.at, *joined)), self.at))
+        return seconds_between(max((self.since or self.at, *joined)), self.at)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -204,6 +233,19 @@ class PackageFacts:
     def turn_state(self) -> TurnState:
         """Where its turn stands."""
         return self.turn.state if self.turn else TurnState.NONE
+
+    @property
+    def has_turn_failed(self) -> bool:
+        """Whether a failure has begun in its turn."""
+        failures = {each.at for each in self.results.failures}
+        return self.turn is not None and not failures.issubset(self.turn.earlier_failures)
+
+
+def find_place_of_failure(journal: Journal, failure: PackageFailure) -> int:
+    """Return where the runs after a failure begin. For an older record only its date tells."""
+    if failure.run:
+        return find_place_after_run(journal, failure.run)
+    return find_end_of_period(journal, failure.at)
 
 
 def find_end_of_wait_for_applications(failure: PackageFailure, last_run: Timestamp) -> Timestamp:
@@ -234,13 +276,17 @@ def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
 
 
 def continue_wait(before: UpgradeRequest | None, request: UpgradeRequest) -> UpgradeRequest:
-    """Return a question with the time for which the one before it has waited for each version."""
+    """Return a question with the time for which the one before it has waited for each version.
+
+    Its dates are by the clock as it is set now, so they differ by the time that has really passed.
+    """
     if before is None:
         return request
-    plan, joined = request.versions, dict(before.later)
+    step = seconds_between(before.at, request.asked.redate(before.asked))
+    plan, joined = request.versions, {x: add_seconds(at, step) for x, at in before.later}
     joined |= dict.fromkeys({*plan}.difference(before.versions), request.at)
     later = tuple((version, joined[version]) for version in plan if version in joined)
-    return replace(request, since=before.since or before.at, later=later)
+    return replace(request, since=add_seconds(before.since or before.at, step), later=later)
 
 
 def find_turn_to_give_back(facts: PackageFacts, taker: str) -> Timestamp:

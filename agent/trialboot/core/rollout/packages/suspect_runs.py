@@ -1,17 +1,23 @@
 """Selects the package runs against which a verdict's new losses count."""
 
 from collections.abc import Collection
+from itertools import takewhile
 from typing import Final
 
 from trialboot.core.check_table import CheckName
 from trialboot.core.kubernetes.remembered_pods import CONTAINERS_START
-from trialboot.core.packages.package_run_journal import find_start_of_finished_runs
+from trialboot.core.moment import Moment
+from trialboot.core.packages.run_order import (
+    find_place_after_run,
+    find_start_of_period,
+    include_unfinished_runs,
+    was_cut_short,
+)
 from trialboot.core.packages.service_shippers import select_shippers_of_services
 from trialboot.core.packages.suspect_packages import keep_vital_changes
-from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
+from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.packages.package_results import RUN_STAYS_SUSPECT, PackageResults
-from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
-from trialboot.core.trial.events import Judgement
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.verdict import Verdict, does_work_fail, names_of_broken_items
 
 NO_VERDICT: Final = "no verdict"
@@ -24,11 +30,12 @@ _NEEDED_BY_PODS: Final = frozenset(
 
 def select_suspect_runs(
     results: PackageResults,
-    event: Judgement,
+    verdict: Verdict,
     journal: Journal,
     new: Collection[str],
     last_start: Timestamp,
     *,
+    now: Moment,
     has_turn: bool,
 ) -> Journal:
     """Return the runs that may have caused new losses, each with its suspect changes.
@@ -39,23 +46,24 @@ def select_suspect_runs(
     Services count against the packages that ship them, also at their first boot. If one of them
     has died with a run that lacks its package, any library of that run may be the cause.
     """
-    first, since = results.first_verdict, find_start_of_last_runs(journal)
-    matters = is_more_than_difference(event.verdict, new)
-    is_fresh = (
-        has_turn or abs(seconds_between(first or results.last_run, event.at)) < RUN_STAYS_SUSPECT
-    )
-    is_right_after = first == NEVER or (matters and is_fresh)
+    start = find_start_of_last_runs(journal)
+    first_unbooted = find_place_after_run(journal, results.booted_run or NEVER)
+    matters = is_more_than_difference(verdict, new)
+    ages = (now.seconds_since(run.began) - results.judged_after for run in journal[-1:])
+    is_fresh = has_turn or all(age < RUN_STAYS_SUSPECT for age in ages)
+    is_right_after = results.first_verdict == NEVER or (matters and is_fresh)
     are_pods_stuck = CONTAINERS_START in new and last_start < results.last_run
+    first_untested = min(start, find_start_of_period(journal, last_start))
     suspects, recent = [], []
-    for run in journal:
-        if event.boot != (journal[-1].boot if was_cut_short(run) else run.boot):
-            is_recent = run.time > (results.booted_run or NEVER)
+    for place, run in enumerate(journal):
+        if now.boot != (journal[-1].boot if was_cut_short(run) else run.boot):
+            is_recent = place >= first_unbooted
             suspects += [run] if matters and is_recent else []
         else:
-            is_recent = run.time >= since and (is_right_after or is_fresh)
-            if is_right_after and run.time >= since:
+            is_recent = place >= start and (is_right_after or is_fresh)
+            if is_right_after and place >= start:
                 suspects.append(run)
-            elif are_pods_stuck and run.time >= min(since, last_start):
+            elif are_pods_stuck and place >= first_untested:
                 suspects.append(keep_vital_changes(run))
         recent += [run] if is_recent else []
     shippers = select_shippers_of_services(recent, new)
@@ -70,14 +78,8 @@ def is_more_than_difference(verdict: Verdict, losses: Collection[str]) -> bool:
     return does_work_fail(verdict) or not {NO_VERDICT, *needed}.isdisjoint(losses)
 
 
-def find_start_of_last_runs(journal: Journal) -> Timestamp:
-    """Return when the runs began that count as one with the last; empty without any."""
-    last = journal[-1].time if journal else NEVER
-    return last and find_start_of_finished_runs(
-        journal, add_seconds(last, -RUN_STAYS_SUSPECT), last
-    )
-
-
-def was_cut_short(run: Transaction) -> bool:
-    """Return whether a run's versions begin their work only with the run that finishes it."""
-    return run.state is PackageRunState.INTERRUPTED
+def find_start_of_last_runs(journal: Journal) -> int:
+    """Return the place of the first run that counts as one with the last."""
+    ages = (journal[-1].began.seconds_since(run.began) for run in reversed(journal))
+    count = sum(1 for _ in takewhile(lambda age: age <= RUN_STAYS_SUSPECT, ages))
+    return include_unfinished_runs(journal, len(journal) - count)

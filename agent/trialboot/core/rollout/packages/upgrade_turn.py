@@ -7,6 +7,7 @@ function returns None once the turn has ended.
 from dataclasses import dataclass, replace
 from typing import Final
 
+from trialboot.core.moment import Moment
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.packages.turn_states import (
     UNJUDGED,
@@ -14,7 +15,7 @@ from trialboot.core.rollout.packages.turn_states import (
     TurnState,
     find_next_turn_state,
 )
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp
 
 SOUND_FOR: Final = 300.0
 """Seconds for which a node must be sound after its upgrade, unless the board's soak is shorter."""
@@ -41,8 +42,19 @@ class UpgradeTurn:
     """That soak, once it has begun."""
     last_run: Timestamp = NEVER
     """The last package run that it knows of. Any other one is new."""
-    sound_since: Timestamp = NEVER
+    sound_since: Moment | None = None
     """While it is verified: the first of an unbroken series of verdicts without a new loss."""
+    boot: str = ""
+    uptime: float = 0.0
+    server_time: Timestamp = NEVER
+    """That of the yes, for the board: other nodes cannot know how this one's clock is set."""
+    earlier_failures: tuple[Timestamp, ...] = ()
+    """The failures that the node had then. Any other one ends the soak."""
+
+    @property
+    def granted(self) -> Moment:
+        """When the board has said yes."""
+        return Moment(at=self.at, boot=self.boot, uptime=self.uptime)
 
     def after(self, event: TurnEvent) -> "UpgradeTurn | None":
         """Return it in the state that `TURN_MOVES` has for an event."""
@@ -64,9 +76,14 @@ def with_yes(turn: UpgradeTurn | None, grant: UpgradeTurn) -> UpgradeTurn:
     """Return a new turn, or the node's own with this upgrade too. A passed one is judged anew."""
     before = turn or replace(grant, state=TurnState.NONE, plan=(), new=())
     added = tuple(version for version in grant.new if version not in before.plan)
+    first = before if before.state in UNJUDGED else grant
     return replace(
         before,
-        at=before.at if before.state in UNJUDGED else grant.at,
+        at=first.at,
+        boot=first.boot,
+        uptime=first.uptime,
+        server_time=first.server_time,
+        earlier_failures=first.earlier_failures,
         state=find_next_turn_state(before.state, TurnEvent.YES),
         plan=tuple(dict.fromkeys((*grant.plan, *before.plan))),
         takers=tuple(sorted({*before.takers, *grant.takers})),
@@ -79,18 +96,17 @@ def with_last_run(turn: UpgradeTurn, run: Timestamp) -> UpgradeTurn | None:
     """Return a turn after the journal's last run. Each new one needs its own verdicts."""
     if run == turn.last_run:
         return turn
-    return replace(turn, last_run=run, sound_since=NEVER).after(TurnEvent.PACKAGE_RUN)
+    return replace(turn, last_run=run, sound_since=None).after(TurnEvent.PACKAGE_RUN)
 
 
-def with_verdict(turn: UpgradeTurn, now: Timestamp, *, is_sound: bool) -> UpgradeTurn | None:
+def with_verdict(turn: UpgradeTurn, now: Moment, *, is_sound: bool) -> UpgradeTurn | None:
     """Pass a turn once the node has been without a new loss for long enough since its upgrade."""
-    unproven = replace(turn, sound_since=NEVER)
+    unproven = replace(turn, sound_since=None)
     if not is_sound or turn.state is not TurnState.VERIFYING:
         return unproven
-    since = min(turn.sound_since, now)  # the clock may have been set back
-    if since and seconds_between(since, now) >= turn.sound_for:
+    if turn.sound_since and now.seconds_since(turn.sound_since) >= turn.sound_for:
         return unproven.after(TurnEvent.SOUND_AS_FIRST if turn.new else TurnEvent.SOUND)
-    return replace(turn, sound_since=since or now)
+    return replace(turn, sound_since=turn.sound_since or now)
 
 
 def with_soak(turn: UpgradeTurn, report: Entry | None) -> UpgradeTurn | None:
@@ -109,9 +125,9 @@ def with_orders(
     return with_yes(turn, grant) if grant else turn
 
 
-def end_if_unused(turn: UpgradeTurn, given_back: Timestamp, now: Timestamp) -> UpgradeTurn | None:
+def end_if_unused(turn: UpgradeTurn, given_back: Timestamp, now: Moment) -> UpgradeTurn | None:
     """Return a turn unless its upgrade is not coming. `given_back` is from `may-upgrade`."""
-    if given_back >= turn.at:
+    if given_back == turn.at:
         return turn.after(TurnEvent.GIVEN_BACK)
-    has_expired = abs(seconds_between(turn.at, now)) >= UNUSED_UPGRADE_TURN_LASTS
+    has_expired = now.seconds_since(turn.granted) >= UNUSED_UPGRADE_TURN_LASTS
     return turn.after(TurnEvent.UNUSED) if has_expired else turn

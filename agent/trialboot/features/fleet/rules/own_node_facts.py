@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
+from trialboot.core.moment import Moment
 from trialboot.core.rollout.board import Board, BoardUpdate, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry, PackagesFailed
 from trialboot.core.rollout.packages.package_results import PackageFacts
@@ -68,6 +69,12 @@ class OwnNodeFacts:
     work: KnownWorkloads = field(default_factory=KnownWorkloads)
     ends: tuple[BootEnd, ...] = ()
     """How its last boots have ended."""
+    boot: str = ""
+    uptime: float = 0.0
+
+    def moment_at(self, clock: Timestamp) -> Moment:
+        """Return the moment of this poll."""
+        return Moment(at=clock, boot=self.boot, uptime=self.uptime)
 
     @property
     def forgotten_reports(self) -> tuple[PackagesFailed, ...]:

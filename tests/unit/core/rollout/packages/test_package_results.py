@@ -4,15 +4,28 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.samples import HERE, SOUND, STEADY, TRYING, UNSURE, WORSE
+from tests.unit.core.rollout.packages.package_node import (
+    BOTH,
+    CUT_OFF,
+    NO_DAEMONSET,
+    NO_GPU,
+    NO_RAID,
+    NO_ROUTES,
+    ONE_ROUTE,
+    START,
+    Node,
+    lost,
+    retry,
+    upgraded,
+)
+from tests.unit.core.trial.samples import SOUND, STEADY, TRYING, UNSURE, WORSE
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.remembered_pods import (
     Application,
     UsualApplicationHealth,
     digest_text,
 )
-from trialboot.core.packages.package_changes import PackageChange
-from trialboot.core.packages.transaction import PackageRunState, Transaction
+from trialboot.core.packages.transaction import PackageRunState
 from trialboot.core.rollout.board import PackageFinding
 from trialboot.core.rollout.packages.failure_states import FailureEvent
 from trialboot.core.rollout.packages.package_failures import (
@@ -20,15 +33,11 @@ from trialboot.core.rollout.packages.package_failures import (
     list_losses,
     weaken_if_packages_explain,
     with_finding,
-    with_package_runs,
-    with_package_verdict,
 )
 from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
     PackageResults,
     UpgradeRequest,
     continue_wait,
-    end_turn_if_retried,
     name_version,
     split_version,
     with_accepted_losses,
@@ -37,109 +46,11 @@ from trialboot.core.rollout.packages.package_results import (
 )
 from trialboot.core.rollout.packages.upgrade_turn import (
     UNUSED_UPGRADE_TURN_LASTS,
-    UpgradeTurn,
-    end_if_unused,
-    with_last_run,
 )
 from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.core.timestamp import add_seconds
-from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Check, CheckAnswer
-
-START = "2026-01-01T06:00:00Z"
-
-
-def lost(*names, **more):
-    checks = tuple(Check(name=name, answer=CheckAnswer.FAIL) for name in names)
-    return replace(WORSE, checks=checks, **more)
-
-
-NO_ROUTES, NO_RAID = lost("routes"), lost("raids", is_bearable=True)
-ONE_ROUTE = lost("routes", is_bearable=True)
-NO_GPU = lost("resources", elsewhere=True)
-NO_DAEMONSET, CUT_OFF = lost("workloads", elsewhere=True), lost("cluster", elsewhere=True)
-
-
-class Node:
-    """Passes runs and verdicts to the rules, a minute apart, as the daemon does."""
-
-    def __init__(self, trial=STEADY):
-        self.trial, self.now, self.boot, self.work = trial, START, HERE, None
-        self.results, self.journal, self.turn = PackageResults(last_retry=""), (), None
-
-    def wait(self, seconds=60):
-        self.now = add_seconds(self.now, seconds)
-
-    def take_turn(self, *losses):
-        self.turn = UpgradeTurn(
-            at=self.now, plan=(), losses=losses, last_run=self.results.last_run
-        )
-
-    def open_turn(self, done_at=""):
-        return self.turn and end_if_unused(self.turn, done_at, self.now)
-
-    def install(self, *, settled=True, **versions):
-        self.wait()
-        changes = tuple(
-            PackageChange(name=name, architecture="amd64", before=str(old), after=str(new))
-            for name, (old, new) in versions.items()
-        )
-        run = Transaction(key=self.now, manager="apt", boot=self.boot, opened_at=0, time=self.now)
-        self.journal += (replace(run, changes=changes, settled=settled),)
-        self._follow_journal()
-
-    def _follow_journal(self):
-        self.results = with_package_runs(
-            self.results, self.journal, self.boot, work=self.work, now=self.now
-        )
-        self.turn = self.turn and with_last_run(self.turn, self.results.last_run)
-
-    def reboot(self):
-        self.wait(3600)
-        self.boot += "+"
-        self._follow_journal()
-
-    def sees(self, *failing, is_blamed=False, is_right_after=True):
-        """Take what a poll has seen of the applications."""
-        self.wait()
-        found = PackageFinding(
-            at=self.now,
-            run=self.results.watch.since,
-            failing=failing,
-            holding=failing,
-            is_right_after=is_right_after,
-            is_blamed=is_blamed,
-        )
-        self.results = with_finding(self.results, found)
-
-    def judge(self, verdict, **more):
-        self.wait()
-        event = Judgement(boot=self.boot, at=self.now, verdict=verdict)
-        self.results, self.turn = with_package_verdict(
-            self.results, self.open_turn(), self.trial, event, self.journal, **more
-        )
-
-    @property
-    def failures(self):
-        """Each failure's suspects, and whether it is open, in doubt, final or not yet certain."""
-        return [
-            (each.suspects, "open" if each.losses else "doubt" if each.in_doubt else "final")
-            if each.is_certain
-            else (each.suspects, "uncertain")
-            for each in self.results.failures
-        ]
-
-
-BOTH = ("systemd@2", "tzdata@2")
-
-
-def upgraded(trial=STEADY, *, has_turn=False):
-    node = Node(trial)
-    if has_turn:
-        node.take_turn()
-    node.install(systemd=(1, 2), tzdata=(1, 2))
-    return node
 
 
 @pytest.mark.parametrize("verdict", [NO_ROUTES, ONE_ROUTE, NO_GPU, NO_DAEMONSET, UNSURE])
@@ -276,16 +187,10 @@ def test_retry_withdraws_a_failure_for_good_although_the_loss_stays():
 MONTH = 30 * 86400
 
 
-def retry(node):
-    node.trial = replace(STEADY, forgiven_at=node.now)
-    node.turn = end_turn_if_retried(PackageFacts(results=node.results, turn=node.turn), node.trial)
-    node.results = with_retry(node.results, node.trial)
-
-
 def test_retry_withdraws_the_failure_and_the_turn_of_a_clock_that_was_ahead():
     node = upgraded(has_turn=True)
     node.judge(NO_RAID)
-    node.wait(-MONTH)
+    node.step_clock(-MONTH)
     retry(node)
     node.judge(NO_RAID)
     assert (node.failures, node.open_turn()) == ([], None)
@@ -294,7 +199,8 @@ def test_retry_withdraws_the_failure_and_the_turn_of_a_clock_that_was_ahead():
 def test_run_from_a_clock_that_was_ahead_hides_no_later_one():
     node = upgraded()
     node.judge(SOUND)
-    node.wait(-MONTH)
+    node.wait(3600)
+    node.step_clock(-MONTH)
     node.install(vim=(1, 2))
     node.judge(NO_ROUTES)
     assert node.failures == [(("vim@2",), "open")]
@@ -302,9 +208,9 @@ def test_run_from_a_clock_that_was_ahead_hides_no_later_one():
 
 def test_retry_with_a_clock_that_is_ahead_withdraws_nothing_that_comes_later():
     node = Node()
-    node.wait(MONTH)
+    node.step_clock(MONTH)
     retry(node)
-    node.wait(-MONTH)
+    node.step_clock(-MONTH)
     node.take_turn()
     node.install(systemd=(1, 2))
     node.judge(NO_ROUTES)
@@ -404,13 +310,6 @@ def test_a_fault_or_another_run_begins_these_minutes_again(verdict):
     for _ in range(4):
         node.judge(SOUND)
     node.judge(verdict) if verdict else node.install(vim=(1, 2))
-    assert count_minutes_of_turn(node) == 6
-
-
-def test_turn_from_a_clock_that_was_ahead_ends_as_soon():
-    node = upgraded(has_turn=True)
-    node.judge(SOUND)
-    node.wait(-MONTH)
     assert count_minutes_of_turn(node) == 6
 
 

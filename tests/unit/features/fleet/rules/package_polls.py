@@ -79,9 +79,9 @@ def this(facts, trial=HEALTHY, **more):
     return OwnNodeFacts(node="x", trial=trial, last_turn=None, wanted=NEW, packages=facts, **more)
 
 
-def poll(on, facts, trial=HEALTHY, *, now=NOW, renews=True, **more):
+def poll(on, facts, trial=HEALTHY, *, now=NOW, clock=None, renews=True, **more):
     node = this(facts, trial, **more)
-    return decide_poll(on, node, None, renews=renews, boot=HERE, clock=now, now=now)
+    return decide_poll(on, node, None, renews=renews, boot=HERE, clock=clock or now, now=now)
 
 
 def turn_after(on, facts, trial=HEALTHY, **more):

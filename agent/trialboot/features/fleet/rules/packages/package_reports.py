@@ -43,20 +43,21 @@ def build_package_reports(
 ) -> Iterator[PackageReport]:
     """Yield a node's turn for an upgrade, and its failures that no retry has withdrawn."""
     if turn := facts.turn:
-        yield _build_report_on_turn(node, turn)
+        yield _build_report_on_turn(node, turn, has_failed=facts.has_turn_failed)
     for failure in _join_oldest_failures(with_retry(facts.results, trial).failures):
         report = build_report_on_failure(node, failure)
         yield from () if _is_hold_told_enough(board, report) else (report,)
 
 
-def _build_report_on_turn(node: str, turn: UpgradeTurn) -> Upgrading:
+def _build_report_on_turn(node: str, turn: UpgradeTurn, *, has_failed: bool) -> Upgrading:
     versions = dict.fromkeys((*turn.new, *turn.plan))
     named = _fit(version for version in versions if version != UNKNOWN_VERSIONS)
     return Upgrading(
         node=node,
-        at=turn.at,
+        at=turn.server_time or turn.at,
         update=UPGRADE,
         suspects=named,
+        is_unhealthy=has_failed,
         complete=0 < len(named) == len(versions),
         proven=tuple(sorted({*map(digest_version, {*named}.difference(turn.new))})),
     )
@@ -66,7 +67,7 @@ def _join_oldest_failures(failures: Sequence[PackageFailure]) -> Sequence[Packag
     """Return few enough failures with all the suspects. Joining frees none, and may stop more."""
     if len(failures) <= MAX_REPORTED_FAILURES:
         return failures
-    ordered = sorted(failures, key=lambda each: (each.state in LASTING, each.in_doubt, each.at))
+    ordered = sorted(failures, key=lambda each: (each.state in LASTING, each.in_doubt))
     old, apart = ordered[: 1 - MAX_REPORTED_FAILURES], ordered[1 - MAX_REPORTED_FAILURES :]
     named = [version for each in reversed(old) for version in each.suspects]
     suspects = tuple(dict.fromkeys(named))

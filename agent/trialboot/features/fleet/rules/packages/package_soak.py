@@ -29,7 +29,6 @@ from trialboot.core.rollout.packages.package_results import (
     ASKER_WAITS,
     UNKNOWN_VERSIONS,
     PackageFacts,
-    PackageWatch,
     UpgradeRequest,
 )
 from trialboot.core.rollout.packages.turn_states import (
@@ -37,7 +36,7 @@ from trialboot.core.rollout.packages.turn_states import (
     TurnState,
 )
 from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_soak
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.features.fleet.rules.application_comparison import (
     compare_with_nodes_without_update,
     is_loss_shared,
@@ -189,6 +188,8 @@ def follow_packages(
     shared = [each for each in reports if is_loss_shared(board, each)]
     found = PackageFinding(
         at=clock,
+        boot=this.boot,
+        uptime=this.uptime,
         excused=tuple(each.at for each in shared),
         shared=tuple(digest for each in shared for digest in each.failing),
     )
@@ -196,12 +197,14 @@ def follow_packages(
     is_watching = board.rules.soak and seen and not seen.out_of_service
     if seen and watch and is_watching:
         right_after = HOUR / 4 + (min(board.rules.soak, LONGEST_SOAK) if turn else 0)
-        is_late = abs(seconds_between(watch.since, clock)) > right_after
+        age = this.moment_at(clock).seconds_since(watch.began)
+        # The API server dates when a pod was bound.
+        is_late, since = age > right_after, add_seconds(now, -round(age))
         compared = compare_with_nodes_without_update(
-            board, this, UPGRADE, seen, is_past_stale=is_late, installed_at=watch.since
+            board, this, UPGRADE, seen, is_past_stale=is_late, installed_at=since
         )
-        old = () if is_late else _list_failed_old_pods(compared, watch)
-        untested = (*old, *_list_failed_first_pods(compared, this, watch))
+        old = () if is_late else _list_failed_old_pods(compared, since)
+        untested = (*old, *_list_failed_first_pods(compared, this, since))
         found = replace(found, run=watch.since, is_right_after=bool(old), untested=untested)
         seen, found = compared, _with_failing_work(found, this, turn, compared, seen.trouble)
     results = with_finding(facts.results, found)
@@ -232,14 +235,14 @@ def _with_failing_work(
     )
 
 
-def _list_failed_old_pods(seen: SoakObservation, watch: PackageWatch) -> tuple[str, ...]:
+def _list_failed_old_pods(seen: SoakObservation, since: Timestamp) -> tuple[str, ...]:
     """Return the applications that hold a run, and whose pods worked here until that run."""
     holding = (one for one in seen.failing if one.digest in seen.holding)
-    return tuple(x.digest for x in holding if x.worked_before and x.bound_at < watch.since)
+    return tuple(x.digest for x in holding if x.worked_before and x.bound_at < since)
 
 
 def _list_failed_first_pods(
-    seen: SoakObservation, this: OwnNodeFacts, watch: PackageWatch
+    seen: SoakObservation, this: OwnNodeFacts, since: Timestamp
 ) -> tuple[str, ...]:
     """Return the applications that hold a run, and of which no pod has come since and worked.
 
@@ -251,16 +254,15 @@ def _list_failed_first_pods(
         one.digest
         for one in seen.failing
         if one.digest in seen.holding and not (one.is_crash or one.has_other_cause)
-        if one.bound_at >= watch.since and starts.get(one.digest, NEVER) < last_run
+        if one.bound_at >= since and starts.get(one.digest, NEVER) < last_run
     )
 
 
 def _end_soak(facts: PackageFacts, seen: SoakObservation | None) -> PackageFacts:
     """End a soak that has passed or failed, and a turn that has only lasted for it."""
-    turn, results = facts.turn, facts.results
-    if turn is None:
+    if (turn := facts.turn) is None:
         return facts
-    if any(each.at >= turn.at for each in results.failures):
+    if facts.has_turn_failed:
         return replace(facts, turn=with_soak(turn, None))
     if isinstance(turn.soak, Proven):
         # That includes what apt has kept back, or each node would soak for it each night.
@@ -316,7 +318,7 @@ def with_notes_on_packages(
             all_fail=facts.did_all_fail,
         )
     wanted: tuple[str, ...] = ()
-    is_waiting = request and abs(seconds_between(request.at, now)) < 5 * ASKER_WAITS
+    is_waiting = request and this.moment_at(now).seconds_since(request.asked) < 5 * ASKER_WAITS
     is_worker_without_turn = not (facts.turn or this.is_control_plane)
     if request and is_waiting and is_worker_without_turn:
         new = list_new_versions(board, request.versions)

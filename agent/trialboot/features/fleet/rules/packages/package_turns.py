@@ -152,7 +152,7 @@ def decide_upgrade(
 ) -> tuple[UpgradeTurn | None, PackageWait | None]:
     """Answer `may-upgrade`: return the turn that it is granted, or why the node waits."""
     request = this.packages.request
-    age = abs(seconds_between(request.at, clock)) if request else REQUEST_LASTS
+    age = this.moment_at(clock).seconds_since(request.asked) if request else REQUEST_LASTS
     if request is None or age >= REQUEST_LASTS or board.rules.gate is Gate.OPEN:
         return None, None
     if wait := _find_stop_of_upgrade(board, this.node, request, now):
@@ -165,7 +165,7 @@ def decide_upgrade(
         return None, PackageWait(why, get_source(plan[0]))
     if not is_still_asking:
         return None, None
-    return _grant_turn(board, this, request, new), None
+    return _grant_turn(board, this, request, new, now), None
 
 
 def _list_reasons_to_wait(
@@ -194,16 +194,20 @@ def _list_reasons_to_wait(
 
 
 def _grant_turn(
-    board: Board, this: OwnNodeFacts, request: UpgradeRequest, new: Sequence[str]
+    board: Board, this: OwnNodeFacts, request: UpgradeRequest, new: Sequence[str], now: Timestamp
 ) -> UpgradeTurn:
     return UpgradeTurn(
         at=request.at,
+        boot=request.boot,
+        uptime=request.uptime,
+        server_time=now,
         plan=request.known_plan,
         losses=tuple(sorted(list_losses(this.trial.judged))),
         sound_for=min(SOUND_FOR, board.rules.soak),
         takers=(request.taker,),
         new=tuple(new) if this.trial.is_of_armed_host else (),
         last_run=this.packages.results.last_run,
+        earlier_failures=tuple(each.at for each in this.packages.results.failures),
     )
 
 

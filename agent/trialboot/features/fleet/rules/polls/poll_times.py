@@ -34,6 +34,7 @@ from trialboot.core.rollout.board_entries import (
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.packages.failure_states import FailureState
 from trialboot.core.rollout.packages.package_results import (
+    APPLICATIONS_RECOVER_WITHIN,
     PackageFacts,
     PackageResults,
     find_end_of_wait_for_applications,
@@ -185,7 +186,8 @@ def _poll_intervals_for_packages(known: LocalFleetState, now: Timestamp) -> Iter
 
 def _poll_intervals_for_failures(results: PackageResults, now: Timestamp) -> Iterator[float]:
     for each in results.failures:
-        if find_end_of_wait_for_applications(each, results.last_run) > now:  # an operator waits
+        left = seconds_between(now, find_end_of_wait_for_applications(each, results.last_run))
+        if 0 < left <= APPLICATIONS_RECOVER_WITHIN:  # an operator waits
             yield _IN_REPAIR
         is_common = each.state is FailureState.APPLICATIONS_HOLD  # no budget limits their number
         yield _failure_poll_interval(each.at, now, shortest=SOON if is_common else _WITH_TURN)

@@ -17,7 +17,6 @@ from trialboot.core.kubernetes.replicated_volumes import (
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import (
     Entry,
-    PackagesFailed,
     Rebooting,
     Trying,
     Upgrading,
@@ -67,11 +66,10 @@ def _find_leaving_nodes(board: Board, node: str, now: Timestamp) -> set[str]:
     A node keeps the turn of a failed upgrade until its repair, but the harm is done by then.
     """
     others = board.reports_by_others(node)
-    failures = [each for each in others if isinstance(each, PackagesFailed)]
     return {each.node for each in others if is_leaving(each)} | {
         turn.node
         for turn in others
         if isinstance(turn, Upgrading)
         and seconds_between(turn.at, now) < UPGRADE_LASTS
-        and not any(each.node == turn.node and each.at >= turn.at for each in failures)
+        and not turn.is_unhealthy
     }

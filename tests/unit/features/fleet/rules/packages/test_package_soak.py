@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.checks.cluster_views import view
-from tests.unit.core.trial.samples import WORSE
+from tests.unit.core.trial.samples import HERE, WORSE
 from tests.unit.features.fleet.rules.applications import FALL, broken
 from tests.unit.features.fleet.rules.package_polls import (
     ASKS,
@@ -38,6 +38,7 @@ from tests.unit.features.fleet.rules.soaking_node import (
 )
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
+from trialboot.core.moment import Moment
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
 from trialboot.core.rollout.packages.package_results import (
@@ -242,7 +243,7 @@ def test_node_that_stays_cordoned_leaves_the_soak_to_another():
 
 
 def test_first_node_in_service_does_not_reboot_before_its_applications_were_seen():
-    node = Node(replace(VERIFYING, sound_since=at(52)))
+    node = Node(replace(VERIFYING, sound_since=Moment(at=at(52), boot="b", uptime=0)))
     node.poll(52)
     assert (
         node.asked.package_wait.why == "its applications are still being watched after its upgrade"
@@ -268,6 +269,13 @@ def test_application_that_crashes_ends_the_soak_and_stops_the_versions():
         (),
         "",
     )
+
+
+@pytest.mark.parametrize("clock", [at(0), at(52), at(900)])
+def test_crash_right_after_a_run_blames_it_whatever_the_nodes_clock_shows(clock):
+    node = Node(watch=replace(WATCH, since=at(700), boot=HERE, uptime=100))
+    node.poll(52, broken("d"), clock=clock, boot=HERE, uptime=160)
+    assert (node.failure.blamed, node.facts.turn) == ((DB,), None)
 
 
 def test_application_that_has_failed_after_a_boot_goes_on_counting_against_reboots():

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.flat import flat_replace
-from tests.unit.core.trial.samples import SOUND, STEADY, TRYING, UNSURE, WAITING, WORSE
+from tests.unit.core.trial.samples import HERE, SOUND, STEADY, TRYING, UNSURE, WAITING, WORSE
 from tests.unit.features.fleet.rules.package_polls import (
     ASKS,
     FAILURE,
@@ -27,6 +27,7 @@ from tests.unit.features.fleet.rules.package_polls import (
 )
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.moment import Moment
 from trialboot.core.rollout.board import (
     BoardMembership,
     BoardSettings,
@@ -66,6 +67,7 @@ from trialboot.features.fleet.rules.packages.package_turns import (
 )
 from trialboot.features.fleet.rules.polls.board_poll import must_list_nodes
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
+    decide_poll,
     decide_shutdown,
 )
 from trialboot.features.fleet.rules.polls.poll_times import (
@@ -91,9 +93,17 @@ def test_yes_is_on_the_board_and_remembers_what_the_node_lacked():
     lacking = replace(WORSE, checks=(Check(name="raids", answer=CheckAnswer.FAIL),))
     found = poll(fleet(rules=replace(TWO, soak=60)), ASKS, replace(STEADY, judged=lacking))
     assert found.orders.grant == UpgradeTurn(
-        at=NOW, plan=PLAN, losses=("raids",), sound_for=60, takers=("",)
+        at=NOW, plan=PLAN, losses=("raids",), sound_for=60, takers=("",), server_time=NOW
     )
     assert (found.entry, found.asked.upgrade_asked_at) == (following("x", 20), NOW)
+
+
+@pytest.mark.parametrize("clock", ["2025-01-01T00:00:00Z", "2027-01-01T00:00:00Z"])
+def test_node_with_a_wrong_clock_has_its_turn_on_the_board_by_the_servers(clock):
+    request = UpgradeRequest(at=at(0), boot=HERE, uptime=50, plan=PLAN)
+    node = this(PackageFacts(request=request), boot=HERE, uptime=51)
+    found = decide_poll(fleet(), node, None, renews=False, boot=HERE, clock=clock, now=NOW)
+    assert found.entry == following("x", 20)
 
 
 def test_reboot_with_new_packages_is_on_the_board_once_it_is_reserved():
@@ -104,7 +114,13 @@ def test_reboot_with_new_packages_is_on_the_board_once_it_is_reserved():
 def test_reboot_waits_for_the_first_verdict_on_an_upgrade():
     upgraded = replace(HAS, turn=TURN)
     assert wait(fleet(), upgraded).why == "its upgrade has no verdict yet"
-    assert wait(fleet(), replace(upgraded, turn=replace(TURN, sound_since=NOW))) is None
+    assert (
+        wait(
+            fleet(),
+            replace(upgraded, turn=replace(TURN, sound_since=Moment(at=NOW, boot="b", uptime=0))),
+        )
+        is None
+    )
 
 
 @BOTH_WAYS
@@ -285,7 +301,10 @@ def test_no_trial_boots_with_a_suspect_even_if_nobody_has_asked():
 
 def test_trial_keeps_the_nodes_reports_on_packages():
     claim = LastTakenTurn(fingerprint=WAITING.candidate.boot_set.fingerprint, update=NEW, at=NOW)
-    facts = PackageFacts(results=PackageResults(failures=(FAILURE,)), turn=TURN)
+    facts = PackageFacts(
+        results=PackageResults(failures=(FAILURE,)),
+        turn=replace(TURN, earlier_failures=(FAILURE.at,)),
+    )
     _, entry = decide_shutdown(fleet(), this(facts, WAITING), claim)
     assert {following("x", 10), failed("x")} < set(entry.all_reports)
 

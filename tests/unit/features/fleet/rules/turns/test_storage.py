@@ -12,12 +12,10 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
 from trialboot.core.rollout.board import BoardSettings, Budget, Gate, NodeObjectFacts
 from trialboot.core.rollout.board_entries import (
-    PACKAGES_FAILED,
     REBOOT,
     UPGRADE,
     Broken,
     Failed,
-    PackagesFailed,
     Rebooting,
     Trying,
     Upgrading,
@@ -32,6 +30,7 @@ from trialboot.core.rollout.packages.package_results import (
 from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.features.fleet.rules.packages.package_reports import build_package_reports
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,
@@ -273,10 +272,12 @@ def test_turn_that_never_ends_stops_holding_a_whole_volume(age, is_held):
     assert bool(upgrade(WHOLE, on=on).asked.storage_waits) is is_held
 
 
-@pytest.mark.parametrize(
-    ("node", "after", "is_held"), [("b", 30, False), ("b", -30, True), ("c", 30, True)]
-)
-def test_upgrade_that_has_failed_leaves_the_answer_to_longhorn(node, after, is_held):
-    failed = PackagesFailed(node=node, at=add_seconds(at(0), after), update=PACKAGES_FAILED)
-    on = replace(EMPTY, entries=(TURN_OF_B, failed))
+@pytest.mark.parametrize(("earlier", "is_held"), [((), False), ((at(9),), True)])
+def test_upgrade_that_has_failed_leaves_the_answer_to_longhorn(earlier, is_held):
+    failure = PackageFailure(at=at(9), why="no routes", suspects=("sed@2",))
+    facts = PackageFacts(
+        results=PackageResults(failures=(failure,)),
+        turn=UpgradeTurn(at=TURN_OF_B.at, plan=("sed@2",), earlier_failures=earlier),
+    )
+    on = replace(EMPTY, entries=tuple(build_package_reports(EMPTY, "b", facts, HEALTHY)))
     assert bool(poll(RECALLED, WHOLE, on=on).asked.storage_waits) is is_held
