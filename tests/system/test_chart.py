@@ -91,7 +91,7 @@ def test_each_optional_right_can_be_left_out(tmp_path: Path, value: str, name: s
     assert gone == {("ClusterRole", name), ("ClusterRoleBinding", name)}
 
 
-def test_pod_to_look_at_is_rendered_unless_it_is_switched_off(tmp_path: Path) -> None:
+def test_chart_has_the_test_pod_unless_it_is_switched_off(tmp_path: Path) -> None:
     found = rendered(tmp_path)
     daemon_set = found.pop(("DaemonSet", "trialboot-pod"))
     assert found == rendered(tmp_path, "--set=testPod=false")
@@ -101,7 +101,7 @@ def test_pod_to_look_at_is_rendered_unless_it_is_switched_off(tmp_path: Path) ->
     assert spec["nodeSelector"] == {"kubernetes.io/os": "linux"}
 
 
-def test_pod_to_look_at_can_come_from_a_mirror(tmp_path: Path) -> None:
+def test_image_of_the_test_pod_can_come_from_a_mirror(tmp_path: Path) -> None:
     image = "mirror.example.org/busybox:1"
     daemon_set = rendered(tmp_path, f"--set=testPodImage={image}")["DaemonSet", "trialboot-pod"]
     assert [one["image"] for one in daemon_set["spec"]["template"]["spec"]["containers"]] == [

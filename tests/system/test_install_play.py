@@ -54,7 +54,7 @@ def test_missing_file_is_named(folder: Path, variables: dict[str, str], said: st
     assert said in refusal(folder, **variables)
 
 
-def test_machine_without_kubectl_is_told_the_way_on(folder: Path) -> None:
+def test_refusal_without_kubectl_names_the_way_on(folder: Path) -> None:
     said = refusal(folder, package=__file__, kubectl=str(folder / "no-kubectl"))
     assert "\nkubectl could not be started on your machine" in said
     assert "\nNo node was changed. With --extra-vars set_up_cluster=false" in said

@@ -146,7 +146,7 @@ def test_objects_go_where_prometheus_looks(server: Any, namespace: str, labels: 
         [prometheus({}, {}, **dict.fromkeys(EVERYWHERE, term("team", "Exists")))],
     ],
 )
-def test_cluster_is_told_that_nothing_would_select_the_alerts(servers: Any) -> None:
+def test_note_says_that_nothing_would_select_the_alerts(servers: Any) -> None:
     found = choose_monitoring(servers, {"monitoring": {}})
     assert found.values["prometheus"] == "configmap"
     assert "For alerts, give" in found.note

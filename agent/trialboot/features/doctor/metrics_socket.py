@@ -68,7 +68,10 @@ def stop_serving(host: Host, setting: DoctorSetting) -> None:
 
 
 def renew_cluster_setting(host: Host) -> None:
-    """Let a written setting follow the cluster, or give way to another. Raises `HostError`."""
+    """Renew the cluster's addresses in our drop-in, if it is there. Raises `HostError`.
+
+    The drop-in is removed once the operator has chosen the clients in another one.
+    """
     if not drop_in_exists(host, _CLUSTER):
         return
     if find_other_choice_of_clients(host):

@@ -23,7 +23,7 @@ def must_reserve_turn(board: Board, this: OwnNodeFacts, *, is_armed: bool, now: 
 def without_unused_reservation(
     board: Board, this: OwnNodeFacts, *, was_missed: bool, clock: Timestamp, now: Timestamp
 ) -> OwnNodeFacts:
-    """Take the reservation from a worker on which neither a drain nor a reboot has followed.
+    """End a worker's reservation if neither a drain nor a reboot has followed its yes.
 
     If that reboot still comes, its shutdown asks again. That would be too late where the reboot
     itself needs the turn, and it may not work on a node whose last reboot has missed the update.

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import subprocess
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -13,6 +12,7 @@ from typing import Any, Final
 
 from .errors import StopError
 from .kubectl import Kubectl
+from .local_program import run_locally
 from .release_files import parse_version
 
 NAMESPACE: Final = "trialboot-system"
@@ -50,18 +50,8 @@ class Helm:
             for name, value in os.environ.items()
             if not name.startswith(("HELM_KUBE", "HELM_DRIVER"))
         }
-        try:
-            done = subprocess.run(
-                ("helm", *words),
-                env=environment | {"KUBECONFIG": str(self.folder / "kubeconfig")},
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                errors="replace",
-                check=False,
-            )
-        except OSError as error:
-            raise StopError(f"Helm could not be started on your machine: {error}") from error
+        environment["KUBECONFIG"] = str(self.folder / "kubeconfig")
+        done = run_locally("Helm", ("helm", *words), environment=environment)
         if done.returncode:
             raise StopError(f"'helm {words[0]}' has failed.\n{done.stderr.strip()}")
         return done.stdout

@@ -10,6 +10,7 @@ from datetime import datetime, timezone
 from typing import Final, NamedTuple
 
 from .errors import StopError
+from .local_program import run_locally
 from .pods import Pod, parse_pods
 from .shell import poll
 
@@ -92,18 +93,7 @@ class Kubectl:
 
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
         """Run kubectl once, and return its result whatever its exit code."""
-        try:
-            return subprocess.run(
-                (*split_words(self._command), *words),
-                cwd=self._folder,
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                errors="replace",
-                check=False,
-            )
-        except OSError as error:
-            raise StopError(f"kubectl could not be started on your machine: {error}") from error
+        return run_locally("kubectl", (*split_words(self._command), *words), folder=self._folder)
 
 
 def split_words(line: str) -> list[str]:
