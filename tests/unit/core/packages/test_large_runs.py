@@ -50,7 +50,7 @@ def test_suspects_that_the_journal_has_lost():
 def test_many_small_runs():
     def prepare(count):
         journal = tuple(run((n,), second=n) for n in range(count))
-        return partial(list_changed_packages, journal, START, END)
+        return partial(list_changed_packages, journal)
 
     assert_work_grows_linearly(prepare, 40)
 
@@ -61,7 +61,7 @@ def test_repair_that_has_downgraded_all_suspects():
         journal, repairs = (run(range(count)), back), group_by_source(back.changes)
         return lambda: (
             list_downgrades_before_last(journal, versions),
-            find_start_of_repair(journal, (), END, repairs),
+            find_start_of_repair(journal, (), repairs),
         )
 
     assert_work_grows_linearly(prepare, 100)

@@ -61,7 +61,6 @@ class Node(Screen):
     def poll(self):
         """Run the worker, with what the daemon does before and after it."""
         self.tracker.follow_journal()
-        write(self.host.root, "/proc/uptime", f"{5000 + self.clock.seconds:.2f} 9.00\n")
         try:
             poll_worker.work(self.host)
         finally:
