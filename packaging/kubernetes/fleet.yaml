@@ -4,7 +4,7 @@
 # Apply it once in each cluster, with the rights of an administrator. It starts no pod.
 # The Helm chart has the same objects, and a test pod: use one of the two.
 #
-# To turn it off, delete only the ConfigMap: each node then decides for itself again.
+# To turn it off, delete only the ConfigMap: 30 minutes later each node decides for itself again.
 #   kubectl -n trialboot-system delete configmap trialboot-fleet
 # Without the Role, nodes could not see that the board is gone, and would try no candidate at all.
 #

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.bus.cluster_member import Member, member
+from trialboot.features.fleet.rules.board.board_memory import BOARD_AWAITED
 from trialboot.features.fleet.rules.overview.node_summary import SUMMARY_ANNOTATION
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
@@ -20,6 +21,7 @@ def test_script_gets_the_verdict_on_each_package_run_without_a_board(mode: str) 
     with member(mode=mode) as node:
         node.server.cluster.board = None
         node.poll()
+        node.wait(BOARD_AWAITED, step=BOARD_AWAITED)
         node.run_apt("apt-get upgrade", {"vim": "2"})
         assert node.trialboot(AWAIT_VERDICT)[0] == 0
         assert state_of(node)["transactions"][-1]["changed"] == 1

@@ -34,6 +34,7 @@ from tests.vm.released import RELEASES
 from trialboot.core.rollout.board_entries import ApplicationComparisonReport, Entry, Proven
 from trialboot.core.rollout.packages.package_results import ASKER_WAITS
 from trialboot.features.fleet.rules.board.board_format import parse_board
+from trialboot.features.fleet.stored_board_answers import POLL_STATE
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 
@@ -109,6 +110,7 @@ def ask(peer: Member, cluster: dict[str, Any]) -> dict[str, str]:
     peer.sets_date = False
     own = peer.server.nodes[peer.name]
     restore_cluster(peer.server, {**cluster, "nodes": {**cluster["nodes"], peer.name: own}})
+    POLL_STATE.remove(peer.host)  # or it would take this cluster for a restore of the last one
     refusals = {}
     for budget in ("1", "2"):  # a full budget would hide any other reason
         peer.server.change_board({"budget": budget})

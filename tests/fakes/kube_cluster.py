@@ -240,6 +240,7 @@ class Cluster:
     def add_board(self, data: Mapping[str, str]) -> None:
         """Apply the manifest of the fleet to a cluster whose board has these data."""
         metadata = {"name": BOARD, "namespace": NAMESPACE, "resourceVersion": self.next_version()}
+        metadata["uid"] = self.board["metadata"]["uid"] if self.board else self.next_version()
         self.board = {"kind": "ConfigMap", "apiVersion": "v1", "metadata": metadata}
         if data:
             self.board["data"] = dict(data)

@@ -35,7 +35,9 @@ class Api:
     has_room: Callable[[str], bool]
     """Whether a broken node may cordon itself, or is cordoned by kured."""
     clock: OwnClock
-    board: Board = field(default_factory=lambda: parse_board({}, ""))
+    board: Board = field(default_factory=lambda: parse_board({}, "1"))
+    revision: int = 1
+    """etcd's, as far as it concerns the board."""
     is_board_missing: bool = False
     """Nodes find no board, which comes back as it was."""
     lost: dict[str, Entry | None] = field(default_factory=dict)
@@ -71,7 +73,9 @@ class Api:
         own = parse_board({entry_key(node): text}, "").entries if entry else ()
         others = (one for one in self.board.entries if one.node != node)
         entries = tuple(sorted((*others, *own), key=lambda one: one.node))
-        self.board = replace(self.board, entries=entries, size=sum(self.sizes.values()))
+        self.revision += 1
+        size, version = sum(self.sizes.values()), str(self.revision)
+        self.board = replace(self.board, entries=entries, size=size, version=version)
         self.refused.clear()
         self.unmoved.clear()
         self.on_write(node, text)
@@ -80,14 +84,16 @@ class Api:
                 member.hear_of(news)
         return True
 
-    def restore(self, entries: Iterable[Entry]) -> None:
-        """Replace all entries with those of a backup."""
+    def restore(self, entries: Iterable[Entry], version: str = "1", *, bump: int = 0) -> None:
+        """Replace all entries with those of a backup. A `bump` shows only at the next write."""
         old, self.is_restoring = {one.node: one for one in entries}, True
         for name in sorted({*old, *(one.node for one in self.board.entries)}):
             present = self.board.entry_for_node(name)
             if self.write(name, old.get(name)):
                 self.lost.setdefault(name, present)
         self.is_restoring = False
+        self.revision = self.revision + bump if bump else int(version)
+        self.board = replace(self.board, version=version)
 
     def read(self, this: OwnNodeFacts, now: Timestamp) -> Board:
         """Return the board, with what a node would look up of the other Nodes."""

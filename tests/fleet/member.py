@@ -21,6 +21,7 @@ from trialboot.core.kubernetes.remembered_pods import (
     list_recent_failures,
 )
 from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
+from trialboot.core.moment import Moment
 from trialboot.core.rollout.armed_update import (
     find_armed_update,
     wanted_update_as_named_on_board,
@@ -49,6 +50,8 @@ from trialboot.core.trial.desired_node_state import DesiredNodeState
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.poll import run_poll
+from trialboot.features.fleet.rules.board.board_format import is_same_on_board
+from trialboot.features.fleet.rules.board.board_memory import await_missing_board
 from trialboot.features.fleet.rules.board.evidence_on_update import RECENT_DAYS
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.polls import poll_times
@@ -331,7 +334,7 @@ class Member(Node):
         now, candidate = self._agenda.timestamp(), find_armed_update(self.trial)
         fingerprint = candidate.boot_set.fingerprint if candidate else None
         asked = LastBoardAnswer(at=now, permission=_AWAY, fingerprint=fingerprint)
-        if self._api.is_away():
+        if self._api.is_away() or self._awaits_missing_board():
             self.asked, self._polled = asked, ()
             self._timer += 1
             self._agenda.after(5 * MINUTE, partial(self._on_timer, self._timer))
@@ -356,8 +359,18 @@ class Member(Node):
         self._schedule()
         return asked
 
+    def _awaits_missing_board(self) -> bool:
+        if not (self._api.is_board_missing and self._membership.seen):
+            return False
+        last = self._last or PollState(boot=self.boot)
+        now = Moment(at=self.read_clock(), boot=self.boot, uptime=self.read_uptime())
+        memory, why = await_missing_board(last.board, now)
+        self._last = replace(last, board=memory, requests_reboot=False)
+        return bool(why)
+
     def _find_no_board(self, asked: LastBoardAnswer) -> LastBoardAnswer:
-        self._last, self._polled = PollState(boot=self.boot), ()
+        blank = PollState(boot=self.boot)
+        self._last, self._polled = replace(blank, board=(self._last or blank).board), ()
         return replace(asked, permission=_NO_BOARD)
 
     def _this_node(self, known: LocalFleetState) -> OwnNodeFacts:
@@ -424,13 +437,11 @@ class Member(Node):
             return None
         self._api.count_days_with_update(self._agenda.seconds)
         claim = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, update=known.wanted, at=now)
-        if not self._membership.seen or (
-            self._api.is_board_missing and not self._lacks_api_at_shutdown
-        ):
-            permission, self._membership = _NO_BOARD, replace(self._membership, seen=False)
-        elif self._lacks_api_at_shutdown:
+        if not self._membership.seen:
+            permission = _NO_BOARD
+        elif self._lacks_api_at_shutdown or self._api.is_board_missing:
             permission, self._reservation = decide_shutdown_without_board(
-                known, armed, _AWAY.why, now, is_unreached=True
+                known, armed, _AWAY.why, now, is_unreached=self._lacks_api_at_shutdown
             )
         else:
             this, turn = self._this_node(known), replace(claim, at=self.read_server_time())
@@ -489,7 +500,10 @@ class Member(Node):
 
     def update_entry(self, board: Board, decide: Callable[[Board], Entry | None]) -> Board:
         """Return the board with the entry. The world hears of it once the poll is stored."""
-        return board.with_entry(self.name, decide(board))
+        entry = decide(board)
+        is_same = is_same_on_board(entry, board.entry_for_node(self.name))
+        version = board.version if is_same else str(self._api.revision + 1)
+        return replace(board.with_entry(self.name, entry), version=version)
 
     def measure_cluster(self, board: Board) -> tuple[int, int]:
         nodes = len(self._api.ready)

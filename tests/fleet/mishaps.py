@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.hosts import Host
 from tests.fleet.site import REPEAT
-from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.rollout.board import Board
 
 if TYPE_CHECKING:
     from tests.fleet.mixed_world import MixedWorld
@@ -105,30 +105,31 @@ class LostBoards:
 
     def __init__(self, world: MixedWorld) -> None:
         self._world = world
-        self._backups: list[tuple[float, tuple[Entry, ...]]] = [(0.0, world.api.board.entries)]
+        self._backups: list[tuple[float, Board]] = [(0.0, world.api.board)]
         self._missing = 0
         world.on_change.append(self._back_up)
 
     def _back_up(self, _: Host | None) -> None:
-        if (entries := self._world.api.board.entries) is not self._backups[-1][1]:
-            self._backups.append((self._world.agenda.seconds, entries))
+        if (board := self._world.api.board) is not self._backups[-1][1]:
+            self._backups.append((self._world.agenda.seconds, board))
 
     def meet(self, occasion: Occasion, _host: Host, dice: random.Random) -> None:
         is_meant = occasion in {Occasion.TURN, Occasion.SOAK, Occasion.FAILURE}
         if not (is_meant and is_hit(self._world, occasion, dice)):
             return
         if dice.random() < 1 / 2:
-            mishap = partial(self.restore, dice.uniform(HOUR, 24 * HOUR))
+            mishap = partial(self.restore, dice.uniform(HOUR, 24 * HOUR), dice.choice((0, 10**9)))
         else:
             mishap = partial(self.take_away, dice.uniform(2 * MINUTE, 20 * MINUTE))
         self._world.agenda.after(dice.uniform(0, dice.choice((30 * MINUTE, DAY))), mishap)
 
-    def restore(self, age: float) -> None:
+    def restore(self, age: float, bump: int = 0) -> None:
         world = self._world
         made = max(0.0, world.agenda.seconds - age)
         world.note("cluster", f"the board is restored from {age / HOUR:.1f} hours ago")
         expect_polls(world, world.hosts)
-        world.api.restore(next(x for at, x in reversed(self._backups) if at <= made))
+        backup = next(x for at, x in reversed(self._backups) if at <= made)
+        world.api.restore(backup.entries, backup.version, bump=bump)
 
     def take_away(self, seconds: float) -> None:
         self._count_missing(1)

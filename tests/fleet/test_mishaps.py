@@ -104,9 +104,10 @@ def test_trial_counts_if_only_a_restore_has_freed_its_kernel(world):
 
 def test_missing_board_comes_back_as_it_was(world):
     write(world, Proven, update=KERNEL)
+    world.hosts[0].node.poll()
     before = world.api.board.entries
     world.added_mishaps.kinds["boards"].take_away(5 * MINUTE)
-    assert "no board" in world.hosts[0].node.poll().permission.why
+    assert not world.hosts[0].node.poll().permission.is_granted
     world.agenda.run_for(6 * MINUTE)
     assert (world.api.is_board_missing, world.api.board.entries) == (False, before)
 

@@ -226,7 +226,7 @@ def _request_turn_on_board(
     known: LocalFleetState,
 ) -> LastBoardAnswer:
     """Decide by the board; if the answer is yes, first record this node's trial on it."""
-    answers = [_OFF]
+    answers = []
     with ApiClient(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
         this = collect_own_node_facts(
             resolve_node_name(api, config.node.name or None),
@@ -249,8 +249,8 @@ def _request_turn_on_board(
             raise _UnreachedError(str(error)) from error
         board = board and replace(board, nodes=read_node_facts(api, board, this))
         settled = update_entry_with_retries(api, board, this.node, decide) if board else None
-    if settled is None:
-        return replace(asked, permission=_OFF)
+    if settled is None:  # only the polls can tell whether that lasts
+        raise ClusterAwayError("the board is deleted, and may come back")
     return replace(
         asked,
         permission=answers[-1],
@@ -267,8 +267,6 @@ def _store_answer_for_later_boots(
     is neither waiting nor running counts as failed.
     """
     membership = fleet_records.load_fleet_membership(host)
-    if asked.permission.answer is BoardAnswer.OFF:
-        membership = replace(membership, seen=False)
     if asked.permission.is_granted and asked.update:
         turn = LastTakenTurn(
             fingerprint=armed.boot_set.fingerprint, update=asked.update, at=asked.at

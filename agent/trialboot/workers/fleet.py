@@ -32,6 +32,7 @@ from trialboot.features.fleet.large_cluster_polls import (
 )
 from trialboot.features.fleet.poll import run_poll
 from trialboot.features.fleet.poll_access import HostPollAccess, consume_reservation_request
+from trialboot.features.fleet.rules.board.board_memory import await_missing_board
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.packages.package_turns import find_upgrade_stops
 from trialboot.features.fleet.rules.polls.board_poll import without_stale_running_boot_set
@@ -114,7 +115,7 @@ def work(host: Host) -> None:
 
 
 def _poll_board(host: Host, config: Config) -> None:
-    """Poll the board. Once seen, it counts as present until the API server says otherwise."""
+    """Poll the board. Once seen, it counts as present until it has been deleted for a while."""
     trial, before = _read_trial(host), fleet_records.load_fleet_membership(host)
     armed, seen = find_armed_update(trial), before.seen
     without = LastBoardAnswer(
@@ -122,14 +123,15 @@ def _poll_board(host: Host, config: Config) -> None:
         permission=_NO_BOARD,
         fingerprint=armed.boot_set.fingerprint if armed else None,
     )
-    result = _PollOutcome(asked=without, poll_state=PollState(boot=host.boot_id()))
+    found = None
     try:
         with ApiClient(host, config.node.kubeconfig or None) as api:
-            board = read_board_unless_unchanged(host, api)
-            seen = board is not None
-            if board is not None:
-                found = _act_on_board(host, config, api, board, trial, empty=result)
-                seen, result = found is not None, found or result
+            if board := read_board_unless_unchanged(host, api):
+                seen = True
+                found = _act_on_board(host, config, api, board, trial, at=without.at)
+        if seen and found is None:
+            _await_missing_board(host)
+        seen = found is not None
     except ClusterError as error:
         if seen:
             _store_fleet_answer(host, _without_answer(host, without, error))
@@ -137,6 +139,8 @@ def _poll_board(host: Host, config: Config) -> None:
         if seen or isinstance(error, ClusterAwayError):
             raise
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
+    blank = PollState(boot=host.boot_id(), board=_load_poll_state(host).board)
+    result = found or _PollOutcome(asked=without, poll_state=blank)
     try:  # first, because `may-upgrade` reads them as soon as it has the answer
         save_upgrade_stops(host, result.stops if may_be_armed(host) else None)
     finally:
@@ -149,14 +153,28 @@ def _poll_board(host: Host, config: Config) -> None:
     )
 
 
+def _await_missing_board(host: Host) -> None:
+    """Store since when the board is missing. Raises `ClusterAwayError` while it is awaited."""
+    last = _load_poll_state(host)
+    memory, why = await_missing_board(last.board, host.moment())
+    POLL_STATE.save(host, replace(last, board=memory, requests_reboot=False))
+    if why:
+        raise ClusterAwayError(why)
+
+
+def _load_poll_state(host: Host) -> PollState:
+    last = POLL_STATE.load(host)
+    return last if isinstance(last, PollState) else PollState(boot=host.boot_id())
+
+
 def _act_on_board(
-    host: Host, config: Config, api: ApiClient, board: Board, trial: Trial, *, empty: _PollOutcome
+    host: Host, config: Config, api: ApiClient, board: Board, trial: Trial, *, at: Timestamp
 ) -> _PollOutcome | None:
     """Do all that follows from the board as it was just read; None if it was deleted meanwhile."""
     board_bytes = api.received
     this, held = _read_local_node_state(host, config, api, trial), read_reservation(host, trial)
     access = HostPollAccess(host, api, this.node, board_bytes)
-    polled = run_poll(access, board, this, held, empty.poll_state.boot)
+    polled = run_poll(access, board, this, held, host.boot_id())
     if polled is None:
         return None
     result, settled = polled.result, polled.after
@@ -169,7 +187,7 @@ def _act_on_board(
         policies = _query_admission_policy_support(api)
     create_event_for_failing_soak(api, this, result.asked)
     return _PollOutcome(
-        asked=replace(result.asked, at=empty.asked.at),
+        asked=replace(result.asked, at=at),
         poll_state=result.poll_state,
         has_policies=policies,
         firmware=list_firmware_failures(polled.before, this.node, api.server_time()),

@@ -104,6 +104,8 @@ class Board:
     entries: tuple[Entry, ...]
     version: str
     """The `resourceVersion` that was read. A write names it, and fails if it is outdated."""
+    uid: str = ""
+    """It changes when the ConfigMap is deleted and made anew."""
     unread: tuple[str, ...] = ()
     """One sentence for each value that could not be read and was interpreted conservatively."""
     size: int = 0

@@ -197,9 +197,9 @@ def _parse_board_response(verb: str, answer: ApiResponse) -> Board | None:
     if answer.status == http.client.NOT_FOUND:
         raise ClusterAwayError(f"a 404 for {_BOARD} came from something other than an API server")
     found = raise_for_status(answer).body
-    version = dict_or_empty(found.get("metadata")).get("resourceVersion")
-    data = found.get("data") or {}
+    metadata, data = dict_or_empty(found.get("metadata")), found.get("data") or {}
+    version = metadata.get("resourceVersion")
     has_texts = isinstance(data, dict) and all(isinstance(text, str) for text in data.values())
     if found.get("kind") != "ConfigMap" or not isinstance(version, str) or not has_texts:
         raise ClusterAwayError(f"what answered for {_BOARD} sent no ConfigMap")
-    return parse_board(data, version)
+    return replace(parse_board(data, version), uid=str(metadata.get("uid", "")))

@@ -14,6 +14,10 @@ from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.collect_board_news import collect_board_news
 from trialboot.core.rollout.packages.package_results import PackageWatch
 from trialboot.core.timestamp import Timestamp
+from trialboot.features.fleet.rules.board.board_memory import (
+    remember_own_write,
+    with_remembered_reports,
+)
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
 from trialboot.features.fleet.rules.packages.package_reports import list_package_failures
 from trialboot.features.fleet.rules.packages.package_soak import must_read_pods_for_packages
@@ -30,6 +34,7 @@ from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     is_soak_new,
     must_read_pods_for_soak,
     must_request_reboot,
+    with_board_memory,
 )
 from trialboot.features.fleet.rules.polls.poll_spacing import decide_poll_spacing
 from trialboot.features.fleet.rules.polls.reboot_reservations import (
@@ -126,10 +131,11 @@ def run_poll(
     renews, results = must_reserve and access.consume_reservation_request(), []
 
     def decide(current: Board) -> Entry | None:  # it runs again if another node writes first
-        clock, (current, dated) = access.read_clock(), with_true_dates(current, this, dates, now)
-        results.append(
-            decide_poll(current, dated, held, renews=renews, boot=boot, clock=clock, now=now)
-        )
+        clock = access.read_clock()
+        remembered = with_board_memory(current, this, this.moment_at(clock))
+        current, facts = with_true_dates(*remembered, dates, now)
+        found = decide_poll(current, facts, held, renews=renews, boot=boot, clock=clock, now=now)
+        results.append(replace(found, poll_state=replace(found.poll_state, board=facts.memory)))
         return results[-1].entry
 
     settled = access.update_entry(board, decide)
@@ -139,17 +145,32 @@ def run_poll(
     read = (board.entry_for_node(this.node), turn.soak if turn else None)
     written = (results[-1].entry, soak.report if soak else None)
     access.store_own_dates(remember_dates(dates, read, written, now))
-    nodes, received = access.measure_cluster(board)
-    failures = list_package_failures(settled)
+    asked = replace(results[-1].asked, must_reserve=must_reserve, was_missed=was_missed)
+    return _finish_poll(access, replace(results[-1], asked=asked), board, settled, this, now=now)
+
+
+def _finish_poll(
+    access: PollAccess,
+    result: PollResult,
+    before: Board,
+    after: Board,
+    this: OwnNodeFacts,
+    *,
+    now: Timestamp,
+) -> FinishedPoll:
+    """Add what follows from the board after the node's own write."""
+    memory = remember_own_write(result.poll_state.board, after, this.node)
+    nodes, received = access.measure_cluster(before)
+    before, after = (with_remembered_reports(x, memory, this.node) for x in (before, after))
+    failures = list_package_failures(after)
     asked = replace(
-        results[-1].asked,
-        must_reserve=must_reserve,
-        was_missed=was_missed,
-        news=collect_board_news(this.node, settled.reports, failures, board.nodes.gone),
+        result.asked,
+        news=collect_board_news(this.node, after.reports, failures, before.nodes.gone),
         has_given_up=bool(this.why_no_more_reboots),
-        spacing=decide_poll_spacing(settled, this, now, nodes=nodes, received=received),
+        spacing=decide_poll_spacing(after, this, now, nodes=nodes, received=received),
     )
-    return FinishedPoll(replace(results[-1], asked=asked), board, settled)
+    state = replace(result.poll_state, board=memory)
+    return FinishedPoll(replace(result, asked=asked, poll_state=state), before, after)
 
 
 def _with_pods_observed(

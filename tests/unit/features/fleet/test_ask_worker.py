@@ -185,10 +185,10 @@ def test_api_server_error_denies_permission(down, server, status):
     assert fleet_records.load_fleet_membership(down.host) == BoardMembership(seen=True)
 
 
-def test_deleted_board_ends_fleet_membership(down, server):
+def test_board_that_is_missing_at_shutdown_gives_no_permission(down, server):
     server.remove_board()
-    assert down.asks().permission.answer is BoardAnswer.OFF
-    assert not fleet_records.load_fleet_membership(down.host).seen
+    assert down.asks().permission.answer is BoardAnswer.AWAY
+    assert fleet_records.load_fleet_membership(down.host).seen
     assert is_candidate_waiting(down.host, ARMED)
 
 

@@ -129,15 +129,6 @@ def test_idle_poll_sends_one_get_and_checks_server_version_only_first_time(
     assert asked(host).fingerprint is None
 
 
-def test_deleted_board_ends_fleet_membership(host: Host, server: ApiServer) -> None:
-    poll_worker.work(host)
-    assert fleet_records.load_fleet_membership(host).seen
-    server.remove_board()
-    poll_worker.work(host)
-    assert not fleet_records.load_fleet_membership(host).seen
-    assert asked(host).permission.answer is BoardAnswer.OFF
-
-
 def test_unreachable_api_server_denies_permission_once_board_was_seen(
     host: Host, server: ApiServer
 ) -> None:
@@ -254,14 +245,15 @@ def test_board_entry_still_says_trying_while_trial_record_is_from_previous_boot(
     assert said(server) is BoardReportKind.TRYING
 
 
-def test_membership_ends_if_board_is_deleted_during_write_retry(
+def test_board_is_awaited_if_it_is_deleted_during_write_retry(
     host: Host, server: ApiServer
 ) -> None:
     had_leave(host)
     remembers(host, BLESSED)
     server.fail_next(409, method="PATCH")
-    poll_worker.work(replace(host, sleep=lambda _seconds: server.remove_board()))
-    assert not fleet_records.load_fleet_membership(host).seen
+    with pytest.raises(ClusterAwayError, match="the board is deleted"):
+        poll_worker.work(replace(host, sleep=lambda _seconds: server.remove_board()))
+    assert fleet_records.load_fleet_membership(host).seen
 
 
 # --- calling for the reboot ---------------------------------------------------------------------

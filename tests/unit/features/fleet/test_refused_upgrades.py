@@ -176,12 +176,6 @@ def test_node_that_takes_no_turns_remembers_no_stop(node, settings):
     assert not node.host.exists(STOPS)
 
 
-def test_deleted_board_is_a_new_answer(node):
-    node.hears(PAUSED)
-    node.server.remove_board()
-    assert (node.ask(), node.host.exists(STOPS)) == (0, False)
-
-
 # --- whose answer, and whose turn ---------------------------------------------------------------
 
 

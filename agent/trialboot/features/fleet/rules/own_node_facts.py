@@ -12,6 +12,7 @@ from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial
+from trialboot.features.fleet.rules.board.board_memory import BoardMemory
 from trialboot.features.fleet.rules.packages.forgotten_failures import ForgottenFailures
 from trialboot.features.fleet.rules.soaks.soak import (
     SoakObservation,
@@ -69,6 +70,8 @@ class OwnNodeFacts:
     work: KnownWorkloads = field(default_factory=KnownWorkloads)
     ends: tuple[BootEnd, ...] = ()
     """How its last boots have ended."""
+    memory: BoardMemory = field(default_factory=BoardMemory)
+    """As `PollState.board`."""
     boot: str = ""
     uptime: float = 0.0
 

@@ -128,8 +128,9 @@ def _parse_report(node: str, found: Mapping[str, Any]) -> Entry | Unknown:
     unless = _parse_update_parts(found, "unless")
     if isinstance(parts, Unknown):
         return parts
-    if isinstance(unless, Unknown):
-        return unless
+    suspects = (_parse_update_parts(found, key) for key in ("suspects", "unnamed"))
+    if damage := next((x for x in (unless, *suspects) if isinstance(x, Unknown)), None):
+        return damage
     is_whole = bool(time and parts)
     if kind in {BoardReportKind.SOUND, BoardReportKind.NEXT} and not is_whole:
         return Unknown(f"«{kind}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")

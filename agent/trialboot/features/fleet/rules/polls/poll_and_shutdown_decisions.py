@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 
 from trialboot.core.basic_host_facts import BootId, Unknown
+from trialboot.core.moment import Moment
 from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission, Recall
@@ -22,6 +23,11 @@ from trialboot.features.fleet.rules.application_comparison import (
     is_last_update_long_settled,
     list_applications_explained_by_packages,
     without_hold_of_lone_application,
+)
+from trialboot.features.fleet.rules.board.board_memory import (
+    BoardMemory,
+    remember_board,
+    with_remembered_reports,
 )
 from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
 from trialboot.features.fleet.rules.entries.board_entry import (
@@ -101,7 +107,22 @@ def collect_own_node_facts(
         last_poll_boot=known.last.boot if known.last else "",
         forgotten=known.last.forgotten if known.last else None,
         packages=known.packages,
+        memory=known.last.board if known.last else BoardMemory(),
     )
+
+
+def with_board_memory(
+    board: Board, this: OwnNodeFacts, now: Moment | None
+) -> tuple[Board, OwnNodeFacts]:
+    """Return the board with what it has lost, and the facts of a node that has read it.
+
+    A failure that a restore brings back is none that a reboot has erased.
+    """
+    is_armed = this.trial.is_of_armed_host
+    memory = remember_board(this.memory, board, this.node, is_armed=is_armed, now=now)
+    boot = "" if memory.awaits_reports else this.last_poll_boot
+    board = with_remembered_reports(board, memory, this.node)
+    return board, replace(this, memory=memory, last_poll_boot=boot)
 
 
 def must_request_reboot(
@@ -277,6 +298,8 @@ def decide_shutdown(
     board: Board, this: OwnNodeFacts, turn: LastTakenTurn
 ) -> tuple[Permission, Entry | None]:
     """Return the answer for a reboot at the turn's time, and the entry to write before it."""
+    written = board.entry_for_node(this.node)
+    board, this = with_board_memory(board, this, None)
     found = decide_entry_and_permission(board, this, now=turn.at)
     permission, hold = found.permission, next(list_cluster_holds(this.trial, found), None)
     if hold and permission.is_granted:
@@ -284,7 +307,7 @@ def decide_shutdown(
     permission = apply_go_alone(this.trial, permission)
     if permission.must_report_turn or (this.is_control_plane and permission.is_granted):
         return permission, build_entry_for_permitted_trial(board, this, turn)
-    return permission, board.entry_for_node(this.node)
+    return permission, written
 
 
 def decide_shutdown_without_board(

@@ -3,13 +3,14 @@
 The daemon needs only this, and not the rules of a poll, which would cost it memory.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import ClassVar, Final
 
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.rollout.board import Board, BoardSettings
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.timestamp import Timestamp
+from trialboot.features.fleet.rules.board.board_memory import BoardMemory
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.packages.forgotten_failures import ForgottenFailures
@@ -33,6 +34,8 @@ class PollState:
     """This node's reports, including those not written because enough others had made them."""
     soak: float = BoardSettings().soak
     """As in `BoardSettings`."""
+    board: BoardMemory = field(default_factory=BoardMemory)
+    """What this node remembers of the board. It outlasts the board's deletion."""
     requests_reboot: bool = False
     """This node needs a reboot that nothing else requests. Valid for this boot only."""
     role: str = ""

@@ -3,7 +3,7 @@
 While no update waits and there is nothing to report, it polls once a day, because a board may
 have been created or deleted in the meantime. After a trial or a package run it polls each hour:
 the update may be recalled, or break an application that arrives later. In a large cluster
-`poll_spacing.py` stretches these pauses.
+`poll_spacing.py` stretches these pauses. A node whose board was deleted keeps looking for it.
 """
 
 from collections.abc import Iterator
@@ -128,6 +128,8 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
     ):
         return 0.0
     pause = min(_applicable_poll_intervals(known, now), default=None) if membership.seen else None
+    if known.last and known.last.board.missing_since:  # it may come back, with a pause or a stop
+        pause = SOON
     if pause is None:
         return _seconds_until_daily_poll(membership.polled_at, now, known.share)
     age = seconds_between(membership.polled_at, now)

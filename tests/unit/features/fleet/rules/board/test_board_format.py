@@ -142,6 +142,8 @@ def test_timestamps_are_converted_to_utc_or_dropped_if_invalid(at: str, read: st
         '{"is": "next", "parts": ["a"], "at": "soon"}',
         '{"is": "sound", "at": "2026-12-18T18:31:10Z"}',
         '{"is": "worse", "unless": "a"}',
+        '{"is": "worse", "suspects": "systemd@2"}',
+        '{"is": "worse", "unnamed": [1]}',
         '{"is": "worse", "earlier": {}}',
         '{"is": "worse", "earlier": ["a"]}',
         '{"is": "worse", "earlier": [{"is": "paused"}]}',
