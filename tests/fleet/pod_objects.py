@@ -5,6 +5,7 @@ from datetime import timedelta
 from functools import lru_cache
 from math import inf
 from typing import Any, Final, NamedTuple
+from zlib import crc32
 
 from tests.fakes.folder import Clock
 from tests.fleet.agenda import MINUTE
@@ -24,6 +25,13 @@ Body = dict[str, Any]
 _BEGIN: Final = Clock().now()
 _READY_AFTER: Final = 90.0
 _ASKED_FOR: Final = {"f:containers": {'k:{"name":"main"}': {}}}
+_DEFAULTS: Final[Body] = {
+    "dnsPolicy": "ClusterFirst",
+    "nodeName": "me",
+    "schedulerName": "default-scheduler",
+    "securityContext": {},
+    "serviceAccountName": "default",
+}
 _TEMPLATE_LABELS: Final = {
     "ReplicaSet": "pod-template-hash",
     "Rollout": "rollouts-pod-template-hash",
@@ -139,10 +147,14 @@ def build_pod(pod: Shown) -> Body:
         "name": f"{pod.name}-{template}" if is_replicated else name if pod.is_task else pod.name,
         "controller": True,
     }
-    spec = {
+    token = f"kube-api-access-{crc32(name.encode()) >> 12:05x}"
+    mounts = [{"name": token, "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount"}]
+    main = {"name": "main", "image": f"{pod.name}:{pod.revision}", "volumeMounts": mounts}
+    claims = [{"name": "data", "persistentVolumeClaim": {"claimName": name}}] * pod.has_volume
+    spec = _DEFAULTS | {
         "restartPolicy": "Never" if pod.is_task else "Always",
-        "containers": [{"name": "main", "image": f"{pod.name}:{pod.revision}"}],
-        "volumes": [{"name": "data", "persistentVolumeClaim": {}}] * pod.has_volume,
+        "containers": [main],
+        "volumes": [*claims, {"name": token, "projected": {}}],
     }
     status = _build_status(pod)
     if pod.proxy:  # every second version is a native sidecar
