@@ -1,4 +1,4 @@
-"""What `--mishaps` adds to a drawn world: clocks that step, and boards that are lost.
+"""What `--mishaps` adds to a drawn world: clocks that step, full disks and lost boards.
 
 Each throw has dice of its own, so the rest of a world is drawn as without the option. A further
 kind is a class with `meet`, and a row of `MISHAPS`.
@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.full_disks import fill_disk
 from tests.fleet.hosts import Host
 from tests.fleet.site import REPEAT
 from trialboot.core.rollout.board import Board
@@ -100,6 +101,28 @@ class SteppedClocks:
         expect_polls(self._world, hosts)
 
 
+class FullDisks:
+    """Fills a node's /var for minutes to days: between a yes and its run, in a run, or later."""
+
+    def __init__(self, world: MixedWorld) -> None:
+        self._world = world
+
+    def meet(self, occasion: Occasion, host: Host, dice: random.Random) -> None:
+        world = self._world
+        if not is_hit(world, occasion, dice):
+            return
+        lengths = (
+            dice.uniform(2 * MINUTE, HOUR),
+            dice.uniform(HOUR, 12 * HOUR),
+            dice.uniform(12 * HOUR, 3 * DAY),
+        )
+        fill = partial(fill_disk, world, host, dice.choice(lengths))
+        if occasion not in {Occasion.SOAK, Occasion.FAILURE} and dice.random() < 1 / 2:
+            fill()  # nothing of what begins now is stored
+        else:
+            world.agenda.after(dice.uniform(0, 10 * MINUTE), fill)
+
+
 class LostBoards:
     """Restores the board from a backup that is hours old, or takes it away for some minutes."""
 
@@ -146,6 +169,7 @@ class LostBoards:
 
 MISHAPS: Final[Mapping[str, Callable[[MixedWorld], Mishap]]] = {
     "clocks": SteppedClocks,
+    "disks": FullDisks,
     "boards": LostBoards,
 }
 

@@ -34,6 +34,7 @@ from tests.fleet.drawing import (
 )
 from tests.fleet.faults import OF_APPLICATIONS, Fault, Scene
 from tests.fleet.figures import Result
+from tests.fleet.full_disks import MemberWithDisk
 from tests.fleet.hosts import Host, Update
 from tests.fleet.mishaps import AddedMishaps, Occasion
 from tests.fleet.pods import CRASHES, App, Pod
@@ -59,6 +60,7 @@ class MixedWorld(BadPackageSite, World):
     """The course of one layout."""
 
     layout: MixedLayout
+    node_class = MemberWithDisk
 
     def __init__(self, layout: MixedLayout, folder: Path, *, leaves_out: bool = True) -> None:
         self.tally = Tally(self)
@@ -397,7 +399,8 @@ class MixedWorld(BadPackageSite, World):
 
     @property
     def has_dead_disk(self) -> bool:
-        return any(self._has_fault(one, Fault.DEAD_DISK) for one in self.hosts)
+        """Whether a disk is dead or full. That ends by itself, so no rescue is due."""
+        return any(self._has_fault(x, Fault.DEAD_DISK) or x.node.is_disk_full for x in self.hosts)
 
     def _run_while_updates_move(self) -> bool:
         """Play until nothing is lacking, or nothing has arrived for days; return which."""
