@@ -65,4 +65,4 @@ def test_only_root_reads_the_last_words_of_a_pod(monkeypatch: pytest.MonkeyPatch
     assert shared["why"].endswith("To read what the pods have printed: sudo trialboot why\n")
     assert [place for place, text in shared.items() if "Tr0ub4dor" in text] == []
     for place in ("files", "board", "Node", "Events", "bundle"):
-        assert "container main: CrashLoopBackOff" in shared[place], place
+        assert "container main: CrashLoopBackOff: exit code 1" in shared[place], place

@@ -60,7 +60,7 @@ from trialboot.features.rehearsal.rules.root_disk import choose_root_disk
 from trialboot.host.file_systems.size_limited_reads import sanitize_line
 from trialboot.host.run_programs import run_command
 from trialboot.loaders.host_menu_backup import describe_dropped_args_and_initrds
-from trialboot.records.worker_trouble import worker_trouble_record
+from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report import state_file
 from trialboot.report.to_json.accepted_losses_json import losses_to_json
 from trialboot.workers import service
@@ -219,6 +219,14 @@ def test_board_has_no_secret(text: str) -> None:
     assert_masked(board)  # an older node wrote it
     entry = replace(board.entries[0], update=change, why=text, unless=change.parts)
     assert_masked(serialize_entry(entry))
+
+
+def test_only_a_record_of_an_older_release_is_masked_when_it_is_read(tmp_path: Path) -> None:
+    host, record = folder_host(tmp_path), worker_trouble_record("node")
+    write(tmp_path, record, json.dumps({"format": 1, "value": {"kind": "a", "why": ARGUMENT}}))
+    assert_masked(record.load(host))
+    record.save(host, Trouble(kind="a", why=OURS))
+    assert record.load(host).why == OURS
 
 
 @pytest.mark.parametrize("name", EXITS)

@@ -16,6 +16,7 @@ from trialboot.cluster.pod_settings import (
     digest_template,
     has_storage_volume,
 )
+from trialboot.core.checks.last_words import with_exit_code
 from trialboot.core.checks.pod_state import RUNTIME_REFUSES
 from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.kubernetes.node_agents import is_node_agent
@@ -29,7 +30,7 @@ from trialboot.core.sample.cluster_view import (
     Service,
     ServiceEndpoint,
 )
-from trialboot.core.text.safe_text import escape_to_single_line, shorten_text
+from trialboot.core.text.safe_text import escape_for_screen, shorten_text
 from trialboot.core.text.secret_masking import mask_log_line
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time, seconds_between
 
@@ -393,7 +394,7 @@ def _parse_container_status(
     last = ended or dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
     # The message of a back-off only says how long it lasts.
     is_backoff = down.get("reason") == "CrashLoopBackOff"
-    return PodContainer(
+    container = PodContainer(
         name=_to_short_line(status.get("name")),
         identity=_to_short_line(status.get("containerID")).rpartition("/")[2],
         is_lasting=is_lasting,
@@ -401,6 +402,7 @@ def _parse_container_status(
         last_end=_quote_message(last.get("reason"), names),
         message=_quote_message((last if is_backoff else down).get("message"), names),
     )
+    return with_exit_code(container, last.get("exitCode"))
 
 
 def parse_service(service: Body, wanted_port: int = 0) -> Service | None:
@@ -447,4 +449,4 @@ def _quote_message(value: object, names: Collection[str]) -> str:
 
 def _to_short_line(value: object) -> str:
     """Return a value as a short line. Its end is kept, where Go's errors have their cause."""
-    return shorten_text(escape_to_single_line(str(value or "")), _TEXT_CAP, end=_TEXT_CAP * 2 // 3)
+    return shorten_text(escape_for_screen(str(value or "")), _TEXT_CAP, end=_TEXT_CAP * 2 // 3)

@@ -9,7 +9,6 @@ processes read them from there, until `store_unstored` succeeds or the host rebo
 
 import io
 import json
-import stat
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, Generic, TypeVar
@@ -17,8 +16,8 @@ from typing import Final, Generic, TypeVar
 from trialboot.core import daemon_paths
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import StoreError
-from trialboot.core.record_codec import parse_record, to_json_value, to_shallow_json
-from trialboot.core.text.secret_masking import mask_json
+from trialboot.core.older_sentences import mask_older_sentences
+from trialboot.core.record_codec import parse_record, to_shallow_json
 from trialboot.host.files import remove_durably, reraise_oserror_as, sync_folder, write_durably
 from trialboot.host.host import Host
 from trialboot.host.unstored_records import (
@@ -40,6 +39,8 @@ COPIED: Final = frozenset(
     )
 )
 """The records that have a copy."""
+_MASKED: Final = "masked"
+"""The key by which a record says that the foreign values in its sentences are masked already."""
 _PRIVATE: Final = 0o600
 _T = TypeVar("_T")
 
@@ -83,12 +84,7 @@ class Record(str, Generic[_T]):  # noqa: SLOT000  a subclass of str cannot have 
 def save(
     host: Host, path: str, value: object, *, mode: int = _PRIVATE, is_large: bool = False
 ) -> None:
-    """Store a record durably, then its copy if it has one. Raises `StoreError`.
-
-    In a record that all users may read, secrets are masked.
-    """
-    if mode & stat.S_IROTH and path.startswith(daemon_paths.RUN):
-        value = mask_json(to_json_value(value))
+    """Store a record durably, then its copy if it has one. Raises `StoreError`."""
     _write_or_keep(host, path, serialize_record(value, is_large=is_large), mode)
 
 
@@ -170,7 +166,7 @@ def serialize_record(value: object, *, is_large: bool = False) -> bytes:
 
     A large record is written on one line, because indenting it would take ten times as long.
     """
-    record, indent = {"format": FORMAT, "value": value}, None if is_large else 1
+    record, indent = {"format": FORMAT, _MASKED: True, "value": value}, None if is_large else 1
     encoder = json.JSONEncoder(default=to_shallow_json, ensure_ascii=False, indent=indent)
     # With indentation, `encode` keeps a list of all pieces: five times the size of the file.
     pieces = [encoder.encode(record)] if is_large else encoder.iterencode(record)
@@ -217,7 +213,8 @@ def load_record_ignoring_backup(file: Path, kind: type[_T], name: str) -> _T | U
         record = json.loads(text)
         if not isinstance(record, dict) or record.get("format") != FORMAT or "value" not in record:
             return Unknown(f"{name}: not a record of format {FORMAT}")
-        return parse_record(kind, record["value"], name)
+        value = record["value"] if record.get(_MASKED) else mask_older_sentences(record["value"])
+        return parse_record(kind, value, name)
     except (ValueError, RecursionError) as error:
         return Unknown(f"{name}: {error}")
 

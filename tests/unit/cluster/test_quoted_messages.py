@@ -24,7 +24,7 @@ from trialboot.core.checks.pod_state import (
     why_pod_blocked_externally,
 )
 from trialboot.core.sample.cluster_view import NodePod
-from trialboot.core.text.safe_text import escape_to_single_line
+from trialboot.core.text.safe_text import escape_for_screen
 
 NODE = "cl1x9k2m7q4z8w3v5t6r"
 POD = "w3v5t6r1p7n2j4x9k2m7q-0"
@@ -101,7 +101,7 @@ def test_secret_is_masked_wherever_the_message_is_cut(
 @pytest.mark.parametrize("quote", OF_PODS)
 def test_pods_message_keeps_its_names_up_to_the_output(quote: Callable[[str], str]) -> None:
     text = f'{POD} on {NODE}: cannot pull image "{IMAGE}": sha256:{"0a1b" * 16}, v1.33.4+k3s1'
-    assert escape_to_single_line(quote(text)) == text
+    assert escape_for_screen(quote(text)) == text
 
 
 @pytest.mark.parametrize("quote", [quote_node_condition, quote_refusal])

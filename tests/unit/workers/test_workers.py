@@ -329,6 +329,6 @@ def test_failed_worker_stores_its_error_and_next_run_deletes_it() -> None:
         "place": "/boot/trialboot",
         "lacks": 7,
     }
-    assert json.loads(record) == {"format": 1, "value": trouble}
+    assert json.loads(record) == {"format": 1, "masked": True, "value": trouble}
     assert last.strip() == "[74, 0] False"
     assert done.stderr.splitlines() == ["no room in /boot"]
