@@ -3,11 +3,9 @@
 import re
 from collections.abc import Mapping
 from itertools import takewhile
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 import yaml
-
-from trialboot.report.state.state_json_types import require_present
 
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # ten times as fast, if it is there
 _MAX_DEPTH: Final = 64
@@ -98,7 +96,7 @@ def _why_too_large(text: str) -> str:
         levels = max(parent.levels, extent.levels + 1)
         parents[-1] = name, _Extent(parent.size + extent.size, levels)
         if len(parents) - 1 + extent.levels > _MAX_DEPTH:
-            line = require_present(event.start_mark).line + 1
+            line = cast("yaml.Mark", event.start_mark).line + 1
             return f"is nested more than {_MAX_DEPTH} levels deep, in line {line}"
         if repeated > _MAX_REPEATED:
             return f"has aliases that stand for more than {_MAX_REPEATED >> 20} MiB"

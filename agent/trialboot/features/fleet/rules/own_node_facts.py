@@ -8,12 +8,12 @@ from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 from trialboot.core.moment import Moment
 from trialboot.core.rollout.board import Board, BoardUpdate, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry, PackagesFailed
+from trialboot.core.rollout.packages.forgotten_failures import ForgottenFailures
 from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board.board_memory import BoardMemory
-from trialboot.features.fleet.rules.packages.forgotten_failures import ForgottenFailures
 from trialboot.features.fleet.rules.soaks.soak import (
     SoakObservation,
     find_resumed_success,

@@ -10,6 +10,10 @@ from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, 
 from trialboot.core.rollout.board_entries import Entry, PackageReport, Passed, Soaking
 from trialboot.core.rollout.may_reboot import list_cluster_holds
 from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL
+from trialboot.core.rollout.packages.forgotten_failures import (
+    find_unknown_reports,
+    keep_forgotten_failures,
+)
 from trialboot.core.rollout.packages.upgrade_turn import SoakProgress, UpgradeTurn, with_orders
 from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer
@@ -36,10 +40,6 @@ from trialboot.features.fleet.rules.entries.board_entry import (
 )
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_watched_update
-from trialboot.features.fleet.rules.packages.forgotten_failures import (
-    find_unknown_reports,
-    keep_forgotten_failures,
-)
 from trialboot.features.fleet.rules.packages.package_reports import build_package_reports
 from trialboot.features.fleet.rules.packages.package_soak import follow_packages
 from trialboot.features.fleet.rules.packages.package_turns import decide_upgrade
