@@ -236,8 +236,7 @@ class MixedWorld(BadPackageSite, World):
 
     def _on_write(self, name: str, text: str) -> None:
         self.tally.explain_failures(name)
-        if not self.api.is_restoring:
-            self.tally.stops_and_soaks.note_write(name)
+        self.tally.stops_and_soaks.note_write(name)
         super()._on_write(name, text)
 
     # --- what happens besides -------------------------------------------------------------------

@@ -82,6 +82,10 @@ class StopsAndSoaks:
         """Compare a node's new reports with its last ones, and aim mishaps at what begins."""
         world = self._world
         before, reports = self._written.get(name, ()), world.api.board.reports_by(name)
+        if world.api.is_restoring:  # a success that comes back has had its soak
+            for report in (one for one in reports if isinstance(one, Proven)):
+                self._began.pop((name, report.update), None)
+            return
         self._written[name] = reports
         for report in reports:
             last = [one for one in before if one.update == report.update]

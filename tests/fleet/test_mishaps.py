@@ -126,3 +126,11 @@ def test_soak_is_measured_in_true_time(world, minutes, laws, is_kernel):
         proven = (digest_version("vim@2"),)
         write(world, ApplicationComparisonReport, update=COMPARISON, proven=proven)
     assert list_laws(world) == laws
+
+
+def test_success_that_a_restore_brings_back_is_no_short_soak(world):
+    success = Proven(node="worker-1", at=world.agenda.timestamp(), update=KERNEL, boot="a")
+    write(world, Soaking, update=KERNEL, boot="a")
+    world.api.restore((success,))
+    write(world, Proven, update=KERNEL, boot="a", days=1)
+    assert list_laws(world) == []
