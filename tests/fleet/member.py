@@ -47,6 +47,7 @@ from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.desired_node_state import DesiredNodeState
+from trialboot.core.trial.order_of_events import list_past_events
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.daemon.board_polling import FIRST_PAUSE
 from trialboot.features.fleet.poll import run_poll
@@ -436,7 +437,12 @@ class Member(Node):
         if not (armed and known.wanted and self._is_waiting()):
             return None
         self._api.count_days_with_update(self._agenda.seconds)
-        claim = LastTakenTurn(fingerprint=armed.boot_set.fingerprint, update=known.wanted, at=now)
+        claim = LastTakenTurn(
+            fingerprint=armed.boot_set.fingerprint,
+            update=known.wanted,
+            at=now,
+            follows=list_past_events(self.trial),
+        )
         if not self._membership.seen:
             permission = _NO_BOARD
         elif self._lacks_api_at_shutdown or self._api.is_board_missing:

@@ -38,6 +38,7 @@ from trialboot.core.trial.desired_node_state import (
     merge_with_previous_desired_state,
 )
 from trialboot.core.trial.execution.reboot_cordon import desired_state_before_trial
+from trialboot.core.trial.order_of_events import list_past_events
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.features.fleet import fleetlock_client
@@ -141,7 +142,7 @@ def _prepare_trial(host: Host) -> None:
         return
     if waits:
         asked = _store_answer_for_later_boots(
-            host, armed, _request_permission(host, decision.trial, armed)
+            host, decision.trial, armed, _request_permission(host, decision.trial, armed)
         )
         fleet_records.PERMISSION.save(host, asked)
         service.save_if_possible(lambda: fleet_records.LAST_ANSWER.save(host, asked))
@@ -259,7 +260,7 @@ def _request_turn_on_board(
 
 
 def _store_answer_for_later_boots(
-    host: Host, armed: BootSetWithEntry, asked: LastBoardAnswer
+    host: Host, trial: Trial, armed: BootSetWithEntry, asked: LastBoardAnswer
 ) -> LastBoardAnswer:
     """Store what the answer means for later boots. If that fails, there is no permission.
 
@@ -269,7 +270,10 @@ def _store_answer_for_later_boots(
     membership = fleet_records.load_fleet_membership(host)
     if asked.permission.is_granted and asked.update:
         turn = LastTakenTurn(
-            fingerprint=armed.boot_set.fingerprint, update=asked.update, at=asked.at
+            fingerprint=armed.boot_set.fingerprint,
+            update=asked.update,
+            at=asked.at,
+            follows=list_past_events(trial),
         )
         membership = replace(membership, last_turn=turn)
     try:

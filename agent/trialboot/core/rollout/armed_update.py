@@ -9,6 +9,7 @@ from trialboot.core.rollout.board import (
 )
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.order_of_events import has_come_after
 from trialboot.core.trial.state import Decision, Trial, is_exempt_from_permission
 from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
 from trialboot.core.trial.state_types import BootSetWithEntry
@@ -58,7 +59,7 @@ def is_awaiting_permission(
     if isinstance(waiting, Unknown) or (waiting and waiting.fingerprint == fingerprint):
         return True
     inconclusive = first_inconclusive_failure(trial, fingerprint)
-    if last_turn and inconclusive and last_turn.at < inconclusive.at:
+    if last_turn and inconclusive and has_come_after(last_turn, inconclusive.at):
         last_turn = None  # the first trial has used that permission
     return asks and (last_turn is None or last_turn.fingerprint != fingerprint)
 

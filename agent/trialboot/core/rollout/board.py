@@ -179,10 +179,13 @@ class LastTakenTurn:
 
     STORED_AS: ClassVar[str] = "Claim"
     STORED_KEYS: ClassVar[dict[str, str]] = {"update": "candidate"}
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"follows"})
 
     fingerprint: Fingerprint
     update: BoardUpdate
     at: Timestamp
+    follows: tuple[Timestamp, ...] = ()
+    """As in `DatedPermission`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

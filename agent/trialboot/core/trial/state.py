@@ -171,11 +171,6 @@ def list_withdrawn_failures(trial: Trial) -> tuple[Failure, ...]:
     return tuple(each for each in trial.forgiven if not each.in_doubt)
 
 
-def is_permission_for_withdrawn_failure(trial: Trial, at: Timestamp) -> bool:
-    """Return whether a permission of that time was for a trial whose failure is withdrawn."""
-    return at < trial.forgiven_at or any(at < each.at for each in list_withdrawn_failures(trial))
-
-
 def usable_previous_known_good(trial: Trial) -> BootSet | None:
     """Return the previous known-good, unless it has failed."""
     before = trial.previous

@@ -27,6 +27,7 @@ from trialboot.core.rollout.board_entries import Entry, Soaking
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds
+from trialboot.core.trial.order_of_events import has_come_after
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.features.fleet.poll_access import HostPollAccess
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
@@ -228,6 +229,17 @@ def test_shutdown_uses_reservation_if_api_server_is_down(
     assert entry.kind is BoardReportKind.TRYING
     assert control_plane.poll(10) == entry
     assert control_plane.shut_down_without_api_server(minute) is answer
+
+
+def test_retry_that_a_wrong_clock_has_dated_in_the_future_voids_no_later_turn(
+    control_plane: Node,
+) -> None:
+    retried = replace(WAITING, forgiven_at="2027-01-01T00:00:00Z")
+    control_plane.has(retried, BoardMembership(seen=True))
+    reserve(control_plane, 0)
+    assert control_plane.shut_down_without_api_server(1) is BoardAnswer.GO
+    turn = fleet_records.load_fleet_membership(control_plane.at(1)).last_turn
+    assert not has_come_after(turn, retried.forgiven_at)
 
 
 def fill_budget(node: Node) -> None:

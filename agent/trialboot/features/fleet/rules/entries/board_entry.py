@@ -26,8 +26,9 @@ from trialboot.core.rollout.board_entries import (
     list_reports,
 )
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase, short_fingerprint
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.next_boot_summary import NextBoot
+from trialboot.core.trial.order_of_events import has_come_after
 from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_machine.second_trial import open_inconclusive_failures
@@ -123,12 +124,19 @@ def build_own_entry(board: Board, this: OwnNodeFacts, *, now: Timestamp) -> Entr
         *build_package_reports(board, node, this.packages, trial),
         *this.forgotten_reports,
     )
-    kept = list(select_still_valid_reports(own, new, board, trial, now))
+    kept = list(select_still_valid_reports(own, new, board, _without_spent_retry(this), now))
     resumed = find_resumed_success(own, trial, this.last_turn)
     if resumed and board.rules.soak:
         watched = watch_without_rollback(resumed, this.observed)
         kept = [watched if each == finalize_success_report(resumed) else each for each in kept]
     return merge_reports_into_entry(*new, *kept, *reboots)
+
+
+def _without_spent_retry(this: OwnNodeFacts) -> Trial:
+    """Return the trial without a retry from before the last turn, which has done its work."""
+    trial, turn = this.trial, this.last_turn
+    is_spent = turn and not has_come_after(turn, trial.forgiven_at)
+    return replace(trial, forgiven_at=NEVER) if is_spent else trial
 
 
 def _build_reservation_report(this: OwnNodeFacts, waits: BoardUpdate | None) -> Entry | None:
@@ -159,7 +167,7 @@ def build_entry_for_permitted_trial(
         *(e for e in board.reports_by(node) if isinstance(e, ApplicationComparisonReport)),
         *build_package_reports(board, node, this.packages, trial),
         *this.forgotten_reports,
-        *select_still_valid_reports(before, (entry,), board, trial, turn.at),
+        *select_still_valid_reports(before, (entry,), board, _without_spent_retry(this), turn.at),
     )
 
 

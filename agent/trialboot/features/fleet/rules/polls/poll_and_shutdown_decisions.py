@@ -18,6 +18,7 @@ from trialboot.core.rollout.packages.upgrade_turn import SoakProgress, UpgradeTu
 from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.order_of_events import has_come_after
 from trialboot.core.trial.queries.wait_sentences import describe_reason_against_reboot
 from trialboot.core.trial.state import Trial, is_exempt_from_permission
 from trialboot.core.trial.state_types import BootSetWithEntry
@@ -258,7 +259,7 @@ def _with_soak_compared(
     seen = compare_with_nodes_without_update(
         board, this, watched.update, observed, is_past_stale=is_stale, explained=explained
     )
-    if watched.at < this.trial.forgiven_at:  # after «retry» they are only reported
+    if has_come_after(watched, this.trial.forgiven_at):  # then they are only reported
         seen = replace(observed, reported=seen.reported, failing=seen.failing)
     return replace(this, observed=without_hold_of_lone_application(seen) if is_stale else seen)
 

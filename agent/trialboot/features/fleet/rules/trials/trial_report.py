@@ -19,11 +19,11 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.status_enums import KnownGoodComparison, Outcome, Phase, short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.state import (
-    Trial,
+from trialboot.core.trial.order_of_events import (
+    has_come_after,
     is_permission_for_withdrawn_failure,
-    summarize_verdict_reasons,
 )
+from trialboot.core.trial.state import Trial, summarize_verdict_reasons
 from trialboot.core.trial.state_machine.probation import why_crashes_pause_rollout
 from trialboot.core.trial.state_machine.second_trial import (
     does_known_good_still_share_fault,
@@ -179,7 +179,7 @@ def _find_failure_of_permitted_trial(trial: Trial, last_turn: LastTakenTurn) -> 
     proven = (trial.known_good, trial.previous)
     if any(good and good.fingerprint == last_turn.fingerprint for good in proven):
         return None
-    later = (failed for failed in trial.condemned if failed.at >= last_turn.at)
+    later = (failed for failed in trial.condemned if has_come_after(last_turn, failed.at))
     return next((each for each in later if _may_be_failure_of(last_turn, each, trial)), None)
 
 
@@ -201,12 +201,12 @@ def _is_permitted_trial_in_progress(
     armed = find_armed_update(trial)
     if armed is None or armed.boot_set.fingerprint != last_turn.fingerprint:
         return trial.phase is Phase.TRIAL
-    if is_permission_for_withdrawn_failure(trial, last_turn.at):
+    if is_permission_for_withdrawn_failure(trial, last_turn):
         return False
     inconclusive = first_inconclusive_failure(trial, last_turn.fingerprint)
-    if inconclusive and trial.running and last_turn.at <= inconclusive.at:
+    if inconclusive and trial.running and has_come_after(last_turn, inconclusive.at):
         return False  # the permission of the first trial is spent too
-    return trial.running is None or seconds_between(last_turn.at, now) < PERMISSION_LASTS
+    return trial.running is None or abs(seconds_between(last_turn.at, now)) < PERMISSION_LASTS
 
 
 def _build_soak_report(
@@ -255,7 +255,7 @@ def _is_fault_in_soak(report: Entry) -> bool:
 def _is_withdrawn_by_retry(before: Entry | None, trial: Trial, last_turn: LastTakenTurn) -> bool:
     """Return whether `retry` has withdrawn the trouble with an update, even if that lasts."""
     is_earlier_trouble = before is None or (bool(before.why) and before.at <= trial.forgiven_at)
-    return last_turn.at < trial.forgiven_at and is_earlier_trouble
+    return has_come_after(last_turn, trial.forgiven_at) and is_earlier_trouble
 
 
 def _is_mere_loss_after_first_soak(

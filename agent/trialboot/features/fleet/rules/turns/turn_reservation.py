@@ -14,7 +14,11 @@ from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Permission
 from trialboot.core.status_enums import IN_VAIN, BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
-from trialboot.core.trial.state import Trial, is_permission_for_withdrawn_failure
+from trialboot.core.trial.order_of_events import (
+    is_permission_for_withdrawn_failure,
+    list_past_events,
+)
+from trialboot.core.trial.state import Trial
 from trialboot.core.trial.state_machine.failure_list import find_blame_ended_by_new_dependency
 from trialboot.core.trial.state_machine.second_trial import first_inconclusive_failure
 from trialboot.core.trial.state_types import BootSetWithEntry
@@ -38,6 +42,8 @@ class TurnReservation:
     """A node's turn for an update."""
 
     STORED_AS: ClassVar[str] = "Reservation"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"follows"})
+
     fingerprint: Fingerprint
     boot: BootId
     at: Timestamp
@@ -48,6 +54,8 @@ class TurnReservation:
     """Earlier boots that ended with a reservation, without a trial of the update."""
     unanswered: int = 0
     """Shutdowns that did not reach the API server, although the poll before them did."""
+    follows: tuple[Timestamp, ...] = ()
+    """As in `DatedPermission`."""
 
 
 def reservation_for_this_boot(
@@ -57,7 +65,7 @@ def reservation_for_this_boot(
     armed = find_armed_update(trial)
     if not (stored and armed) or stored.fingerprint != armed.boot_set.fingerprint:
         return None
-    if is_permission_for_withdrawn_failure(trial, stored.at):
+    if is_permission_for_withdrawn_failure(trial, stored):
         return None
     if stored.boot == trial.boot:
         return stored
@@ -142,4 +150,9 @@ def count_shutdown_without_board_answer(
 
 
 def _new_reservation(trial: Trial, armed: BootSetWithEntry) -> TurnReservation:
-    return TurnReservation(fingerprint=armed.boot_set.fingerprint, boot=trial.boot, at=NEVER)
+    return TurnReservation(
+        fingerprint=armed.boot_set.fingerprint,
+        boot=trial.boot,
+        at=NEVER,
+        follows=list_past_events(trial),
+    )

@@ -178,10 +178,10 @@ def test_failure_is_not_written_if_node_group_has_enough_failures() -> None:
 
 
 def test_failure_of_permitted_trial_is_reported_even_if_candidate_files_changed() -> None:
-    failed = replace(trials.condemned(trials.OTHER), at=at(10), release="2")
+    failed = replace(trials.condemned(trials.OTHER), at=at(11), release="2")
     trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     booted = short_fingerprint(trials.OTHER.boot_set.fingerprint)
-    assert say(trial, TRYING) == replace(BAD, at=at(10), boot_set=booted, is_unhealthy=True)
+    assert say(trial, TRYING) == replace(BAD, at=at(11), boot_set=booted, is_unhealthy=True)
     earlier = flat_replace(trial, condemned=(replace(failed, at=at(9)),), phase=Phase.STEADY)
     assert say(earlier, TRYING) is None
     proven = replace(BLESSED, condemned=(failed,))
@@ -441,7 +441,7 @@ def test_entry_with_earlier_reports_survives_round_trip() -> None:
 def test_failure_of_another_update_is_not_held_against_the_permitted_one(
     part, release, blame, is_reported
 ) -> None:
-    failed = replace(trials.condemned(trials.OTHER), at=at(10), release=release, blame=blame)
+    failed = replace(trials.condemned(trials.OTHER), at=at(11), release=release, blame=blame)
     trial = flat_replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     last_turn = replace(CLAIM, update=replace(CLAIM.update, parts=(part,)))
     entry = build_own_entry(
