@@ -188,7 +188,7 @@ def list_working_agents(
     return tuple(
         WorkingAgent(name=pod.name, kind=pod.application, revision=pod.revision)
         for pod in view.agents
-        if pod.is_ready and seconds_between(pod.bound_at, now) >= patience
+        if pod.is_ready and _has_had_its_time(pod, patience, now)
     )
 
 
@@ -227,11 +227,7 @@ def group_applications(
     tasks = (
         pod
         for pod in view.tasks
-        if (
-            seconds_between(pod.bound_at, now) >= patience
-            if pod.is_ready
-            else pod.bound_at >= booted
-        )
+        if (_has_had_its_time(pod, patience, now) if pod.is_ready else pod.bound_at >= booted)
     )
     by_revision: dict[tuple[str, str, bool], list[NodePod]] = {}
     for pod in (*view.pods, *tasks):
@@ -253,8 +249,13 @@ def group_applications(
             has_just_crashed=any(count_recent_crashes(pod, now, booted) for pod in own),
         ): own
         for (name, revision, is_task), own in sorted(by_revision.items())
-        if any(seconds_between(pod.bound_at, now) >= patience for pod in own)
+        if any(_has_had_its_time(pod, patience, now) for pod in own)
     }
+
+
+def _has_had_its_time(pod: NodePod, patience: float, now: Timestamp) -> bool:
+    """Return whether a pod is past its start. So is one from before the clock went back."""
+    return abs(seconds_between(pod.bound_at, now)) >= patience
 
 
 def count_recent_crashes(pod: NodePod, now: Timestamp, booted: Timestamp) -> int:

@@ -216,3 +216,8 @@ def test_pods_that_never_restart_fail_a_soak_only_until_something_has_worked() -
     assert see_tasks(broken("r")) == ("no application runs here", ["r"])
     assert see_tasks((*broken("r"), app("s"))) == ("", [])
     assert see_tasks(broken("r"), passed=("any",))[1] == []
+
+
+def test_pod_from_before_the_clock_was_set_back_is_judged():
+    failing = seen(view(*broken("a", bound_at=at(200))), past=apps("a")).failing
+    assert [one.name for one in failing] == ["a"]
