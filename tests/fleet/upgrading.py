@@ -4,6 +4,7 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, replace
 from types import SimpleNamespace
 
+from tests.fakes.folder import folder_host
 from tests.fleet.commands import CommandMember
 from tests.fleet.member import Member
 from trialboot.cli import upgrade_question
@@ -67,7 +68,8 @@ class UpgradingMember(CommandMember):
 
     def _start_daemon(self) -> None:
         if self._boots == 1:
-            self._disk = _HostOfNode(root=self.root, now=self.clock.now, node=self)
+            no_bus = folder_host(self.root).call
+            self._disk = _HostOfNode(root=self.root, now=self.clock.now, call=no_bus, node=self)
             self._runs = SimpleNamespace(journal=())
         LAST_SOUND.remove(self._disk)
         self._history = HistoryRecorder(self._disk, self.boot)
