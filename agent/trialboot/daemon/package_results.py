@@ -19,11 +19,17 @@ from trialboot.core.rollout.packages.package_failures import (
 from trialboot.core.rollout.packages.package_results import (
     PackageFacts,
     PackageResults,
+    collect_replaced_versions,
     end_turn_if_retried,
     with_accepted_losses,
     with_retry,
 )
-from trialboot.core.rollout.packages.upgrade_turn import end_if_unused, with_last_run, with_orders
+from trialboot.core.rollout.packages.upgrade_turn import (
+    end_if_unused,
+    with_last_run,
+    with_orders,
+    without_versions,
+)
 from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
@@ -66,11 +72,14 @@ class PackageResultTracker:
 
     def follow_journal(self) -> None:
         """Store what new package runs have installed, and whether they have used the turn."""
+        replaced: set[str] = set()
         if self._journal is not self._runs.journal:
             self._journal = journal = self._runs.journal
             host, work = self._host, load_known_workloads(self._host).usual
             self._store(with_package_runs(self._results, journal, work=work, now=host.moment()))
+            replaced = collect_replaced_versions(journal)
         turn = self._turn.turn and with_last_run(self._turn.turn, self._results.last_run)
+        turn = turn and without_versions(turn, replaced)
         if turn:
             done = DONE.load(self._host)
             given_back = Timestamp(done) if isinstance(done, str) else NEVER

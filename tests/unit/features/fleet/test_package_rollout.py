@@ -28,7 +28,7 @@ from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.fleet.rules.board.board_format import parse_board
 from trialboot.features.fleet.rules.packages.package_soak import CANARY_AWAITED
 from trialboot.records.fleet_records import LAST_ANSWER
-from trialboot.records.package_result_records import STOPS
+from trialboot.records.package_result_records import STOPS, TURN
 from trialboot.records.verdict_records import LAST_SOUND
 from trialboot.verification import baseline_amendments
 from trialboot.verification.remember_pods import remember_workloads
@@ -142,6 +142,16 @@ def test_first_node_soaks_alone_and_the_next_needs_only_five_minutes(nodes):
     assert not first.list_reports(Upgrading)
     second.upgrade()
     assert not second.list_reports(Upgrading)
+
+
+def test_soak_does_not_prove_a_version_that_the_operator_has_downgraded(nodes):
+    first, second = nodes
+    first.upgrade()
+    first.run_apt("2", "1", "systemd")
+    first.server.cluster.pods.change(first.pod, {"status": {"startTime": first.host.timestamp()}})
+    first.live(1800)
+    assert not first.list_reports(Upgrading)
+    assert (second.ask(), TURN.load(second.host).new) == (0, ("systemd@2",))
 
 
 @pytest.mark.parametrize(("seconds", "is_stopped"), [(0, False), (2 * 3600, True)])

@@ -9,6 +9,7 @@ from trialboot.core.checks.accepted_losses import list_losses_not_accepted
 from trialboot.core.kubernetes.remembered_pods import UsualApplicationHealth
 from trialboot.core.moment import Moment
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
+from trialboot.core.packages.repair_progress import list_source_changes
 from trialboot.core.packages.run_order import find_end_of_period, find_place_after_run
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.rollout.packages.failure_states import (
@@ -273,6 +274,12 @@ def split_version(name: str) -> tuple[str, str]:
 def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
     """Return the versions that changes have brought, in their order."""
     return tuple(name_version(source.name, source.after) for source in group_by_source(changes))
+
+
+def collect_replaced_versions(journal: Journal) -> set[str]:
+    """Return the versions that the last run has replaced or removed."""
+    changes = list_source_changes(journal[-1:])
+    return {name_version(x.name, x.before) for _, x in changes if x.before not in {"", x.after}}
 
 
 def continue_wait(before: UpgradeRequest | None, request: UpgradeRequest) -> UpgradeRequest:

@@ -4,6 +4,7 @@ The daemon alone stores the turn. A poll orders a change, and `may-upgrade` asks
 function returns None once the turn has ended.
 """
 
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -11,6 +12,7 @@ from trialboot.core.moment import Moment
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.rollout.packages.turn_states import (
     UNJUDGED,
+    UPGRADED,
     TurnEvent,
     TurnState,
     find_next_turn_state,
@@ -97,6 +99,15 @@ def with_last_run(turn: UpgradeTurn, run: Timestamp) -> UpgradeTurn | None:
     if run == turn.last_run:
         return turn
     return replace(turn, last_run=run, sound_since=None).after(TurnEvent.PACKAGE_RUN)
+
+
+def without_versions(turn: UpgradeTurn, replaced: Collection[str]) -> UpgradeTurn | None:
+    """Return a used turn without versions that the node no longer has: it cannot prove those."""
+    if turn.state not in UPGRADED or set(turn.new).isdisjoint(replaced):
+        return turn
+    plan, new = (tuple(x for x in some if x not in replaced) for some in (turn.plan, turn.new))
+    rest = replace(turn, plan=plan, new=new)
+    return rest if new else with_soak(rest, None)
 
 
 def with_verdict(turn: UpgradeTurn, now: Moment, *, is_sound: bool) -> UpgradeTurn | None:

@@ -4,13 +4,20 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.packages.changed_packages import row, run
 from trialboot.core.rollout.board_entries import UPGRADE, Soaking
 from trialboot.core.rollout.packages.older_upgrade_turn import (
     OlderTurnProgress,
     complete_older_turn,
 )
+from trialboot.core.rollout.packages.package_results import collect_replaced_versions
 from trialboot.core.rollout.packages.turn_states import TurnEvent, TurnState
-from trialboot.core.rollout.packages.upgrade_turn import SoakProgress, UpgradeTurn, with_orders
+from trialboot.core.rollout.packages.upgrade_turn import (
+    SoakProgress,
+    UpgradeTurn,
+    with_orders,
+    without_versions,
+)
 
 BEFORE, ASKED, RAN, LATER = (f"2027-01-08T0{hour}:00:00Z" for hour in (1, 2, 3, 4))
 GRANTED = UpgradeTurn(at=ASKED, plan=("sed@2",), takers=("timer",), new=("sed@2",))
@@ -39,6 +46,15 @@ def test_soak_of_a_turn_that_has_ended_meanwhile_changes_no_later_one():
     later = replace(SOAKING, at=LATER, new=("vim@2",))
     assert with_orders(later, SoakProgress(versions=GRANTED.new, report=None), None) == later
     assert with_orders(None, SoakProgress(versions=GRANTED.new, report=SOAK), None) is None
+
+
+def test_version_that_was_downgraded_leaves_the_soak():
+    both = ("sed@2", "systemd@2")
+    replaced = collect_replaced_versions((run(row("systemd", "2", "1"), row("sed", "2", "2")),))
+    turn = replace(SOAKING, plan=both, new=both, soak=SOAK)
+    assert without_versions(turn, replaced) == replace(SOAKING, soak=SOAK)
+    assert without_versions(turn, both) is None
+    assert without_versions(GRANTED, both) == GRANTED, "that run came before the turn"
 
 
 def test_end_of_a_soak_leaves_a_turn_that_still_needs_its_verdicts():
