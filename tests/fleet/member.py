@@ -42,6 +42,7 @@ from trialboot.core.rollout.board_entries import (
     Soaking,
 )
 from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
+from trialboot.core.rollout.packages.package_results import list_past_runs
 from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
@@ -441,7 +442,7 @@ class Member(Node):
             fingerprint=armed.boot_set.fingerprint,
             update=known.wanted,
             at=now,
-            follows=list_past_events(self.trial),
+            follows=(*list_past_events(self.trial), *list_past_runs(known.packages.results)),
         )
         if not self._membership.seen:
             permission = _NO_BOARD

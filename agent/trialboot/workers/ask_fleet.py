@@ -32,6 +32,7 @@ from trialboot.core.rollout.board import (
     Permission,
 )
 from trialboot.core.rollout.board_entries import Entry
+from trialboot.core.rollout.packages.package_results import list_past_runs
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.desired_node_state import (
     DesiredNodeState,
@@ -70,6 +71,7 @@ from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.readers import systemd_startup_state
 from trialboot.records import fleet_records, node_object_records, trial_records
+from trialboot.records.package_result_records import load_package_facts
 from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting, needs_fleet_permission
 from trialboot.workers import service
 from trialboot.workers.node import work as update_node
@@ -273,7 +275,7 @@ def _store_answer_for_later_boots(
             fingerprint=armed.boot_set.fingerprint,
             update=asked.update,
             at=asked.at,
-            follows=list_past_events(trial),
+            follows=(*list_past_events(trial), *list_past_runs(load_package_facts(host).results)),
         )
         membership = replace(membership, last_turn=turn)
     try:

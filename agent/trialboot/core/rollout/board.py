@@ -185,7 +185,7 @@ class LastTakenTurn:
     update: BoardUpdate
     at: Timestamp
     follows: tuple[Timestamp, ...] = ()
-    """As in `DatedPermission`."""
+    """As in `DatedPermission`, and what `list_past_runs` has returned then."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -28,7 +28,7 @@ def list_past_events(trial: Trial) -> tuple[Timestamp, ...]:
 
 
 def has_come_after(permission: DatedPermission, event: Timestamp) -> bool:
-    """Return whether the retry or the failure with this date has come after a permission."""
+    """Return whether the retry, failure or run with this date has come after a permission."""
     earlier = permission.follows
     return bool(event) and (event not in earlier if earlier else permission.at < event)
 

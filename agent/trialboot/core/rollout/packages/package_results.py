@@ -276,6 +276,11 @@ def list_versions(changes: Iterable[PackageChange]) -> tuple[str, ...]:
     return tuple(name_version(source.name, source.after) for source in group_by_source(changes))
 
 
+def list_past_runs(results: PackageResults) -> tuple[Timestamp, ...]:
+    """Return the runs so far that a failure names, or may yet name. Any other one comes later."""
+    return tuple(dict.fromkeys((results.last_run, *(each.run for each in results.failures))))
+
+
 def collect_replaced_versions(journal: Journal) -> set[str]:
     """Return the versions that the last run has replaced or removed."""
     changes = list_source_changes(journal[-1:])

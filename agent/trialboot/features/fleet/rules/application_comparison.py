@@ -33,6 +33,7 @@ from trialboot.core.rollout.board_entries import (
 )
 from trialboot.core.rollout.packages.package_results import MAX_FAILING
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
+from trialboot.core.trial.order_of_events import has_come_after
 from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     DAY,
@@ -116,7 +117,7 @@ def list_applications_explained_by_packages(
 
     A run that came with the update, or after the application had begun to fail, explains nothing.
     """
-    later = (each for each in this.packages.results.failures if each.run > watched.at)
+    later = (each for each in this.packages.results.failures if has_come_after(watched, each.run))
     untested = {digest for each in later for digest in each.untested}
     here, answers = _list_worked_under(this, watched.update), _collect_answers(board)[0]
     return {

@@ -38,6 +38,7 @@ from trialboot.core.rollout.packages.package_results import (
     PackageResults,
     UpgradeRequest,
     continue_wait,
+    list_past_runs,
     name_version,
     split_version,
     with_accepted_losses,
@@ -914,3 +915,8 @@ def test_service_that_dies_at_a_later_boot_stops_no_package():
         node.reboot()
         node.judge(verdict)
     assert node.failures == []
+
+
+def test_past_runs_are_the_last_one_and_those_of_the_failures():
+    node = undone()
+    assert list_past_runs(node.results) == tuple(run.time for run in reversed(node.journal))

@@ -16,7 +16,12 @@ from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.rollout.board_entries import PackagesFailed, Passed, list_reports
 from trialboot.core.rollout.packages.package_failures import with_finding
-from trialboot.core.rollout.packages.package_results import PackageFacts, PackageFailure
+from trialboot.core.rollout.packages.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    list_past_runs,
+)
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
 from trialboot.features.fleet.rules.board.board_format import boot_id_on_board
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import decide_poll
@@ -69,6 +74,15 @@ def test_kernel_is_free_if_the_application_has_worked_under_it_and_not_since_the
     assert list_held(found) == held
     assert found.asked.is_trouble_of_packages == ("kernel" not in held)
     assert found.asked.failing_applications == ("d",)
+
+
+@pytest.mark.parametrize("minute", [0, 900])
+@pytest.mark.parametrize(
+    ("before", "held"), [(PackageResults(), PLAN), (RESULTS, ("kernel", *PLAN))]
+)
+def test_turn_knows_which_runs_came_before_it_whatever_the_clock_said(minute, before, held):
+    turn = replace(CLAIM, at=at(minute), follows=list_past_runs(before))
+    assert list_held(poll(UNDER_KERNEL, last_turn=turn)) == {*held}
 
 
 def test_run_that_came_with_the_kernel_does_not_free_it():
