@@ -134,12 +134,12 @@ class MemberWithDisk(UpgradingMember):
         if not self._full:
             super()._advance(event)
         elif self.trial.boot == self.boot or not isinstance(event, SnapshotTaken):
-            learned_at = self._learned_at
+            baseline = self._baseline
             try:
                 super()._advance(event)
             except StoreError:
                 self._polled = ()
-            self._learned_at = learned_at
+            self._baseline = baseline
 
     def retries(self) -> None:
         if not self._full:

@@ -13,6 +13,7 @@ from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.status_enums import IN_VAIN
 from trialboot.core.trial.queries.pending_update import PendingUpdateReason
 from trialboot.core.trial.state_machine.second_trial import UNWELL_PAUSE
+from trialboot.features.fleet.rules.board import board_memory
 from trialboot.features.fleet.rules.board.evidence_on_update import NEXT_LASTS
 from trialboot.features.fleet.rules.board.wait_reasons import BoardWaitReason
 from trialboot.features.fleet.rules.trials.failures_that_stop_update import (
@@ -31,6 +32,7 @@ ROWS = [
 REASONS = " ".join(row[0] for row in ROWS)
 QUOTES = re.findall(r'"(.+?)"', REASONS)
 SENTENCES = [*(re.sub("[«»]", "'", wait.value) for wait in BoardWaitReason), IN_VAIN]
+SENTENCES += [board_memory.RESTORED, board_memory.DELETED, board_memory.LOST]
 ALERTS = set(re.findall(r"Trialboot[A-Z]\w+", PAGE))
 
 
@@ -62,6 +64,8 @@ def test_each_wait_has_an_end():
         ("was inconclusive", [SECOND_TRIAL_PAUSE]),
         ("is to be rebooted first", [NEXT_LASTS]),
         ("has missed the last update", [YIELD_LASTS]),
+        ("restored or replaced", [board_memory.REPORTS_AWAITED, board_memory.LOST_FAILURE_STANDS]),
+        ("the board is deleted", [board_memory.BOARD_AWAITED]),
         ("kured's lock", [parse_duration(kured_values()["lockTtl"])]),
     ],
 )

@@ -7,6 +7,7 @@ from typing import Final
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.api import Api
+from tests.fleet.clocks import OwnClock
 from tests.histories import verdicts
 from tests.histories.files import (
     Files,
@@ -94,7 +95,12 @@ class History:
         self._dice = random.Random(f"boots {seed}")  # noqa: S311  it is no secret
         self._bad_runs = [self._dice.random() < 1 / 2 for _ in range(PACKAGE_RUNS - 1)]
         self._updates, self._agenda, self._has_board = Updates(seed), Agenda(), bool(seed % 2)
-        self.api = Api(on_write=lambda *_: None, is_away=lambda: False, has_room=lambda _: True)
+        self.api = Api(
+            clock=OwnClock(self._agenda),
+            on_write=lambda *_: None,
+            is_away=lambda: False,
+            has_room=lambda _: True,
+        )
         # Without a soak a history needs few polls. tests/fleet has firmware with soaks.
         self.api.board = replace(self.api.board, rules=replace(self.api.board.rules, soak=0.0))
         self.hosts = [self._add_host(name) for name in "ab"[: 1 + self._has_board]]

@@ -260,8 +260,9 @@ def test_invalid_server_url_is_reported_with_file_name(bare: Host, address: str)
     kubelet.write(bare, cluster=CLUSTER | {"server": address})
     with pytest.raises(ClusterError) as caught:
         read_credential(bare, PurePosixPath(kubelet.KUBECONFIG))
+    shown = {"https://a:b": "https://***", "https://me@a": "https://***@a"}.get(address, address)
     assert str(caught.value) == (
-        f"{kubelet.KUBECONFIG}: the kubeconfig's server is not an https address: {address[:100]}"
+        f"{kubelet.KUBECONFIG}: the kubeconfig's server is not an https address: {shown[:100]}"
     )
 
 

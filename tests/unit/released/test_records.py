@@ -200,10 +200,14 @@ def test_turn_that_0_9_0_has_deleted_does_not_come_back_from_its_copy(tmp_path: 
     assert UpgradeTurnRecord(host).turn is TURN.load(host) is None
 
 
-def test_answer_of_a_board_that_had_no_budget_opens_without_that_fact(tmp_path: Path) -> None:
+def test_answer_opens_without_its_orders_and_its_note_on_a_budget(tmp_path: Path) -> None:
     released = FOLDER / "0.10.0/soaking/run/trialboot"
     stored = json.loads((released / "fleet.json").read_text())
-    stored["value"]["lacks_budget"] = True
+    stored["value"] |= {
+        "lacks_budget": True,
+        "recall": {"is": "Recall", "fingerprint": "f", "part": "kernel 2"},
+        "package_finding": {"is": "PackageFinding", "at": stored["value"]["at"]},
+    }
     (tmp_path / "fleet.json").write_text(json.dumps(stored))
     found, other = (
         records.load(folder_host(x), "/fleet.json", LastBoardAnswer) for x in (tmp_path, released)

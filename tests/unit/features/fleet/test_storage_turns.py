@@ -3,6 +3,7 @@
 import json
 import os
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -16,10 +17,11 @@ from tests.unit.features.fleet.member_host import MINE, armed_host, configure, r
 from tests.unit.features.fleet.rules.nodes import CLAIM
 from tests.unit.report.states import state, unchanged
 from trialboot.core.rollout.board_entries import UPGRADE, Upgrading
+from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.features.fleet.rules.board.board_format import serialize_entry
 from trialboot.features.fleet.rules.polls.storage_reads import HOLD_LASTS
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
-from trialboot.records.fleet_records import MEMBERSHIP, load_fleet_membership
+from trialboot.records.fleet_records import MEMBERSHIP, load_fleet_membership, load_poll_orders
 from trialboot.workers import fleet as poll_worker
 
 HEALTHY = replace(STEADY, judged=SOUND)
@@ -59,7 +61,10 @@ class Node(Screen):
         )
 
     def poll(self):
+        tracker = PackageResultTracker(self.host, SimpleNamespace(journal=()), None, lambda: None)
+        tracker.follow_journal()
         poll_worker.work(self.host)
+        tracker.follow_poll(load_poll_orders(self.host))
         return read_last_fleet_answer(self.host)
 
     def run(self, line):

@@ -26,10 +26,15 @@ LOST_FAILURE_STANDS: Final = DAY
 """Seconds. Its node may be gone, or have withdrawn it just before the board lost it."""
 _BUMP: Final = 500_000_000
 """Half of what etcd's manual adds to the revision in a restore. A busy cluster needs days."""
-_RESTORED: Final = Unknown(
-    f"it was restored or replaced, so other nodes get {REPORTS_AWAITED / 60:.0f} minutes to "
-    "report again"
+RESTORED: Final = (
+    f"the board was restored or replaced, so other nodes get {REPORTS_AWAITED / 60:.0f} minutes "
+    "to report again"
 )
+DELETED: Final = (
+    "the board is deleted: this node decides alone if it stays away for "
+    f"{BOARD_AWAITED / 60:.0f} minutes"
+)
+LOST: Final = "(lost from the board, and remembered for a day)"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,12 +118,12 @@ def with_remembered_reports(board: Board, memory: BoardMemory, node: str) -> Boa
     present, reported = {*_list_failures(board)}, {x.boot_set for x in board.reports_by(node)}
     for report in (each for each in memory.lost if each not in present):
         if report.node != node:
-            why = f"{report.why} (lost from the board, and remembered for a day)".lstrip()
+            why = f"{report.why} {LOST}".lstrip()
             board = _with_report(board, replace(report, why=why))
         elif report.boot_set not in reported - {""}:  # the trial's record brings that up to date
             board = _with_report(board, report)
     if memory.awaits_reports and board.rules.gate is Gate.ASKS:
-        return replace(board, rules=replace(board.rules, gate=_RESTORED))
+        return replace(board, rules=replace(board.rules, gate=Unknown(RESTORED)))
     return board
 
 
@@ -134,9 +139,5 @@ def await_missing_board(memory: BoardMemory, now: Moment) -> tuple[BoardMemory, 
     A sync or a new installation of the chart can delete the board for some minutes.
     """
     since = memory.missing_since or now
-    why = (
-        f"the board is deleted: this node decides alone if it stays away for "
-        f"{BOARD_AWAITED / 60:.0f} minutes"
-    )
     is_awaited = now.seconds_since(since) < BOARD_AWAITED
-    return replace(memory, missing_since=since), why if is_awaited else ""
+    return replace(memory, missing_since=since), DELETED if is_awaited else ""
