@@ -21,14 +21,10 @@ class Moment:
         No clock runs through a reboot, so then the dates tell, unless they give less than this
         boot has lasted. A time that must have passed for certain begins anew in each boot.
         """
+        if earlier.boot and earlier.boot == self.boot:
+            return self.uptime - earlier.uptime
         by_date = seconds_between(earlier.at, self.at)
-        if not earlier.boot:
-            return abs(by_date)
-        return (
-            self.uptime - earlier.uptime
-            if earlier.boot == self.boot
-            else max(self.uptime, by_date)
-        )
+        return max(self.uptime, by_date) if earlier.boot else abs(by_date)
 
     def redate(self, earlier: "Moment") -> Timestamp:
         """Return the date that an earlier moment has by the clock as it is set now."""

@@ -71,7 +71,7 @@ def test_valid_target_is_parsed(text: str, ways: tuple[ProbeAddress, ...]) -> No
         ("tcp://10.0.0.1:443/", "is not «gateway»"),
         ("ping://10.0.0.1:1", "ping takes none"),
         ("ping://10.0.0.256", "10.0.0.256"),
-        ("ping://fd00::1", "'ping://fd00::1' is not"),
+        ("ping://fd00::1", "'ping://***' is not"),
         ("tcp://10.0.0:1", "10.0.0"),
         ("gateway ping://x", "'ping://x' is not"),
     ],

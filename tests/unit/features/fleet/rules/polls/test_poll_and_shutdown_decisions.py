@@ -23,7 +23,9 @@ from trialboot.features.fleet.rules.polls.poll_times import (
 )
 from trialboot.features.fleet.rules.turns.turn_reservation import RESERVED, TurnReservation
 
-HELD = TurnReservation(fingerprint=CLAIM.fingerprint, boot=WAITING.boot, at=at(5), is_held=True)
+HELD = TurnReservation(
+    fingerprint=CLAIM.fingerprint, boot=WAITING.boot, at=at(5), is_held=True, follows=("",)
+)
 KNOWN = LocalFleetState(
     trial=WAITING, wanted=NEW, membership=BoardMembership(seen=True), asked=GO, last=None, share=0
 )
