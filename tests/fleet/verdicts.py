@@ -67,6 +67,8 @@ _PACKAGE_RUN: Final = Transaction(
     settled=True,
 )
 _BEFORE_BASELINE: Final = Timestamp("2026-01-01T11:00:00Z")
+_LEARNED_AT: Final = 3000.0
+"""The uptime of each baseline. Like its date it is fixed, so that nodes share verifications."""
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT[\d:]{8}Z")
 _GIVEN: Final = frozenset({"decision.json", "delivered.json", "transactions.json"})
 
@@ -177,7 +179,8 @@ class _Verification:
             write(host.root, f"{daemon_paths.STATE}/{name}", text)
         trial_records.save_decision(host, Decision(trial=trial))
         if isinstance(self._scene, TrueScene) and self._scene.follows_package_run:
-            JOURNAL.save(host, (replace(_PACKAGE_RUN, time=host.timestamp()),))
+            run = replace(_PACKAGE_RUN, time=host.timestamp(), opened_at=_LEARNED_AT)
+            JOURNAL.save(host, (run,))
         elif isinstance(self._scene, TrueScene) and self._scene.stuck_pods:
             JOURNAL.save(host, (replace(_PACKAGE_RUN, time=_BEFORE_BASELINE),))
         ahead = desired_state_before_trial(trial, NEW, LONG_AGO)
@@ -190,7 +193,8 @@ class _Verification:
         baseline = baseline_store.learn_and_store_baseline(host, judgement, seen)
         baseline_store.store_reached_targets_if_sound(host, judgement)
         if not isinstance(baseline, Unknown):
-            BASELINES.save(host, (baseline,))  # older ones only serve to repair it
+            # Older ones only serve to repair it.
+            BASELINES.save(host, (replace(baseline, uptime=_LEARNED_AT),))
         files = sorted(host.path(daemon_paths.STATE).glob("*.json"))
         return Verified(
             verdict=judgement.verdict,

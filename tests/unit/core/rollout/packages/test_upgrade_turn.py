@@ -15,6 +15,7 @@ from trialboot.core.rollout.packages.turn_states import TurnEvent, TurnState
 from trialboot.core.rollout.packages.upgrade_turn import (
     SoakProgress,
     UpgradeTurn,
+    with_last_run,
     with_orders,
     without_versions,
 )
@@ -46,6 +47,12 @@ def test_soak_of_a_turn_that_has_ended_meanwhile_changes_no_later_one():
     later = replace(SOAKING, at=LATER, new=("vim@2",))
     assert with_orders(later, SoakProgress(versions=GRANTED.new, report=None), None) == later
     assert with_orders(None, SoakProgress(versions=GRANTED.new, report=SOAK), None) is None
+
+
+def test_only_another_run_uses_a_turn():
+    turn = replace(GRANTED, last_run=RAN)
+    assert with_last_run(turn, RAN) == turn
+    assert with_last_run(turn, BEFORE).state is TurnState.VERIFYING
 
 
 def test_version_that_was_downgraded_leaves_the_soak():

@@ -235,3 +235,10 @@ def test_no_entry_is_only_the_same_as_no_entry() -> None:
     assert is_same_on_board(None, None)
     assert not is_same_on_board(FAILED, None)
     assert not is_same_on_board(None, FAILED)
+
+
+def test_entry_with_an_older_quote_of_a_pod_is_written_anew() -> None:
+    why = "cilium-agent keeps exiting"
+    own = replace(FAILED, why=why)
+    older = json.dumps(json.loads(serialize_entry(own)) | {"why": f"{why}: its last words"})
+    assert not is_same_on_board(own, parse_board({entry_key(own.node): older}, "7").entries[0])
