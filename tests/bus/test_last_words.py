@@ -12,6 +12,7 @@ from trialboot.core.sample.network_facts import NodeSample
 from trialboot.host.host import Host
 from trialboot.report.state_file import QUOTES_FOR_ROOT
 
+pytestmark = pytest.mark.usefixtures("member_environment")
 LAST_WORDS = "+ mysql -pTr0ub4dor"
 _plain_sample = Member._sample
 
