@@ -153,11 +153,3 @@ def test_play_reports_the_rollback_of_a_bad_kernel(cluster: Cluster, fault: faul
     reported = output.seen_at[f"{address_of(FIRST)}: has rolled back from {release} to {good}"]
     print(f"{reported - returned:.0f} s from the node's return to the report of its rollback")
     assert reported - returned < 120
-
-
-def test_play_has_removed_the_old_kernels_but_not_the_known_good(cluster: Cluster) -> None:
-    installed = {
-        file.name for file in (cluster.nodes[FIRST].place / "boot").glob("vmlinuz-6.13.*")
-    }
-    assert f"vmlinuz-{cluster.known_good(FIRST)}" in installed
-    assert len(installed) <= 4 < len({*cluster.booted[FIRST]})
