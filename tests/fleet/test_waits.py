@@ -32,7 +32,7 @@ ROWS = [
 REASONS = " ".join(row[0] for row in ROWS)
 QUOTES = re.findall(r'"(.+?)"', REASONS)
 SENTENCES = [*(re.sub("[«»]", "'", wait.value) for wait in BoardWaitReason), IN_VAIN]
-SENTENCES += [board_memory.RESTORED, board_memory.DELETED, board_memory.LOST]
+SENTENCES += [board_memory.RESTORED, board_memory.BOARD_IS_DELETED, board_memory.LOST_FROM_BOARD]
 ALERTS = set(re.findall(r"Trialboot[A-Z]\w+", PAGE))
 
 

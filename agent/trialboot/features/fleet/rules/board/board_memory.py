@@ -30,11 +30,11 @@ RESTORED: Final = (
     f"the board was restored or replaced, so other nodes get {REPORTS_AWAITED / 60:.0f} minutes "
     "to report again"
 )
-DELETED: Final = (
+BOARD_IS_DELETED: Final = (
     "the board is deleted: this node decides alone if it stays away for "
     f"{BOARD_AWAITED / 60:.0f} minutes"
 )
-LOST: Final = "(lost from the board, and remembered for a day)"
+LOST_FROM_BOARD: Final = "(lost from the board, and remembered for a day)"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -118,7 +118,7 @@ def with_remembered_reports(board: Board, memory: BoardMemory, node: str) -> Boa
     present, reported = {*_list_failures(board)}, {x.boot_set for x in board.reports_by(node)}
     for report in (each for each in memory.lost if each not in present):
         if report.node != node:
-            why = f"{report.why} {LOST}".lstrip()
+            why = f"{report.why} {LOST_FROM_BOARD}".lstrip()
             board = _with_report(board, replace(report, why=why))
         elif report.boot_set not in reported - {""}:  # the trial's record brings that up to date
             board = _with_report(board, report)
@@ -140,4 +140,4 @@ def await_missing_board(memory: BoardMemory, now: Moment) -> tuple[BoardMemory, 
     """
     since = memory.missing_since or now
     is_awaited = now.seconds_since(since) < BOARD_AWAITED
-    return replace(memory, missing_since=since), DELETED if is_awaited else ""
+    return replace(memory, missing_since=since), BOARD_IS_DELETED if is_awaited else ""
