@@ -114,6 +114,7 @@ def _restart(host: Host, *, if_stopped: bool) -> None:
     starts = if_stopped or not _is_stopped(host)
     host.run(("systemctl", "daemon-reload"))
     if starts:
-        # A socket does not start while its service runs.
-        host.run(("systemctl", "stop", "trialboot-metrics.service", METRICS_SOCKET))
+        # A socket does not start while its service runs, which requires it and so stops with it.
+        # A stop of the service itself would fail if a scrape started it again in that moment.
+        host.run(("systemctl", "stop", METRICS_SOCKET))
         host.run(("systemctl", "start", METRICS_SOCKET))

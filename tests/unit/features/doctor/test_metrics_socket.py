@@ -25,6 +25,7 @@ class Node(Machine):
 
     state = "active"
     is_port_taken = False
+    is_scraped = False
     starts = 0
 
     def __init__(self, root: Path) -> None:
@@ -48,6 +49,8 @@ class Node(Machine):
     def _run(self, argv: Sequence[str], **options: object) -> str:
         if argv[-1] == "trialboot-metrics.socket":
             self.state = "inactive"
+            if self.is_scraped and "trialboot-metrics.service" in argv:
+                raise HostError("Job for trialboot-metrics.service canceled.")
             if argv[1] == "start":
                 if self.is_port_taken and self.has(CLUSTER):
                     raise HostError("Address already in use")
@@ -139,3 +142,8 @@ def test_socket_that_cannot_listen_returns_to_what_it_was(node: Node) -> None:
     node.cli("--set", "metrics")
     assert node.cli("--set", "cluster-metrics") == 74
     assert (node.protect(), node.state) == ({METRICS}, "active")
+
+
+def test_scrape_during_a_restart_does_not_leave_the_socket_closed(node: Node) -> None:
+    node.is_scraped = True
+    assert (node.protect(), node.state) == ({CLUSTER}, "active")
