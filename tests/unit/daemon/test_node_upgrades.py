@@ -9,10 +9,9 @@ from tests.unit.daemon.rig import Rig
 from trialboot.core.basic_host_facts import Package
 from trialboot.core.packages.node_versions import VersionSighting, name_node_versions
 from trialboot.core.packages.transaction import NO_MANAGER
-from trialboot.core.rollout.packages.package_results import PackageFailure, PackageResults
+from trialboot.core.rollout.packages.package_results import PackageFailure, find_place_of_failure
 from trialboot.core.verdict import Verdict
 from trialboot.records.package_records import JOURNAL, NODE_VERSIONS, PACKAGES, SIGHTING
-from trialboot.records.package_result_records import RESULTS
 from trialboot.records.verdict_records import JUDGEMENT
 
 OLD, NEW = "v1.35.4+k3s1", "v1.36.3+k3s1"
@@ -62,14 +61,20 @@ def test_worse_verdict_counts_at_once_with_its_run_in_the_journal(start) -> None
     assert rig.trial.judged == WORSE
 
 
-def test_downgrade_is_dated_after_the_failure_that_it_repairs(start) -> None:
+def test_downgrade_repairs_a_failure_even_if_it_has_the_earlier_date(start) -> None:
     rig = start(RUNNING)
-    verify(rig, SOUND, NEW)
-    failure = PackageFailure(at=rig.host.timestamp(), why="w", suspects=(f"k3s@{NEW}",))
-    RESULTS.save(rig.host, PackageResults(failures=(failure,)))
-    rig.clock.sleep(60)
     verify(rig, SOUND, OLD)
-    assert JOURNAL.load(rig.host)[-1].time > failure.at
+    verify(rig, WORSE, NEW)
+    failure = PackageFailure(
+        at=rig.host.timestamp(),
+        why="w",
+        suspects=(f"k3s@{NEW}",),
+        run=JOURNAL.load(rig.host)[-1].time,
+    )
+    verify(rig, SOUND, OLD)
+    journal = JOURNAL.load(rig.host)
+    assert journal[-1].time < failure.at
+    assert journal[find_place_of_failure(journal, failure) :] == journal[-1:]
 
 
 def test_kubelet_from_a_package_is_no_second_run(start) -> None:
