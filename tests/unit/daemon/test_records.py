@@ -17,7 +17,8 @@ from tests.unit.core.trial.samples import (
     judged,
 )
 from tests.unit.daemon.rig import Rig, next_boot_of
-from trialboot.core.rollout.board import BoardMembership
+from trialboot.core.rollout.board import BoardMembership, Recall
+from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.core.trial.state import Trial
@@ -132,3 +133,13 @@ def test_only_a_readable_record_says_that_a_board_was_seen(start) -> None:
     for file in host.root.rglob("fleet.json"):
         file.write_text("{")
     assert not fleet_records.has_seen_board(host)
+
+
+def test_missing_or_damaged_orders_of_a_poll_order_nothing(start) -> None:
+    host = start(FRESH).host
+    assert fleet_records.load_poll_orders(host) == PollOrders()
+    orders = PollOrders(recall=Recall(fingerprint=GOOD.fingerprint, part="", trouble="a hang"))
+    fleet_records.ORDERS.save(host, orders)
+    assert fleet_records.load_poll_orders(host) == orders
+    host.path(fleet_records.ORDERS.path).write_text("{")
+    assert fleet_records.load_poll_orders(host) == PollOrders()
