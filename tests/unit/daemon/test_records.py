@@ -138,7 +138,7 @@ def test_only_a_readable_record_says_that_a_board_was_seen(start) -> None:
 def test_missing_or_damaged_orders_of_a_poll_order_nothing(start) -> None:
     host = start(FRESH).host
     assert fleet_records.load_poll_orders(host) == PollOrders()
-    orders = PollOrders(recall=Recall(fingerprint=GOOD.fingerprint, part="", trouble="a hang"))
+    orders = PollOrders(recall=Recall(fingerprint="1a2b", part="", trouble="a hang"))
     fleet_records.ORDERS.save(host, orders)
     assert fleet_records.load_poll_orders(host) == orders
     host.path(fleet_records.ORDERS.path).write_text("{")
