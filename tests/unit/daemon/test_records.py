@@ -141,5 +141,5 @@ def test_missing_or_damaged_orders_of_a_poll_order_nothing(start) -> None:
     orders = PollOrders(recall=Recall(fingerprint="1a2b", part="", trouble="a hang"))
     fleet_records.ORDERS.save(host, orders)
     assert fleet_records.load_poll_orders(host) == orders
-    host.path(fleet_records.ORDERS.path).write_text("{")
+    next(host.root.rglob("fleet-orders.json")).write_text("{")
     assert fleet_records.load_poll_orders(host) == PollOrders()
