@@ -71,7 +71,7 @@ def test_root_gets_the_quotes_of_the_same_state_only(tmp_path: Path) -> None:
     assert not state_file.are_quotes_hidden(host)
 
 
-def test_reader_who_cannot_open_the_quotes_is_told_of_them(tmp_path: Path) -> None:
+def test_quotes_count_as_hidden_if_the_reader_cannot_open_them(tmp_path: Path) -> None:
     host, public = folder_host(tmp_path), _failing("a link is gone")
     write(tmp_path, f"{state_file.QUOTES_FOR_ROOT}/unreadable")  # no mode would stop root
     assert state_file.with_quotes_for_root(host, public) == public

@@ -31,7 +31,7 @@ class UpgradeTurnRecord:
         return self.turn == self._stored
 
     def change(self, turn: UpgradeTurn | None) -> None:
-        """Take a turn, and store it. If that fails, the next change tries again."""
+        """Replace the turn and store it. If storing fails, the next change tries again."""
         self.turn = turn
         if not self.is_stored:
             with suppress(StoreError):

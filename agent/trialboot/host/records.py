@@ -94,7 +94,7 @@ def remove(host: Host, path: str) -> None:
 
 
 def rename(host: Host, path: str, new: str) -> None:
-    """Let a record without a copy replace another; do nothing if it is missing.
+    """Rename a record that has no copy, over another; do nothing if it is missing.
 
     Both must be in `MAY_STAY_UNSTORED`, `new` as the later one. Raises `StoreError`.
     """

@@ -14,7 +14,7 @@ def test_within_a_boot_the_date_does_not_matter(date):
     assert Moment(at=date, boot="first", uptime=1300.0).seconds_since(NOON) == 300
 
 
-def test_across_a_reboot_the_dates_tell():
+def test_duration_across_a_reboot_comes_from_the_dates():
     assert Moment(at="2027-01-08T13:00:00Z", boot="next", uptime=60.0).seconds_since(NOON) == 3600
 
 
