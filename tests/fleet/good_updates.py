@@ -140,7 +140,9 @@ class GoodUpdates:
             return
         is_server_out = any(one.is_server for one in out)
         hosts = {x for x in hosts if x in world.hosts and x not in out}
-        hosts = {x for x in hosts if not (x.is_server and is_server_out)}
+        hosts = {
+            x for x in hosts if not (x.is_server and is_server_out) and not x.node.is_disk_full
+        }
         lacking = [x for x in world.hosts if x in hosts and not self.has(x, rollout.versions)]
         if lacking and world.agenda.seconds < rollout.begins + DAY + HOUR + WAITS:
             world.agenda.after(HOUR, partial(self._follow_unrelated, rollout, hosts))

@@ -12,6 +12,7 @@ from tests.fleet.faults import Fault
 from tests.fleet.full_disks import MemberWithDisk, fill_disk
 from tests.fleet.mixed_world import MixedWorld
 from tests.fleet.rebooters import Rebooter
+from tests.fleet.runs import Variant
 from tests.fleet.worlds import Bug
 from trialboot.core.status_enums import Phase
 
@@ -67,3 +68,10 @@ def test_kernel_is_armed_only_once_there_is_room(world: MixedWorld) -> None:
     assert host.node.trial.phase is Phase.STEADY
     world.agenda.run_for(2 * MINUTE)
     assert host.node.trial.phase is Phase.ARMED
+
+
+@pytest.mark.deep
+@pytest.mark.long
+def test_version_that_a_node_has_put_back_unrecorded_does_not_count_as_passed() -> None:
+    result, _ = Variant(mishaps=("clocks", "disks", "boards")).play_with_trace(7400090)
+    assert result.laws == []

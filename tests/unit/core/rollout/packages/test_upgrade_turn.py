@@ -10,7 +10,11 @@ from trialboot.core.rollout.packages.older_upgrade_turn import (
     OlderTurnProgress,
     complete_older_turn,
 )
-from trialboot.core.rollout.packages.package_results import collect_replaced_versions
+from trialboot.core.rollout.packages.package_results import (
+    PackageResults,
+    collect_perhaps_undone_versions,
+    collect_replaced_versions,
+)
 from trialboot.core.rollout.packages.turn_states import TurnEvent, TurnState
 from trialboot.core.rollout.packages.upgrade_turn import (
     SoakProgress,
@@ -62,6 +66,20 @@ def test_version_that_was_downgraded_leaves_the_soak():
     assert without_versions(turn, replaced) == replace(SOAKING, soak=SOAK)
     assert without_versions(turn, both) is None
     assert without_versions(GRANTED, both) == GRANTED, "that run came before the turn"
+
+
+@pytest.mark.parametrize(
+    ("state", "boot", "undone"),
+    [
+        (TurnState.GRANTED, "next", {"systemd@2"}),
+        (TurnState.GRANTED, "first", set()),
+        (TurnState.SOAKING, "next", set()),
+    ],
+)
+def test_turn_that_was_unused_at_a_reboot_proves_only_what_its_runs_bring(state, boot, undone):
+    turn = replace(GRANTED, state=state, boot="first", new=("sed@2", "systemd@2", "unknown"))
+    results = PackageResults(recent=("sed@2",))
+    assert collect_perhaps_undone_versions(turn, results, boot) == undone
 
 
 def test_end_of_a_soak_leaves_a_turn_that_still_needs_its_verdicts():
