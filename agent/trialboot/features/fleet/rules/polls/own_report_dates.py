@@ -20,6 +20,7 @@ from trialboot.core.rollout.board_entries import (
     Rejected,
     list_reports,
 )
+from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.status_enums import short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.clock_trust import JUMP
@@ -60,20 +61,26 @@ def with_true_dates(
     moved = [_move(x, dates, now) if _is_aged_by_date(x, this.trial) else x for x in own]
     if moved != [*own]:
         board = board.with_entry(this.node, replace(moved[0], earlier=tuple(moved[1:])))
-    turn = this.packages.turn
-    if turn and turn.soak:
-        turn = replace(turn, soak=_move(turn.soak, dates, now))
+    if turn := this.packages.turn:
+        soak = turn.soak and _move(turn.soak, dates, now)
+        turn = replace(turn, soak=soak, server_time=dates.move(turn.server_time, now))
     ends = (replace(x, at=dates.booted_at) if x == this.reset else x for x in this.ends)
     return board, replace(this, packages=replace(this.packages, turn=turn), ends=tuple(ends))
 
 
 def remember_dates(
-    dates: OwnDates, read: Iterable[Entry | None], written: Iterable[Entry | None], now: Timestamp
+    dates: OwnDates,
+    read: Entry | None,
+    turn: UpgradeTurn | None,
+    written: Iterable[Entry | None],
+    now: Timestamp,
 ) -> OwnDates:
-    """Return the uptimes of the dates that a poll has read, and of those that it has written."""
-    true = {x: dates.move(x, now) for x in _list_dates(read)} | {
-        x: x for x in _list_dates(written)
-    }
+    """Return the uptimes of the dates that a poll has read, and of those that it has written.
+
+    A date that is both keeps its uptime: a report that is never moved may share it with a soak.
+    """
+    old = (*_list_dates((read, turn and turn.soak)), turn.server_time if turn else NEVER)
+    true = {x: x for x in _list_dates(written)} | {x: dates.move(x, now) for x in old}
     uptimes = ((date, seconds_between(dates.booted_at, at)) for date, at in true.items() if date)
     return replace(dates, uptimes=tuple(uptimes))
 

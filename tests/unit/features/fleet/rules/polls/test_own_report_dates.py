@@ -43,7 +43,7 @@ class Polls:
     def __init__(self, *reports, this=THIS):
         self.this, self.entry = this, replace(reports[0], earlier=reports[1:])
         self.dates = follow_server_clock(OwnDates(), WRITTEN, 1000)
-        self.dates = remember_dates(self.dates, (), (self.entry,), WRITTEN)
+        self.dates = remember_dates(self.dates, None, None, (self.entry,), WRITTEN)
 
     def poll(self, later, *, ahead, writes=True, stores=True):
         """Poll so many seconds after the first; return the age of each report."""
@@ -52,7 +52,8 @@ class Polls:
         board = Board(rules=BoardSettings(), entries=(self.entry,), version="")
         board, self.dated = with_true_dates(board, self.this, dates, now)
         if stores:
-            self.dates = remember_dates(dates, (self.entry,), board.entries, now)
+            turn = self.this.packages.turn
+            self.dates = remember_dates(dates, self.entry, turn, board.entries, now)
         if writes:
             (self.entry,) = board.entries
         return [seconds_between(each.at, now) for each in board.reports]
@@ -105,12 +106,15 @@ def test_date_of_an_earlier_boot_is_no_later_than_now():
     assert node.poll(0, ahead=-HOUR) == [0, YEAR - HOUR + 1000]
 
 
-def test_soak_of_packages_moves_too():
+def test_turn_and_its_soak_keep_their_ages_beside_a_failure_of_the_same_second():
     soak = replace(SOAKING, update=UPGRADE)
-    turn = UpgradeTurn(at=WRITTEN, plan=("vim@2",), new=("vim@2",), soak=soak)
-    node = Polls(soak, this=replace(THIS, packages=PackageFacts(turn=turn)))
-    node.poll(100, ahead=HOUR)
-    assert node.dated.packages.turn.soak.at == add_seconds(WRITTEN, HOUR)
+    turn = UpgradeTurn(at=WRITTEN, plan=("vim@2",), soak=soak, server_time=WRITTEN)
+    failure = PackagesFailed(node="a", at=WRITTEN, update=PACKAGES_FAILED)
+    node = Polls(failure, this=replace(THIS, packages=PackageFacts(turn=turn)))
+    for later in (100, 200):
+        node.poll(later, ahead=YEAR)
+        dated = node.dated.packages.turn
+        assert dated.soak.at == dated.server_time == add_seconds(WRITTEN, YEAR)
 
 
 def test_reset_is_dated_by_the_clock_of_the_reports_that_it_is_compared_with():
