@@ -154,6 +154,8 @@ class NodeConfig:
     enabled: bool = True
     kubeconfig: str = ""
     name: str = ""
+    leave_load_balancers: bool = True
+    """While trialboot has it cordoned, the node gets the label that load balancers skip."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,5 +1,5 @@
-# Pauses kured while a node cannot be reached from outside the cluster, which no check on the node
-# sees. It needs a job 'node-traffic' for the blackbox exporter, whose targets have the label 'node'.
+# Pauses kured while a node cannot be reached from outside the cluster, as behind a broken switch
+# port. It needs a job 'node-traffic' for the blackbox exporter, whose targets have the label 'node'.
 # Load it beside trialboot's reboot gate. See /usr/share/doc/trialboot/reboots.md.
 
 groups:

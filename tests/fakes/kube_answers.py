@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 Body = dict[str, Any]
 
 _REASONS: Final = {
+    400: "BadRequest",
     401: "Unauthorized",
     403: "Forbidden",
     404: "NotFound",

@@ -187,6 +187,8 @@ class Cluster:
     dns: Body | None = None
     """The Service of the cluster's DNS."""
     dns_endpoints: Body | None = None
+    exposed: dict[str, tuple[Body, Body]] = field(default_factory=dict)
+    """The LoadBalancer and NodePort Services of the namespace `default`, with their Endpoints."""
     longhorn: kube_longhorn.Longhorn = field(default_factory=kube_longhorn.Longhorn)
     pods: Pods = field(init=False)
     version: int = 200
@@ -233,6 +235,26 @@ class Cluster:
             addresses = [{"ip": backend} for backend in backends]
             self.dns_endpoints["subsets"] = [{"addresses": addresses, "ports": ports}]
 
+    def expose(
+        self,
+        name: str,
+        *nodes: str,
+        starting: str = "",
+        address: str = "192.0.2.1",
+        **spec: object,
+    ) -> None:
+        """Create a LoadBalancer Service with a ready pod on each node, and one that starts."""
+        metadata = {"name": name, "namespace": "default", "creationTimestamp": self.now()}
+        ports = [{"port": 80, "nodePort": 30080, "protocol": "TCP"}]
+        status = {"loadBalancer": {"ingress": [{"ip": address}]} if address else {}}
+        spec = {"type": "LoadBalancer", "ports": ports, **spec}
+        subset: Body = {"ports": [{"port": 8080, "protocol": "TCP"}]}
+        subset["addresses"] = [{"ip": f"10.244.{n}.5", "nodeName": x} for n, x in enumerate(nodes)]
+        if starting:
+            subset["notReadyAddresses"] = [{"ip": "10.244.99.5", "nodeName": starting}]
+        endpoints = {"kind": "Endpoints", "metadata": metadata, "subsets": [subset]}
+        self.exposed[name] = {"metadata": metadata, "spec": spec, "status": status}, endpoints
+
     def change_node(self, name: str, patch: Body, manager: str) -> None:
         """Patch a Node, past all rules."""
         self._keep_node(name, patch, manager)
@@ -269,6 +291,8 @@ class Cluster:
             ("GET", f"{_DEFAULT}/endpoints/kubernetes"): self._get_endpoints,
             ("GET", f"{SYSTEM}/services"): self._list_dns,
             ("GET", f"{SYSTEM}/endpoints/kube-dns"): self._get_endpoints,
+            ("GET", "/api/v1/services"): self._list_exposed,
+            **{("GET", f"{_DEFAULT}/endpoints/{x}"): self._get_endpoints for x in self.exposed},
             ("GET", BOARD_PATH): self._get_board,
             ("PATCH", BOARD_PATH): self._patch_board,
         }
@@ -298,10 +322,12 @@ class Cluster:
         if name := asked.path.removeprefix("/api/v1/nodes").lstrip("/"):
             return self._get_node(name, asked)
         if asked.accept == _TABLE:
+            without = asked.query.get("labelSelector", "").removeprefix("!")
             columns = [{"name": x} for x in ("Name", "Status", "Internal-IP", "External-IP")]
             rows = [
                 {"cells": [name, _status_column(one), *_address_columns(one)]}
                 for name, one in self.nodes.items()
+                if without not in one["metadata"].get("labels", {})
             ]
             return Success(200, {"kind": "Table", "columnDefinitions": columns, "rows": rows})
         label = asked.query["labelSelector"]
@@ -349,9 +375,16 @@ class Cluster:
             raise unknown("other Services than that of DNS")
         return Success(200, {"kind": "ServiceList", "items": [self.dns] if self.dns else []})
 
+    def _list_exposed(self, _node: str, _asked: Asked) -> Success:
+        return Success(
+            200, {"kind": "ServiceList", "items": [x for x, _ in self.exposed.values()]}
+        )
+
     def _get_endpoints(self, _node: str, asked: Asked) -> Success:
         """Answer as an API server on the loopback address does, which has no endpoint itself."""
         name = asked.path.rpartition("/")[2]
+        if name in self.exposed:
+            return Success(200, self.exposed[name][1])
         if name != "kube-dns" or self.dns_endpoints is None:
             raise not_found(name, "endpoints")
         return Success(200, self.dns_endpoints)
@@ -467,7 +500,8 @@ def _refuse_others(table: Mapping[str, Any], known: set[str]) -> None:
 
 def _refuse_odd_labels(labels: Mapping[str, str | None]) -> None:
     for key, value in labels.items():
-        if not key.startswith("trialboot.io/") or not _LABEL_VALUE.fullmatch(value or ""):
+        is_allowed = key.startswith(("trialboot.io/", "node.kubernetes.io/"))
+        if not is_allowed or not _LABEL_VALUE.fullmatch(value or ""):
             raise unknown(f"what becomes of the label {key}={value}")
 
 

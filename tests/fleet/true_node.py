@@ -27,7 +27,7 @@ from trialboot.core.checks.network.ping_plan import (
     collect_ping_results,
     group_probes_by_sender,
     plan_pings,
-    plan_queries_from_pods,
+    plan_second_tries,
 )
 from trialboot.core.checks.network.pings import Ping
 from trialboot.core.sample.cluster_view import (
@@ -396,7 +396,7 @@ def send_pings(scene: TrueScene, order: PingRequest, before: tuple[str, ...]) ->
         network=observe(scene).network, pods=tuple(pods), nodes=tuple(peers), before=before
     )
     sent = _send(scene, plan_pings(order, around))
-    return sent + _send(scene, plan_queries_from_pods(order, around, sent))
+    return sent + _send(scene, plan_second_tries(order, around, sent))
 
 
 def _send(scene: TrueScene, plan: Sequence[PlannedPing]) -> tuple[Ping, ...]:

@@ -16,7 +16,9 @@ from typing import Literal
 
 from tests.host.conftest import sh
 from tests.host.net_processes import machine, within
+from trialboot.core.checks.network.active_proof import ProofResult, judge_each_traffic_kind
 from trialboot.core.sample.cluster_view import ClusterView, Service, ServiceEndpoint
+from trialboot.core.verdict import CheckAnswer
 from trialboot.host.host import Host
 from trialboot.host.network.netns import enter_namespace, read_process_network_namespace
 
@@ -159,6 +161,13 @@ class Cluster:
             """,
         )
 
+    def add_pod(self, link: str, address: str) -> None:
+        """Add a further pod to node 1's bridge."""
+        pod = self.stack.enter_context(machine())
+        sh(f"ip link add {link} up master cni0 type veth peer name eth0 netns {pod}")
+        commands = f"ip addr add {address}/24 dev eth0\nip link set eth0 up"
+        within(pod, f"{commands}\nip route add default via 10.244.1.1")
+
     def _serve_dns(self, pid: int) -> None:
         number = next((n for n, other in self.nodes.items() if other == pid), 1)
         with enter_namespace(Host(), read_process_network_namespace(Host(), pid)):
@@ -192,3 +201,13 @@ def _write_cilium_nodes() -> None:
     path = Path("/run/cilium/state/nodes.json")
     path.parent.mkdir(parents=True)
     path.write_text(json.dumps(nodes), encoding="utf-8")
+
+
+def broken(before: tuple[str, ...], now: ProofResult) -> set[str]:
+    """Return the short names of the groups of pings that fail."""
+    failed = (
+        k
+        for k, answer in judge_each_traffic_kind(now, before).items()
+        if answer is CheckAnswer.FAIL
+    )
+    return {kind.removeprefix("reach: ").removesuffix(" over IPv4") for kind in failed}

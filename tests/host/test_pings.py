@@ -8,14 +8,13 @@ from typing import TypeAlias, get_args
 
 import pytest
 
-from tests.host.cluster_network import API, DNS, MASQUERADE, OTHERS, Cluster, Routing
+from tests.host.cluster_network import API, DNS, MASQUERADE, OTHERS, Cluster, Routing, broken
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
 from trialboot.config import Config, ProveConfig
 from trialboot.core.checks.network.active_proof import (
     ProofResult,
     check_active_proof,
-    judge_each_traffic_kind,
     update_reachability_baseline,
 )
 from trialboot.core.checks.network.ping_plan import build_ping_request
@@ -31,6 +30,10 @@ pytestmark = pytest.mark.host
 
 Change: TypeAlias = Callable[[Cluster], object]
 SECONDS = 1.0
+FROM_HEALTH_ENDPOINT = (
+    "reach: API Service from pods over IPv4: lxc_health",
+    "reach: other nodes from pods over IPv4: lxc_health to DNS pods, lxc_health to other nodes",
+)
 
 
 def send_pings(
@@ -66,15 +69,6 @@ def compare(
     return result
 
 
-def broken(before: tuple[str, ...], now: ProofResult) -> set[str]:
-    failed = (
-        k
-        for k, answer in judge_each_traffic_kind(now, before).items()
-        if answer is CheckAnswer.FAIL
-    )
-    return {kind.removeprefix("reach: ").removesuffix(" over IPv4") for kind in failed}
-
-
 @pytest.mark.parametrize(
     ("routing", "nodes", "sizes", "senders"),
     [
@@ -96,7 +90,7 @@ def test_healthy_node_learns_all_ping_targets(
         "reach: API Service over IPv4: connects",
         "reach: cluster DNS over IPv4: from a pod on another node, from any pod",
         f"reach: pod egress over IPv4: {egress}",
-        *(["reach: API Service from pods over IPv4: lxc_health"] if routing == "cilium" else []),
+        *(FROM_HEALTH_ENDPOINT if routing == "cilium" else ()),
     ]
     check = check_active_proof(now, before)
     assert (check.answer, check.notes) == (CheckAnswer.PASS, ())

@@ -50,7 +50,9 @@ _SOAKS: Final = _cluster_files("soak", "fleet")
 _ROLLOUTS: Final = _cluster_files("fleet", "rollout", "second_trial", "cni_upgrade")
 _CHURN: Final = _cluster_files("churn")
 _UPGRADES: Final = _cluster_files("runtime_upgrades", "left_out_packages", "real_upgrades")
-_PLAY: Final = _cluster_files("two_plays", "upgrade_play", "upgrade_play_with_workers")
+_PLAY: Final = _cluster_files(
+    "incoming_traffic", "two_plays", "upgrade_play", "upgrade_play_with_workers"
+)
 _PLAIN_BOOTS: Final = _cluster_files("healthy_changes", "broken_boots")
 _INNOCENT: Final = _cluster_files("innocent_updates")
 _QUIET_NIGHTS: Final = _cluster_files("quiet_nights")

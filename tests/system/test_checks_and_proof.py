@@ -1,6 +1,7 @@
 """The operator's programs and the active proof inside their sandboxes, under a real systemd."""
 
 import json
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -10,7 +11,9 @@ from tests.system.nspawn import Machine
 from tests.system.one_pod import start_pod
 from tests.system.ours import start
 from tests.system.packages import Installed
+from trialboot.core.checks.network.knock_plan import Entrance
 from trialboot.core.checks.network.ping_plan import PingRequest
+from trialboot.core.checks.network.pings import PingGroup
 from trialboot.core.record_codec import to_json_value
 from trialboot.core.sample.cluster_view import Service, ServiceEndpoint
 from trialboot.readers.cilium_nodes import PATH as CILIUM_NODES
@@ -35,6 +38,10 @@ TARGETS = ["gateway", "service", "tcp://127.0.0.7:1", "ping://10.1.0.1", "ping:/
 @pytest.fixture
 def machine(machine: Machine) -> Machine:
     """A machine without its own verifications, which would start the same services."""
+    return stop_verifications(machine)
+
+
+def stop_verifications(machine: Machine) -> Machine:
     units = ("trialbootd", "trialboot-verify", "trialboot-prove", "trialboot-operator-checks")
     for unit in units:
         machine.run(("systemctl", "stop", f"{unit}.service"))
@@ -134,20 +141,17 @@ while True:
 """
 
 
-def test_every_ping_kind_works_inside_service_sandboxes(
-    debian: Installed, machine: Machine
-) -> None:
+def send_pings(debian: Installed, machine: Machine, order: PingRequest) -> Any:
+    """Give the machine a pod, a gateway and another node, and return what *prove* finds."""
     start_pod(machine, route=True)
     debian.write("/srv/servers.py", SERVERS)
     outside = ("--unit=outside", "--service-type=notify", "--property=PrivateNetwork=yes")
     machine.run(("systemd-run", *outside, "python3", "/srv/servers.py"))
+    machine.run(
+        ("systemd-run", "--unit=web", "--service-type=notify", "python3", "/srv/servers.py")
+    )
     pid = machine.run(("systemctl", "show", "--value", "--property=MainPID", "outside")).strip()
     machine.run(("sh", "-ec", OUTSIDE, "-", pid))
-    backends = (ServiceEndpoint(address="10.1.0.2"),)
-    order = PingRequest(
-        api=Service(address="10.96.0.1", port=443, backends=backends),
-        dns=Service(address="10.96.0.1", port=53, backends=backends),
-    )
     files = {
         PING_ORDER: {"format": 1, "value": to_json_value(order)},
         CILIUM_NODES: [{"Name": "n2", "IPv4HealthIP": "10.3.0.1"}],
@@ -155,17 +159,41 @@ def test_every_ping_kind_works_inside_service_sandboxes(
     for path, value in files.items():
         script = 'mkdir -p "${1%/*}"; echo "$2" >"$1"'
         machine.run(("sh", "-ec", script, "-", path, json.dumps(value)))
-    pings = record(machine, "prove", "proof")["pings"]
+    return record(machine, "prove", "proof")
+
+
+WEB_PORT = Entrance(group=PingGroup.WEB_PORTS, name="port 443", port=443)
+
+
+def test_every_ping_kind_works_inside_service_sandboxes(debian: Installed, tmp_path: Path) -> None:
+    backends = (ServiceEndpoint(address="10.1.0.2"),)
+    order = PingRequest(
+        api=Service(address="10.96.0.1", port=443, backends=backends),
+        dns=Service(address="10.96.0.1", port=53, backends=backends),
+        entrances=(WEB_PORT,),
+    )
+    with Machine(debian.place, tmp_path, may_bpf=True) as machine:
+        pings = send_pings(debian, stop_verifications(machine), order)["pings"]
     assert {ping["names"][0]: ping["answered"] for ping in pings} == {
         "sleep": True,
         "n2": True,
         "n2 at 1500": True,
         "from cilium_host to the gateway": True,
         "from lxc_health to the gateway": True,
+        "lxc_health to other nodes": True,
         "connects": True,
         "lxc_health": True,
         "from any pod": True,
+        "port 443": True,
     }
+
+
+def test_host_that_refuses_ebpf_says_so_and_has_no_failed_unit(
+    debian: Installed, machine: Machine
+) -> None:
+    found = send_pings(debian, machine, PingRequest(entrances=(WEB_PORT,)))
+    assert found["why_no_knocks"].startswith("the kernel hands no packet to a link")
+    assert "knock" not in machine.run(("systemctl", "--failed"))
 
 
 PROGRAMS = {

@@ -100,6 +100,7 @@ enabled = false
 enabled = false
 kubeconfig = "/etc/kubernetes/kubelet.conf"
 name = "node-1"
+leave_load_balancers = false
 
 [fleet]
 like = "gpu"
@@ -172,7 +173,12 @@ def test_every_config_key_is_parsed() -> None:
         ),
         rehearsal=RehearsalConfig(enabled=False),
         may_reboot=MayRebootConfig(without_change=True),
-        node=NodeConfig(enabled=False, kubeconfig="/etc/kubernetes/kubelet.conf", name="node-1"),
+        node=NodeConfig(
+            enabled=False,
+            kubeconfig="/etc/kubernetes/kubelet.conf",
+            name="node-1",
+            leave_load_balancers=False,
+        ),
         fleet=FleetConfig(
             like="gpu",
             late_seconds=604800.0,

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from trialboot.core.basic_host_facts import Unknown
+from trialboot.core.checks.network.pings import is_any_loss_on_this_node
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import SourceChange
 from trialboot.core.packages.package_commands import is_rpm
@@ -199,7 +200,10 @@ def _is_downgrade_far_fetched(
     is_tied = (
         progress.changed.likely or state["broken"] or any(x.state in BLAMING for x in lasting)
     )
-    return bool(verdict and verdict["elsewhere"] and not is_tied)
+    is_outage = (
+        verdict and verdict["elsewhere"] and not is_any_loss_on_this_node(verdict["reasons"])
+    )
+    return bool(is_outage and not is_tied)
 
 
 def _split(versions: Iterable[str]) -> set[tuple[str, str]]:

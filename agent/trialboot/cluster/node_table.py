@@ -2,6 +2,7 @@
 
 import http.client
 from typing import Final
+from urllib.parse import urlencode
 
 from trialboot.cluster.api import AS_TABLE, ApiClient, Body, raise_for_status
 from trialboot.core.basic_host_facts import Unknown
@@ -13,12 +14,14 @@ _ADDRESS_TYPES: Final = ("InternalIP", "ExternalIP")
 _NO_ADDRESS: Final = "<none>"
 
 
-def read_node_table(api: ApiClient) -> Body | None:
+def read_node_table(api: ApiClient, labels: str = "") -> Body | None:
     """Return the table; None without the right to list Nodes. Raises `ClusterError`.
 
-    It comes from the server's cache, and a row is a small fraction of a Node.
+    It comes from the server's cache, and a row is a small fraction of a Node. `labels` is a
+    selector.
     """
-    answer = api.request("GET", f"/api/v1/nodes?{AS_TABLE}&resourceVersion=0")
+    selector = labels and f"&{urlencode({'labelSelector': labels})}"
+    answer = api.request("GET", f"/api/v1/nodes?{AS_TABLE}&resourceVersion=0{selector}")
     return None if answer.status == http.client.FORBIDDEN else raise_for_status(answer).body
 
 

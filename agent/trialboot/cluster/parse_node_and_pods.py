@@ -19,6 +19,7 @@ from trialboot.cluster.pod_settings import (
 from trialboot.core.checks.last_words import with_exit_code
 from trialboot.core.checks.pod_state import RUNTIME_REFUSES
 from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
+from trialboot.core.kubernetes.load_balancers import EXCLUDED
 from trialboot.core.kubernetes.node_agents import is_node_agent
 from trialboot.core.packages.node_versions import name_node_versions
 from trialboot.core.sample.cluster_view import (
@@ -85,6 +86,7 @@ def parse_node(node: Body, boot: str) -> ClusterView:
         is_of_this_boot=True,
         unready=unready,
         is_cordoned=dict_or_empty(node.get("spec")).get("unschedulable") is True,
+        is_excluded=EXCLUDED in dict_or_empty(dict_or_empty(node.get("metadata")).get("labels")),
         hides_sandboxes=runtime.startswith("cri-o"),
         versions=name_node_versions(str(info.get("kubeletVersion")), runtime),
         resources=resources,
@@ -99,7 +101,7 @@ def _parse_extended_resources(allocatable: Body) -> Iterator[tuple[str, int]]:
         multiple = _MULTIPLES.get(str(amount).removeprefix(digits))
         is_extended = slash and not domain.endswith("kubernetes.io")
         if is_extended and multiple and digits.isascii() and digits.isdecimal():
-            yield _to_short_line(name), int(digits[:18]) * multiple
+            yield to_short_line(name), int(digits[:18]) * multiple
 
 
 def parse_pods_that_should_run(listed: Body, node: str) -> tuple[NodePod, ...]:
@@ -135,7 +137,7 @@ def _parse_tasks(pods: Iterable[Body], node: str) -> tuple[NodePod, ...]:
         is_over = dict_or_empty(pod.get("status")).get("phase") == "Succeeded"
         is_left_out = is_over or metadata.get("deletionTimestamp") or task.workload
         if not (_is_restarted(pod) or is_left_out) and (task.is_ready or kind != "Job"):
-            name = _to_short_line(f"{metadata.get('namespace')}/{kind}")
+            name = to_short_line(f"{metadata.get('namespace')}/{kind}")
             tasks.append(replace(task, application=name))
     return tuple(tasks)
 
@@ -153,8 +155,8 @@ def parse_job_pods(listed: Body, node: str) -> JobPods:
         if started_at := _find_last_start(status, bound_at):
             started.append(
                 NodePod(
-                    uid=_to_short_line(metadata.get("uid")),
-                    name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
+                    uid=to_short_line(metadata.get("uid")),
+                    name=to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
                     in_host_network=dict_or_empty(pod.get("spec")).get("hostNetwork") is True,
                     application=application,
                     bound_at=bound_at,
@@ -182,7 +184,7 @@ def _name_application_of_job(metadata: Body) -> str:
     if owner.get("kind") != "Job":
         return ""
     name = _GENERATED_ENDING.sub("", str(owner.get("name")))
-    return _to_short_line(f"{metadata.get('namespace')}/{name}")
+    return to_short_line(f"{metadata.get('namespace')}/{name}")
 
 
 def _find_last_start(status: Body, bound_at: Timestamp) -> Timestamp:
@@ -244,8 +246,8 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
     loops = (end.at for end in exits if end.after_seconds < _SHORT_RUN and end.restarts > 1)
     states = dicts_or_empty(status.get("containerStatuses"))
     return NodePod(
-        uid=_to_short_line(static or metadata.get("uid")),
-        name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
+        uid=to_short_line(static or metadata.get("uid")),
+        name=to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
         workload=workload,
         revision=revision,
         template=digest_template(spec, owner=owner, revision=revision, sandbox=sandbox),
@@ -261,12 +263,23 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
         started_at=max(map(_find_start_of_running_container, states), default=NEVER),
         awaits_mounts=bool(spec.get("volumes")),
         may_break_its_sandbox=bool(sandbox),
-        release=_to_short_line(release and f"{metadata.get('namespace')}/{release}"),
+        release=to_short_line(release and f"{metadata.get('namespace')}/{release}"),
         restarted_at=max(loops, default=NEVER),
         crash=max((end for end in exits if end.after_seconds >= _SHORT_RUN), default=None),
         ran_until=max(map(_find_end_of_proper_run, states), default=NEVER),
         is_dns=labels.get("k8s-app") == "kube-dns",
+        address=parse_ip_or_empty(status.get("podIP")),
+        host_ports=tuple(_parse_host_ports(spec)),
     )
+
+
+def _parse_host_ports(spec: Body) -> Iterator[tuple[int, int]]:
+    """Yield the TCP ports that a pod has on all of the node's addresses, each with its own."""
+    for container in dicts_or_empty(spec.get("containers")):
+        for port in dicts_or_empty(container.get("ports")):
+            ports = parse_port(port.get("hostPort")), parse_port(port.get("containerPort"))
+            if all(ports) and port.get("protocol") == "TCP" and not port.get("hostIP"):
+                yield ports
 
 
 def _hash_revision(metadata: Body, spec: Body, *, is_application: bool) -> str:
@@ -366,7 +379,7 @@ def _pod_owner_name(metadata: Body) -> str:
     owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), metadata)
     labels = dict_or_empty(metadata.get("labels"))
     template = labels.get("pod-template-hash") or labels.get("rollouts-pod-template-hash")
-    return _to_short_line(
+    return to_short_line(
         f"{metadata.get('namespace')}/{owner.get('name')}".removesuffix(f"-{template}")
     )
 
@@ -375,12 +388,10 @@ def _workload_name(metadata: Body, node: str) -> str:
     """Return the name of a pod that stays the same when the pod is created again."""
     namespace = metadata.get("namespace")
     if _STATIC in dict_or_empty(metadata.get("annotations")):
-        return _to_short_line(
-            f"static {namespace}/{metadata.get('name')}".removesuffix(f"-{node}")
-        )
+        return to_short_line(f"static {namespace}/{metadata.get('name')}".removesuffix(f"-{node}"))
     owners = dicts_or_empty(metadata.get("ownerReferences"))
     names = [owner.get("name") for owner in owners if owner.get("kind") == "DaemonSet"]
-    return _to_short_line(f"daemonset {namespace}/{names[0]}") if names else ""
+    return to_short_line(f"daemonset {namespace}/{names[0]}") if names else ""
 
 
 def _parse_container_status(
@@ -395,8 +406,8 @@ def _parse_container_status(
     # The message of a back-off only says how long it lasts.
     is_backoff = down.get("reason") == "CrashLoopBackOff"
     container = PodContainer(
-        name=_to_short_line(status.get("name")),
-        identity=_to_short_line(status.get("containerID")).rpartition("/")[2],
+        name=to_short_line(status.get("name")),
+        identity=to_short_line(status.get("containerID")).rpartition("/")[2],
         is_lasting=is_lasting,
         trouble=_quote_message(down.get("reason"), names),
         last_end=_quote_message(last.get("reason"), names),
@@ -410,7 +421,7 @@ def parse_service(service: Body, wanted_port: int = 0) -> Service | None:
     spec = dict_or_empty(service.get("spec"))
     ports = [port.get("port") for port in dicts_or_empty(spec.get("ports"))]
     usable = [port for port in ports if isinstance(port, int) and wanted_port in (0, port)]
-    address = _parse_ip_or_empty(spec.get("clusterIP"))
+    address = parse_ip_or_empty(spec.get("clusterIP"))
     name = str(dict_or_empty(service.get("metadata")).get("name"))
     is_name = name.isascii() and name.replace("-", "").isalnum()  # it becomes part of a URL
     if not (address and usable and is_name):
@@ -421,16 +432,22 @@ def parse_service(service: Body, wanted_port: int = 0) -> Service | None:
 def with_ready_endpoints(service: Service, endpoints: Body) -> Service:
     """Return a Service with the ready addresses of its Endpoints."""
     backends = {
-        ServiceEndpoint(address=address, node=_to_short_line(one.get("nodeName")))
+        ServiceEndpoint(address=address, node=to_short_line(one.get("nodeName")))
         for subset in dicts_or_empty(endpoints.get("subsets"))
         for one in dicts_or_empty(subset.get("addresses"))
-        if (address := _parse_ip_or_empty(one.get("ip")))
+        if (address := parse_ip_or_empty(one.get("ip")))
     }
-    version = _to_short_line(dict_or_empty(endpoints.get("metadata")).get("uid"))
+    version = to_short_line(dict_or_empty(endpoints.get("metadata")).get("uid"))
     return replace(service, backends=tuple(sorted(backends)), version=version)
 
 
-def _parse_ip_or_empty(value: object) -> str:
+def parse_port(value: object) -> int:
+    """Return a port's number; 0 for anything else."""
+    return value if isinstance(value, int) and 0 < value < 1 << 16 else 0
+
+
+def parse_ip_or_empty(value: object) -> str:
+    """Return an address in its usual form; empty for anything else."""
     try:
         return str(ip_address(str(value)))
     except ValueError:
@@ -444,9 +461,9 @@ def _find_condition(status: Body, kind: str) -> Body:
 
 def _quote_message(value: object, names: Collection[str]) -> str:
     """Return the words of the kubelet, the runtime or a container as a short, masked line."""
-    return _to_short_line(mask_log_line(str(value), names)) if value else ""
+    return to_short_line(mask_log_line(str(value), names)) if value else ""
 
 
-def _to_short_line(value: object) -> str:
+def to_short_line(value: object) -> str:
     """Return a value as a short line. Its end is kept, where Go's errors have their cause."""
     return shorten_text(escape_for_screen(str(value or "")), _TEXT_CAP, end=_TEXT_CAP * 2 // 3)

@@ -1,8 +1,9 @@
-"""Reads this node's Node object and pods from the API server, and the two Services that pods need.
+"""Reads this node's Node object and pods from the API server, and the Services that it pings.
 
-Each kubelet may read these. A poll sends three requests, or four on a node in service.
-The first one of a boot sends three more, for the addresses of the Services. After a package run
-one more asks for the pods that have ended, until a new pod has started.
+Each kubelet may read these. A poll sends four requests, or five on a node in service, and one for
+each exposed Service at which the node knocks. The first one of a boot sends three more, for the
+addresses of the Services. After a package run one more asks for the pods that have ended, until a
+new pod has started.
 """
 
 from collections.abc import Callable, Iterable
@@ -16,6 +17,7 @@ from trialboot.cluster.api import (
     TooLargeError,
     raise_for_status,
 )
+from trialboot.cluster.exposed_services import list_exposed_services, read_endpoints
 from trialboot.cluster.parse_node_and_pods import (
     parse_job_pods,
     parse_never_restarting_pods,
@@ -26,13 +28,20 @@ from trialboot.cluster.parse_node_and_pods import (
     with_ready_endpoints,
 )
 from trialboot.cluster.pod_list import read_pod_list, read_pod_pages
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.container_starts import has_new_pod_started_since
+from trialboot.core.errors import RefusedError
 from trialboot.core.formats.json_tables import dict_or_empty, dicts_or_empty
 from trialboot.core.sample.cluster_view import (
     ClusterView,
     JobPods,
     NodePod,
     Service,
+)
+from trialboot.core.sample.exposed_services import (
+    ExposedService,
+    choose_services_to_knock_at,
+    keep_usable_endpoints,
 )
 from trialboot.core.sample.job_history import add_to_job_history
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -70,7 +79,16 @@ def read_cluster_view(
         jobs=_complete_jobs(api, name, view, jobs, last_run),
         api_service=(before and before.api_service) or _read_api_server_service(api),
         dns_service=_read_dns_service(api, before.dns_service if before else None),
+        exposed=_read_services_to_knock_at(api, name),
     )
+
+
+def _read_services_to_knock_at(api: ApiClient, name: str) -> tuple[ExposedService, ...] | Unknown:
+    try:
+        chosen = choose_services_to_knock_at(list_exposed_services(api))
+        return tuple(keep_usable_endpoints(read_endpoints(api, one, name)) for one in chosen)
+    except (RefusedError, TooLargeError) as error:
+        return Unknown(str(error))
 
 
 def read_node_and_pods(api: ApiClient, name: str, boot: str) -> ClusterView:

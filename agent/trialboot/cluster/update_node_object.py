@@ -20,6 +20,11 @@ from trialboot.cluster.api import (
     raise_for_status,
 )
 from trialboot.cluster.drain_detection import DrainProgress
+from trialboot.cluster.load_balancer_label import (
+    Exclusion,
+    get_exclusion_label,
+    write_exclusion_label,
+)
 from trialboot.cluster.node_digest import digest_node
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.formats.json_tables import dict_or_empty
@@ -69,6 +74,8 @@ class NodeWriteResult:
     """Our cordon is no longer desired, but stays because a drain has begun."""
     lacks_room: bool = False
     """The desired cordon is not set, because pods could not go elsewhere."""
+    is_excluded: bool = False
+    """The Node has our label that keeps it out of the load balancers."""
     retry: bool = False
     """An operator has requested a retry."""
     digest: str = field(default="", compare=False)
@@ -105,6 +112,7 @@ def reconcile_node(
     has_left: bool = False,
     has_room: Callable[[], bool] = lambda: True,
     cordon_notice: NodeEvent | None = None,
+    exclusion: Callable[[Body], Exclusion] = lambda _: Exclusion(),
 ) -> NodeWriteResult:
     """Write the cordon, then the condition, the Events that are not in `done`, and the labels.
 
@@ -112,9 +120,11 @@ def reconcile_node(
     cordon. `labels` returns the patch for a Node's labels, and `asks_retry` reads an operator's
     request from it. `has_left` means that the node is disarmed: its condition is removed.
     `has_room` is asked before a cordon that `needs_room`. `cordon_notice` is sent if the node is
-    cordoned. Raises `ClusterError` if the cordon fails. Later errors are returned as `trouble`.
+    cordoned. `exclusion` says whether a Node with the desired cordon leaves the load balancers.
+    Raises `ClusterError` if the cordon fails. Later errors are returned as `trouble`.
     """
     node = _write_cordon(api, name, desired, boot, drain, has_room)
+    node, desired, trouble = _write_exclusion(api, name, node, desired, exclusion)
     if lacks_room := _lacks_room(node, desired, has_room):
         desired = with_message_suffix(desired, _NO_ROOM)
     if cordon_notice and cordon.is_cordoned(node):
@@ -128,7 +138,6 @@ def reconcile_node(
         desired = with_message_suffix(
             desired, f"; the node stays cordoned {who}{advice * is_sound}"
         )
-    trouble: list[ClusterError] = []
     try:
         _write_condition(api, name, node, None if has_left else desired)
     except ClusterError as error:
@@ -150,9 +159,33 @@ def reconcile_node(
         unlabelled=unlabelled,
         awaits_drain=awaits_drain,
         lacks_room=lacks_room,
+        is_excluded=get_exclusion_label(node) == MANAGER,
         retry=asks_retry(node),
         digest=digest_node(node),
     )
+
+
+def _write_exclusion(
+    api: ApiClient,
+    name: str,
+    node: Body,
+    desired: DesiredNodeState,
+    exclusion: Callable[[Body], Exclusion],
+) -> tuple[Body, DesiredNodeState, list[ClusterError]]:
+    """Set or remove our label. Return the Node, a message on why it has none, and any error."""
+    decided = Exclusion()
+
+    def is_wanted(node: Body) -> bool:
+        nonlocal decided
+        decided = exclusion(node) if desired.cordoned and cordon.is_cordoned(node) else Exclusion()
+        return decided.is_wanted
+
+    try:
+        node = _validate_node(write_exclusion_label(api, name, node, is_wanted))
+    except ClusterError as error:
+        return node, desired, [type(error)(f"load balancers: {error}")]
+    why = decided.why_not and f"; it keeps its load balancer addresses, because {decided.why_not}"
+    return node, with_message_suffix(desired, why), []
 
 
 def was_node_uncordoned(api: ApiClient, name: str) -> bool:
@@ -164,6 +197,7 @@ def was_node_uncordoned(api: ApiClient, name: str) -> bool:
 def remove_condition_and_labels(api: ApiClient, name: str, labels: LabelPatch) -> bool:
     """Remove our condition and labels; return whether the Node has our cordon, which stays."""
     node = _validate_node(api.get(f"/api/v1/nodes/{name}"))
+    write_exclusion_label(api, name, node, lambda _: False)
     _write_condition(api, name, node, None)
     _write_labels(api, name, labels(node))
     return cordon.is_cordoned_by_us(node)

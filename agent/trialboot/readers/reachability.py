@@ -17,6 +17,14 @@ from typing import Final
 
 from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.formats.dns import build_ptr_query, check_dns_response
+from trialboot.core.formats.frames import (
+    ARP,
+    ARP_PACKET,
+    ARP_REQUEST,
+    IPV4,
+    internet_checksum,
+    parse_arp_reply,
+)
 from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
 from trialboot.host.network.sockets import open_socket
@@ -25,10 +33,7 @@ SILENCE: Final = "no answer"
 _CONNECTING: Final = (0, errno.EINPROGRESS)
 _ECHO: Final = {socket.AF_INET: (8, 0), socket.AF_INET6: (128, 129)}  # request, reply
 _IP_HEADER_BYTES: Final = {socket.AF_INET: 20, socket.AF_INET6: 40}
-_ARP: Final = struct.Struct("!HHBBH6s4s6s4s")
 _ETHERNET: Final = 1
-_ETH_P_ARP: Final = 0x0806
-_REQUEST, _REPLY = 1, 2
 _MAX_PACKET: Final = 2048
 
 
@@ -180,40 +185,25 @@ def _read_echo_reply(sock: socket.socket, family: int, reply: int, token: bytes)
     return "" if packet[:1] == bytes([reply]) and packet[8:].startswith(token) else None
 
 
-def internet_checksum(packet: bytes) -> int:
-    """Return the Internet checksum (RFC 1071)."""
-    packet += bytes(len(packet) % 2)
-    total: int = sum(struct.unpack(f"!{len(packet) // 2}H", packet))
-    while total >> 16:
-        total = (total & 0xFFFF) + (total >> 16)
-    return ~total & 0xFFFF
-
-
 def _send_arp_request(
     way: ProbeAddress, gateway_link: DefaultGateway, sockets: ExitStack
 ) -> _PendingProbe:
     """Send an ARP request for the gateway: some CNIs use an address that ignores pings."""
     name = socket.if_indextoname(gateway_link.index)
-    own, gateway = (
-        _source_address_for_destination(gateway_link.gateway),
-        socket.inet_aton(gateway_link.gateway),
-    )
-    sock = sockets.enter_context(open_socket(socket.AF_PACKET, protocol=socket.htons(_ETH_P_ARP)))
-    sock.bind((name, _ETH_P_ARP))
+    gateway = gateway_link.gateway
+    own = _source_address_for_destination(gateway)
+    sock = sockets.enter_context(open_socket(socket.AF_PACKET, protocol=socket.htons(ARP)))
+    sock.bind((name, ARP))
     mac = sock.getsockname()[4]
-    fields = (_ETHERNET, 0x0800, 6, 4, _REQUEST, mac, own, bytes(6), gateway)
-    sock.sendto(_ARP.pack(*fields), (name, _ETH_P_ARP, 0, 0, b"\xff" * 6))
+    fields = (_ETHERNET, IPV4, 6, 4, ARP_REQUEST, mac, own, bytes(6), socket.inet_aton(gateway))
+    sock.sendto(ARP_PACKET.pack(*fields), (name, ARP, 0, 0, b"\xff" * 6))
     return _PendingProbe(
         way=way, socket=sock, writes=False, answer=lambda: _read_arp_reply(sock, gateway)
     )
 
 
-def _read_arp_reply(sock: socket.socket, gateway: bytes) -> str | None:
-    packet = _recv_or_empty(sock)
-    if len(packet) < _ARP.size:
-        return None
-    _, _, _, _, operation, _, sender, _, _ = _ARP.unpack_from(packet)
-    return "" if operation == _REPLY and sender == gateway else None
+def _read_arp_reply(sock: socket.socket, gateway: str) -> str | None:
+    return "" if parse_arp_reply(_recv_or_empty(sock)) == gateway else None
 
 
 def _source_address_for_destination(address: str) -> bytes:

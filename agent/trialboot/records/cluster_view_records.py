@@ -11,6 +11,8 @@ CLUSTER_REFUSAL: Final = Record(f"{RUN}/cluster-refusal.json", str)
 """An error of the API server that waiting does not cure. A poll that succeeds deletes it."""
 REACHED: Final = Record(f"{STATE}/reached.json", tuple[str, ...])
 """The targets that pods have reached on the last sound boot."""
+ANSWERED: Final = Record(f"{RUN}/answered.json", tuple[str, ...])
+"""Those of them that have answered at a sound verdict since the boot and its last package run."""
 _VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown
 VIEW: Final[Record[ClusterView | Unknown]] = Record(f"{RUN}/cluster.json", _VIEW_OR_WHY_NOT)
 CLUSTER_SERVICES: Final = Record(f"{RUN}/cluster-services.json", ClusterView)

@@ -6,7 +6,7 @@ from typing import ClassVar, Final
 from trialboot.core.basic_host_facts import ApiServerContact, Unknown
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.kubernetes.drain_blockers import Drain
-from trialboot.core.timestamp import Timestamp
+from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.host.host import Host
 from trialboot.host.records import Record
@@ -29,7 +29,9 @@ class DeliveredNodeState:
 
     STORED_AS: ClassVar[str] = "Delivered"
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"drain", "lacks_room", "is_overruled"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"drain", "lacks_room", "is_overruled", "excluded_for"}
+    )
 
     desired: DesiredNodeState
     cordoned: bool
@@ -43,6 +45,8 @@ class DeliveredNodeState:
     """The desired cordon is not set, because pods could not go elsewhere."""
     is_overruled: bool = False
     """Somebody has uncordoned the node in the boot of `desired`, although it was broken."""
+    excluded_for: Timestamp = NEVER
+    """The beginning of the cordon for which the Node has got our label against load balancers."""
     drain: Drain | None = None
     """The drain that is being watched in the boot of `desired`."""
 

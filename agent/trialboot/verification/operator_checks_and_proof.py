@@ -16,9 +16,11 @@ from trialboot.core.checks.network.active_proof import (
 )
 from trialboot.core.checks.network.ping_plan import PingRequest, build_ping_request
 from trialboot.core.checks.network.pings import (
+    OWED_ONCE,
     Ping,
     PingGroup,
     baseline_names_of_ping_groups,
+    list_owed_lines,
     mark_pings_with_lost_route,
     ping_groups_lost_on_this_node,
     ping_groups_of_nodes_maybe_down,
@@ -26,6 +28,7 @@ from trialboot.core.checks.network.pings import (
 from trialboot.core.checks.network.untried_pings import (
     describe_untried_ping_groups,
     is_waiting_for_dns_pods,
+    with_reason_for_no_knocks,
 )
 from trialboot.core.checks.operator_checks import combine_operator_checks
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
@@ -143,13 +146,20 @@ class OperatorChecksAndProof:
         self._last_round = proof.pings
         return replace(proof, pings=mark_pings_with_lost_route(proof.pings, self._faults))
 
+    def _load_owed_targets(self) -> tuple[str, ...] | Unknown | None:
+        before = proving.load_reached_targets(self._host)
+        if not isinstance(before, tuple):
+            return before
+        # The operator's targets are left out one by one.
+        before = tuple(target for target in before if target not in self._old_faults)
+        answered = () if self._on_trial else proving.load_lines_that_have_answered(self._host)
+        return list_owed_lines(before, answered)
+
     def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
         self._order = build_ping_request(cluster, self._ignore)
         self._sent_at = self._host.monotonic() if self._faults else 0.0
         proof = self._send_packets()
-        before = proving.load_reached_targets(self._host)
-        if isinstance(before, tuple):  # the operator's targets are left out one by one
-            before = tuple(target for target in before if target not in self._old_faults)
+        before = self._load_owed_targets()
         check = _add_note_if_proof_skipped(
             check_active_proof(proof, before), proof, self._config.prove
         )
@@ -158,6 +168,9 @@ class OperatorChecksAndProof:
         if isinstance(cluster, ClusterView) and not self._order.dns:
             # Its pods were going away. They may be unable to start until this node is uncordoned.
             self._silent -= set(baseline_names_of_ping_groups(PingGroup.DNS))
+        if isinstance(cluster, ClusterView) and isinstance(proof, ProofResult):
+            # Their members may have gone for good, with a Service or a drain.
+            self._silent -= set(baseline_names_of_ping_groups(*OWED_ONCE))
         if isinstance(proof, Unknown):
             return self._mark_undecided_if_failed_earlier(check, {})
         check = self._mark_undecided_if_failed_earlier(
@@ -175,6 +188,7 @@ class OperatorChecksAndProof:
         known = empty_if_unknown(before or ())
         groups = describe_untried_ping_groups(proof.pings, cluster, known, self._ignore)
         check = replace(check, untried=(*check.untried, *groups))
+        check = with_reason_for_no_knocks(check, proof.why_no_knocks, cluster, known)
         if check.answer is CheckAnswer.PASS and is_waiting_for_dns_pods(
             cluster, known, self._ignore
         ):

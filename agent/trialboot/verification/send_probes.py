@@ -3,13 +3,11 @@
 systemd starts the service in that namespace, so that our code need not enter a pod's network.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import BinaryIO, Final
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.errors import HostError
-from trialboot.core.settings.probe_targets import ProbeAddress
 from trialboot.host.host import Host
 from trialboot.host.network.netns import Namespace, enter_namespace, own_network_namespace_inode
 from trialboot.readers.pod_networks import parse_api_service_from_environ
@@ -25,18 +23,6 @@ from trialboot.verification.run_helper_service import start_worker_in_own_servic
 _MAX_WAIT_SECONDS: Final = 90.0
 """Seconds: a little more than the service may take (TimeoutStartSec=)."""
 _MAX_ENVIRONMENT_BYTES: Final = 1 << 20
-
-
-def probe_from_namespace(
-    host: Host,
-    namespace: Namespace,
-    gateway_link: DefaultGateway,
-    ways: Sequence[ProbeAddress],
-    seconds: float,
-) -> ProbeResults | Unknown:
-    """Try addresses from a network namespace, for at most twice `seconds`."""
-    asked = ProbeRequest(gateway_link=gateway_link, ways=tuple(ways), seconds=seconds)
-    return probe_from_namespaces(host, {namespace: asked})[namespace]
 
 
 def probe_from_namespaces(

@@ -10,6 +10,7 @@ from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.records import trial_records
 from trialboot.workers import service
+from trialboot.workers.node_in_load_balancers import return_to_load_balancers
 from trialboot.workers.restore_host import prepare_boot_loader_for_downgrade
 from trialboot.writers.doctor_setting_files import remove_drop_in
 
@@ -23,7 +24,8 @@ _WARNING = (
 def work(host: Host) -> None:
     """Prepare the boot loader of an armed host, and warn of what the older release may do.
 
-    The metrics socket is closed again: an older server would answer more than the cluster.
+    The metrics socket is closed again: an older server would answer more than the cluster. And
+    an older release would never let the node back into the load balancers.
     """
     with suppress(HostError):
         remove_drop_in(host, DoctorSetting.CLUSTER_METRICS)
@@ -31,6 +33,7 @@ def work(host: Host) -> None:
         prepare_boot_loader_for_downgrade(host, decision)
         for line in _WARNING:
             print_error(f"trialboot: {line}")
+    return_to_load_balancers(host)
 
 
 if __name__ == "__main__":  # pragma: no cover

@@ -128,7 +128,9 @@ def _store_what_was_learned(
         lambda: _learn_baseline_or_store_why_not(host, judgement, observation)
     )
     service.save_if_possible(
-        lambda: baseline_store.store_reached_targets_if_sound(host, judgement)
+        lambda: baseline_store.store_reached_targets_if_sound(
+            host, judgement, follows_package_run=expectations.follows_package_run
+        )
     )
 
 

@@ -17,6 +17,7 @@ _ORDER = {
     Path(__file__).with_name("test_real_upgrades.py"): -1,
     Path(__file__).with_name("test_left_out_packages.py"): -1,
     Path(__file__).with_name("test_two_plays.py"): -1,
+    Path(__file__).with_name("test_incoming_traffic.py"): -1,
     Path(__file__).with_name("test_upgrade_play.py"): -1,
     Path(__file__).with_name("test_upgrade_play_with_workers.py"): -2,
     Path(__file__).with_name("test_runtime_upgrades.py"): -1,

@@ -94,6 +94,12 @@ NOT_READY: Final = Fault(
     _override("containerd", "TemporaryFileSystem=/etc/cni/net.d"),
     _NO_POD,
 )
+PODS_REACH_NO_OTHER_NODE: Final = Fault(
+    "iptables -t mangle -A FORWARD -i cni0 -d 10.244.0.0/16 ! -o cni0"
+    " -m conntrack --ctstate NEW -j DROP"
+)
+NODE_PORTS_STALL: Final = Fault(_dropped("-p tcp --dport 30080 --tcp-flags SYN,RST NONE"))
+"""A connection begins, and then carries nothing. Only a real client notices that."""
 NODE_PORTS_DEAD: Final = Fault(_dropped("-p tcp --dport 30000:32767"))
 CARDS_GONE: Final = Fault("rm /run/toy-cards/*")
 CUT_OFF: Final = Fault(_dropped(f"-s {SERVER}"), _NO_POD)

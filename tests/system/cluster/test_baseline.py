@@ -11,6 +11,7 @@ ITEMS = (
     "resource: example.com/card: 2",
     "reach: own pods",
     "reach: other nodes",
+    "reach: other nodes from pods",
     "reach: full MTU",
     "reach: API Service",
     "reach: cluster DNS",

@@ -12,7 +12,7 @@ VERIFY = "trialboot-verify.service"
 NODE = "trialboot-node.service"
 POLL = "get /api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 NODE_TABLE = "list /api/v1/nodes?includeObject=None"
-MOST_REQUESTS = 5
+MOST_REQUESTS = 6
 MOST_MIB = 23.0
 AFTERMATH_SECONDS = 5
 """Workers that a verdict starts have sent their requests by then."""

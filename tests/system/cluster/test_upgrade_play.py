@@ -122,8 +122,8 @@ def test_play_stops_at_a_runtime_that_starts_no_pod(cluster: Cluster) -> None:
 # These come last: a node that has rolled back reboots again only for a newer kernel.
 
 
-def test_play_stops_at_a_dead_node_port(cluster: Cluster) -> None:
-    release = offer_kernel(cluster, faults.NODE_PORTS_DEAD)
+def test_url_stops_the_play_at_a_node_port_that_stalls(cluster: Cluster) -> None:
+    release = offer_kernel(cluster, faults.NODE_PORTS_STALL)
     output = play_until_it_stops_at_the_first_node(cluster, patience=6)
     assert f"http://{address_of(FIRST)}:30080/ answered before, and no longer does" in output.text
     assert (cluster.known_good(FIRST), cordoned(cluster)) == (release, [FIRST])

@@ -227,6 +227,12 @@ def test_downgrade_that_hardly_helps_needs_verbose(
     assert commands(node, verbose=True, **inputs) == [f"{APT} sed=1"]
 
 
+def test_silent_port_is_no_outage_and_gets_its_downgrade_at_once(tmp_path: Path) -> None:
+    reasons = ("clients get no answer from a NodePort over IPv4 (a/shop at 10.0.0.1:30080)",)
+    verdict = replace(worse("proof", elsewhere=True), reasons=reasons)
+    assert commands(upgraded(tmp_path, "sed", verdict=verdict)) == [f"{APT} sed=1"]
+
+
 def with_failing_application(node: NodeInRepair, *names: str) -> NodeInRepair:
     suspects = tuple(f"{name}@2" for name in names)
     failure = PackageFailure(

@@ -120,12 +120,12 @@ def test_upgrade_from_a_release_that_saw_no_jobs_blames_nothing(night) -> None:
 
 
 def test_finished_job_is_a_start_and_ends_the_extra_request(night) -> None:
-    assert (find_last_container_start(night.poll()) < BEGAN, len(night.server.log)) == (True, 5)
+    assert (find_last_container_start(night.poll()) < BEGAN, len(night.server.log)) == (True, 6)
     (name,) = night.add("backup-1")
     report_end(night.pods, name, "Completed", LATER)
     assert find_last_container_start(night.poll()) == LATER
     night.pods.end(name)
-    assert (find_last_container_start(night.poll()), len(night.server.log)) == (LATER, 4)
+    assert (find_last_container_start(night.poll()), len(night.server.log)) == (LATER, 5)
 
 
 def test_too_many_finished_jobs_are_asked_for_once_and_hide_no_waiting_one(night) -> None:
@@ -135,7 +135,7 @@ def test_too_many_finished_jobs_are_asked_for_once_and_hide_no_waiting_one(night
     night.add("backup-1", "report-1")
     assert night.fails()
     received = night.api.received
-    assert (night.fails(), len(night.server.log)) == (True, 4)
+    assert (night.fails(), len(night.server.log)) == (True, 5)
     assert night.api.received - received < 10_000
 
 
@@ -143,7 +143,7 @@ def test_too_many_finished_jobs_are_asked_for_once_and_hide_no_waiting_one(night
 def test_request_for_ended_pods_leaves_out_those_that_run(server, api) -> None:
     server.cluster.pods.add("job", "node-a", owner="Job")
     night = Night(server, api)
-    assert (night.poll().jobs, len(server.log)) == (JobPods(), 5)
+    assert (night.poll().jobs, len(server.log)) == (JobPods(), 6)
 
 
 def parse(job: str = "a", kind: str = "Job", deleted: str = "", **status: object) -> JobPods:

@@ -49,11 +49,11 @@ def test_services_are_fetched_only_on_first_poll_of_boot(
     assert first.dns_service.backends == (ServiceEndpoint(address="10.244.2.5"),)
     server.log.clear()
     assert poll(api, first) == first
-    assert [request.method for request in server.log] == ["GET"] * 4
+    assert [request.method for request in server.log] == ["GET"] * 5
     server.change("node-a", {"spec": {"unschedulable": True}}, "kubectl")
     server.log.clear()
     poll(api, first)
-    assert [request.method for request in server.log] == ["GET"] * 3
+    assert [request.method for request in server.log] == ["GET"] * 4
 
 
 @pytest.mark.usefixtures("compared")

@@ -58,6 +58,7 @@ EXPOSURE = {
     "trialboot-protect.service": 22,  # as pin
     "trialboot-prove.service": 16,
     "trialboot-reach@.service": 22,  # sends packets of all kinds
+    "trialboot-knock.service": 23,  # loads a program, and sees packets
     "trialboot-snapshot.service": 19,
     "trialboot-before-reboot.service": 26,  # as keep-objects
     "trialboot-keep-objects.service": 26,  # loads programs, and opens the agent's root folder

@@ -9,14 +9,9 @@ import pytest
 from trialboot.core.checks.network.active_proof import DefaultGateway
 from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
-from trialboot.readers.reachability import internet_checksum, probe_addresses
+from trialboot.readers.reachability import probe_addresses
 
 NOWHERE = DefaultGateway(index=0, gateway="")
-
-
-def test_checksum_matches_rfc_1071() -> None:
-    assert internet_checksum(bytes.fromhex("0001f203f4f5f6f7")) == ~0xDDF2 & 0xFFFF
-    assert internet_checksum(b"") == 0xFFFF
 
 
 def test_accepted_or_refused_tcp_connection_means_target_is_reachable() -> None:

@@ -97,14 +97,14 @@ def test_sound_verdict_adds_node_readiness_to_baseline_that_lacks_it(host: Host)
     assert baseline_store.load_newest_baseline(host).node_ready
 
 
-def test_verification_outside_a_trial_sends_only_four_api_requests(
+def test_verification_outside_a_trial_sends_only_five_api_requests(
     host: Host, server: ApiServer
 ) -> None:
-    server.cluster.pods.add("web", "node-a")  # a node without applications sends a fifth
+    server.cluster.pods.add("web", "node-a")  # a node without applications sends a sixth
     verify(host)
     server.log.clear()
     assert verify(host).outcome is Outcome.SOUND
-    assert [request.method for request in server.log] == ["GET"] * 4
+    assert [request.method for request in server.log] == ["GET"] * 5
 
 
 def test_node_knows_a_template_again_after_its_pod_was_drained(

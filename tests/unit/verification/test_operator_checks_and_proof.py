@@ -257,3 +257,36 @@ def test_earlier_proof_failure_is_dropped_if_now_ignored_or_obsolete(
     assert (check.answer, check.untried) == (CheckAnswer.PASS, ())
     asked = PingRequest(api=API_SERVICE, ignore=("reach: cluster DNS*",))
     assert records.load(host, PING_ORDER, PingRequest) == asked
+
+
+PORT = Ping(group=PingGroup.NODE_PORTS, family="IPv4", names=("default/shop",), answered=True)
+OPEN = replace(WHOLE, pings=(POD, NODE, PORT))
+CLOSED = replace(WHOLE, pings=(POD, NODE, replace(PORT, answered=False)))
+IN_CLUSTER = ClusterView(is_of_this_boot=True)
+
+
+@pytest.mark.parametrize(
+    ("on_trial", "is_away_after_a_run", "answer"),
+    [
+        (True, False, CheckAnswer.FAIL),
+        (False, False, CheckAnswer.PASS),
+        (False, True, CheckAnswer.FAIL),
+    ],
+)
+def test_port_is_owed_until_it_has_answered_after_a_boot_or_a_package_run(
+    tmp_path: Path, on_trial, is_away_after_a_run, answer
+) -> None:
+    host = host_that_proves(tmp_path, CLOSED)
+    proving.store_reached_targets(host, OPEN)
+    proving.store_reached_targets(host, WHOLE, follows_package_run=is_away_after_a_run)
+    assert proof_of(OperatorChecksAndProof(host, Config(), on_trial=on_trial)).answer is answer
+
+
+def test_port_that_has_failed_is_not_awaited_once_its_service_is_gone(tmp_path: Path) -> None:
+    host = host_that_proves(tmp_path, CLOSED, WHOLE, WHOLE)
+    proving.store_reached_targets(host, OPEN)
+    slow_checks = OperatorChecksAndProof(host, Config())
+    answers = [
+        slow_checks.run_if_due((), x)[1].answer for x in (IN_CLUSTER, Unknown("away"), IN_CLUSTER)
+    ]
+    assert answers == [CheckAnswer.FAIL, CheckAnswer.NO_VERDICT, CheckAnswer.PASS]

@@ -11,7 +11,6 @@ from trialboot.host.host import Host
 from trialboot.host.network.netns import Namespace, own_network_namespace_inode
 from trialboot.records.pod_probe_records import ProbeRequest, ProbeResults, probe_results_record
 from trialboot.verification.send_probes import (
-    probe_from_namespace,
     probe_from_namespaces,
     probe_requested_addresses,
 )
@@ -40,6 +39,11 @@ def host_that_reaches(root: Path, *, in_time: bool = True) -> Host:
 
     host = Host(root=root, monotonic=lambda: 0.0, call=call)
     return host
+
+
+def probe_from_namespace(host, namespace, gateway_link, ways, seconds):
+    asked = ProbeRequest(gateway_link=gateway_link, ways=tuple(ways), seconds=seconds)
+    return probe_from_namespaces(host, {namespace: asked})[namespace]
 
 
 def test_probe_service_returns_results_from_pod_network_namespace(tmp_path: Path) -> None:

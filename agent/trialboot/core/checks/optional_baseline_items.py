@@ -14,14 +14,14 @@ from trialboot.core.checks.accepted_losses import (
 from trialboot.core.checks.failed_work import list_failed_work
 from trialboot.core.checks.network.baseline_comparison import ComparisonContext
 from trialboot.core.checks.network.gateway_and_api_server import items_created_by_cni_agents
-from trialboot.core.checks.network.pings import PingGroup, baseline_names_of_ping_groups
+from trialboot.core.checks.network.pings import OWED_ONCE, PingGroup, baseline_names_of_ping_groups
 from trialboot.core.sample.network_facts import MAIN
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verdict import SERVICE, Verdict, does_work_fail, names_of_broken_items
 
 _NEVER_INTENDED: Final = ("containers: ", "kernel: ", "node: ")
 _FILTERED: Final = baseline_names_of_ping_groups(
-    PingGroup.DNS, PingGroup.EGRESS, PingGroup.FULL_SIZE
+    PingGroup.DNS, PingGroup.EGRESS, PingGroup.FULL_SIZE, *OWED_ONCE
 )
 
 

@@ -1,9 +1,10 @@
-"""Defines what the API server reports about this node: its state, its pods, and two Services."""
+"""Defines what the API server reports about this node: its state, its pods, and Services."""
 
 from dataclasses import dataclass
 from typing import ClassVar
 
-from trialboot.core.basic_host_facts import Package
+from trialboot.core.basic_host_facts import Package, Unknown
+from trialboot.core.sample.exposed_services import ExposedService
 from trialboot.core.timestamp import NEVER, Timestamp
 
 
@@ -78,7 +79,7 @@ class NodePod:
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
         {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash", "ran_until"}
-    ) | {"started_at", "awaits_mounts", "may_break_its_sandbox"}
+    ) | {"started_at", "awaits_mounts", "may_break_its_sandbox", "address", "host_ports"}
 
     uid: str
     """The kubelet's UID: for a static pod the hash of its file."""
@@ -122,6 +123,9 @@ class NodePod:
     """This host has a process of the pod, so its volumes and its network are set up."""
     is_shut_down: bool = False
     """The kubelet has ended or rejected it for a shutdown. Only its controller can replace it."""
+    address: str = ""
+    host_ports: tuple[tuple[int, int], ...] = ()
+    """Each TCP port that it has on the node, with the port in the pod that this leads to."""
 
     @property
     def settings(self) -> tuple[str, ...]:
@@ -161,7 +165,15 @@ class ClusterView:
     """The result of one poll of the API server."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"left_to_soak", "tasks", "agents", "hides_sandboxes", "versions"}
+        {
+            "left_to_soak",
+            "tasks",
+            "agents",
+            "hides_sandboxes",
+            "versions",
+            "is_excluded",
+            "exposed",
+        }
     )
 
     is_of_this_boot: bool
@@ -169,6 +181,8 @@ class ClusterView:
     unready: str = ""
     """Why the Node is not Ready; empty if it is."""
     is_cordoned: bool = False
+    is_excluded: bool = False
+    """The Node has the label that keeps it out of the load balancers."""
     hides_sandboxes: bool = False
     """The runtime is CRI-O, whose sandboxes have no process."""
     versions: tuple[Package, ...] = ()
@@ -184,5 +198,7 @@ class ClusterView:
     """None until they have been read in this boot."""
     api_service: Service | None = None
     dns_service: Service | None = None
+    exposed: tuple[ExposedService, ...] | Unknown = ()
+    """The few Services at which the node knocks, each with a few of its endpoints."""
     left_to_soak: tuple[str, ...] = ()
     """The workloads that were not ready under the cordon, even on the known-good."""

@@ -9,6 +9,7 @@ from trialboot.cluster.node_table import read_node_table
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.formats.json_tables import dicts_or_empty
+from trialboot.core.kubernetes.load_balancers import EXCLUDED
 from trialboot.core.rollout.board import Board, NodeObjectFacts
 from trialboot.core.trial.desired_node_state import (
     CONTROL_PLANE_ROLES,
@@ -58,9 +59,20 @@ def would_enough_nodes_stay_in_service(api: ApiClient, node: str) -> bool:
     return in_service is None or would_half_of_nodes_stay_in_service(in_service, node)
 
 
-def _list_nodes(api: ApiClient, *, in_service: bool = False) -> dict[str, bool] | None:
-    """Return `parse_node_table` for all Nodes; None without the right to list them."""
-    if (table := read_node_table(api)) is None:
+def list_other_nodes_in_load_balancers(api: ApiClient, node: str) -> set[str] | None:
+    """Return the nodes that can take this one's addresses; None if they cannot be seen.
+
+    Cordoned ones do not count. So two nodes never leave their addresses to each other.
+    """
+    nodes = _list_nodes(api, f"!{EXCLUDED}", in_service=True)
+    return None if nodes is None else {name for name in nodes if nodes[name]} - {node}
+
+
+def _list_nodes(
+    api: ApiClient, labels: str = "", *, in_service: bool = False
+) -> dict[str, bool] | None:
+    """Return `parse_node_table` for the Nodes; None without the right to list them."""
+    if (table := read_node_table(api, labels)) is None:
         return None
     ready = parse_node_table(table, in_service=in_service)
     if isinstance(ready, Unknown):

@@ -23,6 +23,7 @@ Syscall: TypeAlias = Callable[[int, Attributes], int]
 MAP_CREATE: Final = 0
 MAP_UPDATE_ELEM: Final = 2
 PROG_LOAD: Final = 5
+PROG_TEST_RUN: Final = 10
 PROG_GET_NEXT_ID: Final = 11
 MAP_GET_NEXT_ID: Final = 12
 PROG_GET_FD_BY_ID: Final = 13
@@ -294,3 +295,14 @@ def load_program(
     except OSError as error:
         message = log.value.decode(errors="replace")
         raise ProgramRefusedError(error.errno or errno.EINVAL, message) from error
+
+
+def run_program_once(syscall: Syscall, descriptor: int, frame: bytes) -> int:
+    """Run a network program on a frame, and return its result. Raises `OSError`."""
+    data = ctypes.create_string_buffer(frame, len(frame))
+    fields = struct.pack(
+        "=IiIIQQII", descriptor, 0, len(frame), 0, ctypes.addressof(data), 0, 1, 0
+    )
+    attributes = ctypes.create_string_buffer(fields, len(fields))
+    syscall(PROG_TEST_RUN, attributes)
+    return int(struct.unpack_from("=i", attributes, 4)[0])

@@ -6,6 +6,7 @@ Both come from one `StatusWithAdvice`, so that the state word and the advice can
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
+from trialboot.core.checks.network.pings import is_any_loss_on_this_node
 from trialboot.core.protection.protection_level import FIRST_REBOOT
 from trialboot.core.status_enums import (
     BoardAnswer,
@@ -99,6 +100,7 @@ from trialboot.report.state.why_boot_failed import (
     shared_fault_status_of_last_failure,
 )
 
+_MAY_BE_OUTSIDE: Final = "checks fail, but the cause may lie outside this node"
 _RESTORE_OR_ACCEPT: Final = "restore what is lost, or accept the loss"
 
 
@@ -241,7 +243,8 @@ def _worse_verdict_situations(state: StateJson) -> Iterator[StatusWithAdvice]:
         text = "the known-good has the same loss, and all work goes on"
         yield StatusWithAdvice(ATTENTION, text, _RESTORE_OR_ACCEPT, WHY)
     elif require_present(state["verdict"])["elsewhere"]:
-        text = "checks fail, but the cause may lie outside this node"
+        is_filtered = is_any_loss_on_this_node(require_present(state["verdict"])["reasons"])
+        text = "this node drops traffic that it used to pass" if is_filtered else _MAY_BE_OUTSIDE
         yield StatusWithAdvice(NEEDS_YOU, text, _look_elsewhere_advice(state), VERIFY)
     else:
         todo = "repair it; there is no update to roll back"
@@ -257,6 +260,11 @@ def _shares_mere_loss_with_failed_trial(state: StateJson) -> bool:
 
 
 def _look_elsewhere_advice(state: StateJson) -> str:
+    if is_any_loss_on_this_node(require_present(state["verdict"])["reasons"]):
+        return (
+            "repair this node's firewall or forwarding. If a firewall or a network policy drops "
+            "these packets on purpose, accept the loss"
+        )
     todo = f"look for the cause in the cluster{other_packages_hint(state)}"
     if require_present(state["verdict"])["checks"].get("proof") != "fail":
         return todo

@@ -19,10 +19,11 @@ from trialboot.core.checks.network.ping_plan import (
     collect_ping_results,
     group_probes_by_sender,
     plan_pings,
-    plan_queries_from_pods,
+    plan_second_tries,
 )
 from trialboot.core.checks.network.pings import (
     OTHER_NODES,
+    OWED_ONCE,
     Ping,
     PingGroup,
     judge_pings,
@@ -156,7 +157,11 @@ def test_previously_pinged_targets_are_reported_as_not_tried_when_skipped() -> N
 )
 def test_an_ignored_group_is_not_pinged(pattern: str, group: PingGroup) -> None:
     pings = send(replace(ORDER, ignore=(pattern,)), FLANNEL)
-    assert {ping.group for ping in pings} == set(PingGroup) - {group, PingGroup.POD_API}
+    assert {ping.group for ping in pings} == set(PingGroup) - {
+        group,
+        PingGroup.POD_API,
+        *OWED_ONCE,
+    }
 
 
 def test_ping_groups_missing_from_older_baseline_are_learned_without_failing() -> None:
@@ -398,9 +403,9 @@ def test_pods_ask_only_what_the_node_was_not_answered() -> None:
     pods = tuple(LocalPod(addresses=(), programs=tuple(x), link=f"veth{x}") for x in ("", *"abcd"))
     around = replace(FLANNEL, pods=pods, before=("ping dns IPv4 asked by d",))
     silence = send(ORDER, around, lambda _: True)
-    assert plan_queries_from_pods(ORDER, around, send(ORDER, around)) == ()
-    assert plan_queries_from_pods(PingRequest(), around, silence) == ()
-    plan = plan_queries_from_pods(ORDER, around, silence)
+    assert plan_second_tries(ORDER, around, send(ORDER, around)) == ()
+    assert plan_second_tries(PingRequest(), around, silence) == ()
+    plan = plan_second_tries(ORDER, around, silence)
     assert [(ping.group, ping.sender) for ping in plan] == [
         (group, f"veth{x}") for group in (PingGroup.DNS, PingGroup.NODES) for x in "dab"
     ]
@@ -429,3 +434,52 @@ def test_dead_wireguard_tunnel_fails(link: str, own: str, pods: str, peers: list
             f"(2 asked: {', '.join(peers)})"
         )
     ]
+
+
+# --- from pods to other nodes -------------------------------------------------------------------
+
+AGENTS = replace(
+    FLANNEL,
+    pods=tuple(
+        LocalPod(addresses=(f"10.244.8.{n}",), programs=("sh",), link=f"veth{n}") for n in range(6)
+    ),
+)
+LASTING = replace(ORDER, lasting_pods=tuple((f"10.244.8.{n}", f"agent {n}") for n in range(1, 6)))
+
+
+def list_senders(plan: tuple[PlannedPing, ...]) -> list[str]:
+    return sorted({ping.sender for ping in plan if ping.group is PingGroup.POD_NODES})
+
+
+def test_only_pods_that_stay_on_a_drained_node_ping_other_nodes() -> None:
+    agent = NodePod(uid="1", name="a/b", workload="daemonset a/b", address="10.244.8.1")
+    pods = (
+        agent,
+        replace(agent, workload=""),
+        replace(agent, in_host_network=True, address="10.0.0.1"),
+    )
+    order = build_ping_request(replace(CLUSTER, pods=pods), ())
+    assert order.lasting_pods == (("10.244.8.1", "daemonset a/b"),)
+    assert list_senders(plan_pings(order, AGENTS)) == ["veth1"]
+    assert list_senders(plan_pings(ORDER, AGENTS)) == []
+
+
+def test_pod_that_was_answered_before_pings_first_and_two_more_follow_its_silence() -> None:
+    around = replace(AGENTS, before=("ping pod-nodes IPv4 agent 4 to DNS pods",))
+    assert list_senders(plan_pings(LASTING, around)) == ["veth4"]
+    answered = send(LASTING, around)
+    assert plan_second_tries(LASTING, around, answered) == ()
+    silent = [replace(x, answered=x.group is not PingGroup.POD_NODES) for x in answered]
+    assert list_senders(plan_second_tries(LASTING, around, silent)) == ["veth1", "veth2"]
+
+
+def test_silence_from_pods_counts_only_if_the_node_itself_is_answered() -> None:
+    plan, before = plan_pings(LASTING, AGENTS), send(LASTING, AGENTS)
+    ways = group_probes_by_sender(plan)
+    errors = {(x, way): "no answer" * bool(x) for x in ways for way in ways[x]}
+    (failure,) = failures(before, collect_ping_results(plan, errors))
+    assert failure == (
+        "other nodes answer this node, but not its pods over IPv4 "
+        "(from agent 1 to other nodes: no answer"
+    )
+    assert names(send(LASTING, AGENTS, lambda _: True), PingGroup.POD_NODES) == []

@@ -41,6 +41,13 @@ def test_uncordon_is_only_suggested_for_a_node_that_works(
     assert render_blocks([cell], TerminalStyle()) == [f"cordoned by kubectl-cordon{advice}"]
 
 
+def test_silent_port_points_to_this_node() -> None:
+    reasons = ("clients get no answer from a NodePort over IPv4 (a/shop at 10.0.0.1:30080)",)
+    silent = replace(WORSE, elsewhere=True, reasons=reasons)
+    found = choose_most_urgent_status(state(trial(Phase.STEADY, judged=silent)))
+    assert found.todo.startswith("repair this node's firewall or forwarding.")
+
+
 def test_silent_pings_point_to_other_nodes_and_policies() -> None:
     silent = replace(WORSE, elsewhere=True, checks=(Check(name="proof", answer=CheckAnswer.FAIL),))
     assert choose_most_urgent_status(state(trial(Phase.STEADY, judged=silent))).todo == (

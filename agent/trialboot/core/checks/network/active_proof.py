@@ -1,7 +1,7 @@
 """Defines and judges the active proof: targets that pods must be able to reach, and pings.
 
 The other checks see what is attached, not whether packets arrive. Only this one notices a kernel
-that computes wrong VXLAN checksums, or drops packets from a pod to another node.
+that computes wrong VXLAN checksums, or a firewall that drops the NodePorts.
 """
 
 from dataclasses import dataclass, replace
@@ -41,6 +41,7 @@ class ProofResult:
     """The result of trying all targets."""
 
     STORED_AS: ClassVar[str] = "Proof"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"why_no_knocks"})
     pods: tuple[str, ...]
     """The kinds of the pods that were tried: `lxc*`, or the link of the health endpoint.
 
@@ -51,6 +52,8 @@ class ProofResult:
     """Sent from the node itself, or from the CNI's own endpoint."""
     untried: str = ""
     """Why nothing was tried. Set only if the operator has not enabled targets."""
+    why_no_knocks: str = ""
+    """Why the node could not knock, although clients enter it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -131,6 +131,12 @@ def default_gateways(network: Network) -> tuple[str, ...]:
     )
 
 
+def find_ipv4_default_route(network: Network) -> Route | None:
+    """Return the main table's first default route over an IPv4 gateway that is not link-local."""
+    routes = (one for one in _default_routes(network) if ":" not in one.gateway)
+    return min((one for one in routes if is_pingable_address(one.gateway)), default=None)
+
+
 def route_mtu_for_address(network: Network, address: str) -> int:
     """Return the MTU of the main table's route to an address; 0 if there is no such route."""
     family = INET6 if ":" in address else INET

@@ -3,7 +3,7 @@
 Each address comes from the cluster, or from the node's own files and routes.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
@@ -20,6 +20,8 @@ from trialboot.core.checks.network.addresses_to_ping import (
     remote_tunnel_addresses,
     route_mtu_for_address,
 )
+from trialboot.core.checks.network.knock_plan import Entrance, list_entrances
+from trialboot.core.checks.network.knocks import FLOWS
 from trialboot.core.checks.network.pings import (
     DNS_PODS,
     FAMILIES,
@@ -39,9 +41,9 @@ _MAX_FULL_SIZE: Final = 8
 """The maximum number of nodes that get a packet of the full MTU."""
 _MAX_DNS_PODS: Final = 4
 _MAX_PACKET_BYTES: Final = 65535
-_FLOWS: Final = 3
-"""Flows to a Service at once: each may go to another backend, which may be down."""
 _MAX_ASKING_PODS: Final = 3
+_MAX_ASKED_BY_POD: Final = 3
+"""How many nodes a pod pings, and likewise how many DNS pods it asks."""
 _ANY_POD, _REMOTE_POD = "from any pod", "from a pod on another node"
 """Where the DNS has answered from. A network policy may let a node reach only its own pods."""
 _AT: Final = " at "
@@ -57,6 +59,10 @@ class PingRequest:
     """The API server's Service, if the server answers and the Service has a ready backend."""
     dns: Service | None = None
     """The Service of the cluster's DNS, likewise."""
+    entrances: tuple[Entrance, ...] = ()
+    """Where the node knocks."""
+    lasting_pods: tuple[tuple[str, str], ...] = ()
+    """The address and workload of each pod in the pod network that stays on a drained node."""
     ignore: tuple[str, ...] = ()
     """The operator's patterns. A group that they name is not pinged."""
     last_round: tuple[Ping, ...] = ()
@@ -119,7 +125,15 @@ def build_ping_request(
         service if service and service.backends and is_pingable_address(service.address) else None
         for service in (cluster.api_service, cluster.dns_service)
     )
-    return PingRequest(api=api, dns=dns, ignore=ignore)
+    entrances = (x for x in list_entrances(cluster) if not _is_ignored(x.group, "IPv4", ignore))
+    lasting = (x for x in cluster.pods if x.workload and x.address and not x.in_host_network)
+    return PingRequest(
+        api=api,
+        dns=dns,
+        entrances=tuple(entrances),
+        lasting_pods=tuple(sorted((pod.address, pod.workload) for pod in lasting)),
+        ignore=ignore,
+    )
 
 
 def plan_pings(order: PingRequest, around: LocalTopology) -> tuple[PlannedPing, ...]:
@@ -138,6 +152,7 @@ def plan_pings(order: PingRequest, around: LocalTopology) -> tuple[PlannedPing, 
             *nodes,
             *_plan_full_mtu_pings(nodes, around, family),
             *_plan_egress_pings(order, around, family),
+            *_plan_pings_from_pods(nodes, _choose_senders(order, around, family)[:1]),
         )
     if order.api:
         ways = _make_service_probes(ProbeMethod.CONNECT, order.api)
@@ -155,8 +170,24 @@ def plan_pings(order: PingRequest, around: LocalTopology) -> tuple[PlannedPing, 
     return _without_ignored(planned, order)
 
 
-def plan_queries_from_pods(
+def plan_second_tries(
     order: PingRequest, around: LocalTopology, sent: Iterable[Ping]
+) -> tuple[PlannedPing, ...]:
+    """Return what more pods send, for the groups in which nothing has answered."""
+    groups = index_pings_by_group_and_family(sent)
+    silent = {key for key, pings in groups.items() if not any(one.answered for one in pings)}
+    planned = [*_plan_queries_from_pods(order, around, silent)]
+    for family in (one for one in FAMILIES if (PingGroup.POD_NODES, one) in silent):
+        nodes = _plan_pings_to_other_nodes(
+            order, around, _remote_dns_pods(order.dns, around), family
+        )
+        senders = _choose_senders(order, around, family)[1:_MAX_ASKING_PODS]
+        planned += _plan_pings_from_pods(nodes, senders)
+    return tuple(planned)
+
+
+def _plan_queries_from_pods(
+    order: PingRequest, around: LocalTopology, silent: Collection[tuple[PingGroup, str]]
 ) -> tuple[PlannedPing, ...]:
     """Return DNS queries from a few pods, for the groups in which the node got no answer.
 
@@ -176,8 +207,6 @@ def plan_queries_from_pods(
             _make_dns_query_probe(pod.addresses[0], order.dns) for pod in remote
         ),
     }
-    groups = index_pings_by_group_and_family(sent)
-    silent = {key for key, pings in groups.items() if not any(one.answered for one in pings)}
     return tuple(
         PlannedPing(
             group=group,
@@ -196,12 +225,12 @@ def _without_ignored(
     planned: Iterable[PlannedPing], order: PingRequest
 ) -> tuple[PlannedPing, ...]:
     return tuple(
-        ping
-        for ping in planned
-        if not line_matches_any_pattern(
-            baseline_name_of_ping_group(ping.group, _ip_family_for_ping(ping)), order.ignore
-        )
+        x for x in planned if not _is_ignored(x.group, _ip_family_for_ping(x), order.ignore)
     )
+
+
+def _is_ignored(group: PingGroup, family: str, ignore: tuple[str, ...]) -> bool:
+    return line_matches_any_pattern(baseline_name_of_ping_group(group, family), ignore)
 
 
 def group_probes_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[ProbeAddress]]:
@@ -267,6 +296,8 @@ def _format_ping_error(ping: PlannedPing, errors: Errors) -> str:
     error = errors[ping.sender, way]
     if ping.group is PingGroup.EGRESS:
         return f"{ping.names[0]} {way.address}: {error}"
+    if ping.group is PingGroup.POD_NODES:
+        return f"from {ping.names[0]}: {error}"
     return f"{way.address} port {way.port}: {error}" if way.port else ""
 
 
@@ -345,6 +376,52 @@ def _plan_full_mtu_pings(
             )
 
 
+# --- from pods to other nodes -------------------------------------------------------------------
+
+
+def _choose_senders(
+    order: PingRequest, around: LocalTopology, family: str
+) -> list[tuple[str, str]]:
+    """Return the link and name of each pod that may ping other nodes, the likeliest first.
+
+    Only pods that stay on a drained node do, because a trial has no others. That also keeps the
+    packets out of the applications' pods.
+    """
+    workloads = dict(order.lasting_pods)
+    known = targets_in_ping_baseline(around.before, PingGroup.POD_NODES, family)
+    senders = (
+        (pod.link, name)
+        for pod in around.pods
+        if _pingable_addresses_in_family(pod.addresses, family)
+        if (name := pod.endpoint or next(filter(None, map(workloads.get, pod.addresses)), ""))
+    )
+    return sorted(senders, key=lambda one: not any(x.startswith(f"{one[1]} to ") for x in known))
+
+
+def _plan_pings_from_pods(
+    nodes: Sequence[PlannedPing], senders: Iterable[tuple[str, str]]
+) -> Iterator[PlannedPing]:
+    """Yield some of the node's pings to other nodes again, from pods. The node is their control.
+
+    A network policy may allow a pod only the DNS, so those queries have a name of their own.
+    """
+    certain = [one for one in nodes if not one.is_guess]
+    targets = {
+        "other nodes": [x.ways for x in certain if DNS_PODS not in x.names],
+        DNS_PODS: [x.ways[-1:] for x in certain if DNS_PODS in x.names],
+    }
+    for link, name in senders:
+        for target, members in targets.items():
+            if ways := tuple(way for some in members[:_MAX_ASKED_BY_POD] for way in some):
+                yield PlannedPing(
+                    group=PingGroup.POD_NODES,
+                    names=(f"{name} to {target}",),
+                    ways=ways,
+                    control=ways,
+                    sender=link,
+                )
+
+
 # --- Services -----------------------------------------------------------------------------------
 
 
@@ -375,7 +452,7 @@ def _make_service_probes(means: ProbeMethod, service: Service) -> tuple[ProbeAdd
     name = service.address if means is ProbeMethod.DNS else ""
     return tuple(
         ProbeAddress(means=means, address=service.address, port=service.port, name=name, flow=flow)
-        for flow in range(_FLOWS)
+        for flow in range(FLOWS)
     )
 
 

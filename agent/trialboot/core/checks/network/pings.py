@@ -1,8 +1,10 @@
 """Judges the node's pings by those of the last sound boot.
 
-A ping is any packet that asks for an answer: an ICMP echo, a TCP connection or a DNS query.
-`ping_plan.py` decides which are sent. Pings are judged in groups, and a group fails only if none
-of its members answers, although known ones did before.
+A ping is any packet that asks for an answer: an ICMP echo, a TCP connection, a DNS query or a
+knock. `ping_plan.py` and `knock_plan.py` decide which are sent.
+
+Pings are judged in groups. A group fails only if none of its members on one path answers, although
+known ones did before.
 """
 
 import re
@@ -31,6 +33,12 @@ class PingGroup(TextEnum):
     DNS = "cluster DNS"
     EGRESS = "egress"
     POD_API = "API Service from the pod network"
+    POD_NODES = "other nodes from the pod network"
+    LOAD_BALANCERS = "LoadBalancer address"
+    ANNOUNCEMENTS = "announcement of a LoadBalancer address"
+    NODE_PORTS = "NodePort"
+    HOST_PORTS = "hostPort"
+    WEB_PORTS = "web port of the host"
 
 
 class _PingGroupSpec(NamedTuple):
@@ -69,14 +77,47 @@ _RULES: Final = {
         "API Service from pods",
         "the API server's Service does not connect from the pod network",
     ),
+    PingGroup.POD_NODES: _PingGroupSpec(
+        "pod-nodes", "other nodes from pods", "other nodes answer this node, but not its pods"
+    ),
+    PingGroup.LOAD_BALANCERS: _PingGroupSpec(
+        "load-balancers", "LoadBalancers", "clients get no answer from a LoadBalancer address"
+    ),
+    PingGroup.ANNOUNCEMENTS: _PingGroupSpec(
+        "announcements", "announced addresses", "no node announces a LoadBalancer address"
+    ),
+    PingGroup.NODE_PORTS: _PingGroupSpec(
+        "node-ports", "NodePorts", "clients get no answer from a NodePort"
+    ),
+    PingGroup.HOST_PORTS: _PingGroupSpec(
+        "host-ports", "hostPorts", "clients get no answer from a hostPort"
+    ),
+    PingGroup.WEB_PORTS: _PingGroupSpec(
+        "web-ports", "web ports", "clients get no answer from a pod in the host's network"
+    ),
 }
+_PORTS: Final = (
+    *(PingGroup.LOAD_BALANCERS, PingGroup.NODE_PORTS),
+    *(PingGroup.HOST_PORTS, PingGroup.WEB_PORTS),
+)
+KNOCKED: Final = (*_PORTS, PingGroup.ANNOUNCEMENTS)
+OWED_ONCE: Final = (*KNOCKED, PingGroup.POD_NODES)
+"""The groups that people close on purpose, with a firewall or a network policy.
+
+A member is owed only until it has answered once after a boot or a package run. If it falls silent
+later, its line is dropped with a note.
+"""
+_MAX_ABSENT: Final = 32
+"""How many lines of ports are kept in a group although they were not asked."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ping:
     """One member of a group that was pinged, and whether it has answered."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"do_backends_answer", "has_lost_route"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"do_backends_answer", "has_lost_route", "path"}
+    )
 
     group: PingGroup
     family: str
@@ -93,6 +134,8 @@ class Ping:
     """It went to a Service and was lost, but the Service's pods answer at their own addresses."""
     has_lost_route: bool = False
     """It went to a node that is known to be up, and this node has lost its routes to others."""
+    path: str = ""
+    """Members on another path through the node, such as a second link, fail by themselves."""
 
 
 def baseline_name_of_ping_group(group: PingGroup, family: str) -> str:
@@ -143,7 +186,24 @@ def is_ping_failure_possibly_external(subject: str) -> bool:
     A node that reaches no other node that is up, or whose pods have no way out, cannot do its
     work. The API server's Service is tried only while the server itself answers.
     """
-    return subject in baseline_names_of_ping_groups(PingGroup.DNS, PingGroup.FULL_SIZE)
+    return subject in baseline_names_of_ping_groups(PingGroup.DNS, PingGroup.FULL_SIZE, *OWED_ONCE)
+
+
+def is_any_loss_on_this_node(reasons: Iterable[str]) -> bool:
+    """Return whether a verdict has silence whose control has answered, so that no outage fits."""
+    sentences = tuple(_RULES[group].silence for group in (*_PORTS, PingGroup.POD_NODES))
+    return any(reason.startswith(sentences) for reason in reasons)
+
+
+def list_owed_lines(before: tuple[str, ...], answered: Collection[str]) -> tuple[str, ...]:
+    """Return the stored lines without those of `OWED_ONCE` that have `answered` since."""
+    prefixes = tuple(_baseline_line_prefix(x, family) for x in OWED_ONCE for family in FAMILIES)
+    return tuple(line for line in before if not (line in answered and line.startswith(prefixes)))
+
+
+def collect_answered_lines(pings: Iterable[Ping]) -> set[str]:
+    """Return the lines of the pings that have answered."""
+    return {line for ping in pings if ping.answered for line in _baseline_lines(ping)}
 
 
 def judge_pings(
@@ -155,7 +215,10 @@ def judge_pings(
     last sound boot.
     """
     failed, undecided, notes = [], [], []
-    for (group, family), asked in index_pings_by_group_and_family(pings).items():
+    paths: dict[tuple[PingGroup, str, str], list[Ping]] = {}
+    for ping in pings:
+        paths.setdefault((ping.group, ping.family, ping.path), []).append(ping)
+    for (group, family, _), asked in paths.items():
         if any(ping.answered for ping in asked):
             continue
         words = f"{_RULES[group].silence} over {family} ({_describe_unanswered_pings(asked)})"
@@ -164,10 +227,12 @@ def judge_pings(
             continue
         known = [ping for ping in asked if not set(_baseline_lines(ping)).isdisjoint(before or ())]
         enough = 1 if any(ping.has_lost_route for ping in asked) else _RULES[group].enough
-        if _count_distinct_ping_targets(known) < enough:
-            notes.append(f"{words}; too little is known from before")
-        else:
+        if _count_distinct_ping_targets(known) >= enough:
             failed.append(f"{words}; that worked on the last sound boot")
+        elif group in OWED_ONCE:
+            notes.append(f"{words}; that counts only if it begins with a boot or a package run")
+        else:
+            notes.append(f"{words}; too little is known from before")
     return failed, undecided, notes
 
 
@@ -185,6 +250,7 @@ def update_ping_baseline(pings: Iterable[Ping], before: tuple[str, ...]) -> tupl
     """Return a line for each name that answered on a sound boot, and was never silent in it.
 
     The earlier lines of a group are kept while the group has no members, as on a drained node.
+    Those of ports are kept until they are silent, because their pods come and go one by one.
     """
     groups = index_pings_by_group_and_family(pings)
     kept = [
@@ -193,10 +259,13 @@ def update_ping_baseline(pings: Iterable[Ping], before: tuple[str, ...]) -> tupl
         if is_ping_baseline_line(line)
         and not any(line.startswith(_baseline_line_prefix(*group)) for group in groups)
     ]
-    for asked in groups.values():
+    for (group, family), asked in groups.items():
         silent = {line for ping in asked if not ping.answered for line in _baseline_lines(ping)}
-        answered = {line for ping in asked if ping.answered for line in _baseline_lines(ping)}
+        answered = collect_answered_lines(asked)
         kept += answered - silent
+        if group in _PORTS:
+            earlier = {x for x in before if x.startswith(_baseline_line_prefix(group, family))}
+            kept += sorted(earlier - answered - silent)[:_MAX_ABSENT]
     return tuple(kept)
 
 

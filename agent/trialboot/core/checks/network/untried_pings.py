@@ -1,12 +1,14 @@
 """Explains the pings that answered before and cannot be sent now, and which are awaited."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.baseline.line_patterns import line_matches_any_pattern
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.pings import (
     FAMILIES,
+    KNOCKED,
     Ping,
     PingGroup,
     baseline_name_of_ping_group,
@@ -14,7 +16,7 @@ from trialboot.core.checks.network.pings import (
     targets_in_ping_baseline,
 )
 from trialboot.core.sample.cluster_view import ClusterView
-from trialboot.core.verdict import NOT_TRIED
+from trialboot.core.verdict import NOT_TRIED, Check
 
 _NOT_TRIED_WITHOUT: Final = {
     PingGroup.NODES: "no address in another node's pod network is known",
@@ -39,6 +41,20 @@ def describe_untried_ping_groups(
                 and (group, family) not in tried
             ):
                 yield f"{NOT_TRIED}{baseline_name_of_ping_group(group, family)}, because {why}"
+
+
+def with_reason_for_no_knocks(
+    check: Check, why: str, cluster: ClusterView | Unknown | None, before: tuple[str, ...]
+) -> Check:
+    """Return the check with why the node cannot knock. That is only a note if it never could."""
+    if isinstance(cluster, ClusterView) and isinstance(cluster.exposed, Unknown):
+        why = why or f"the Services cannot be read: {cluster.exposed.why}"
+    if not why:
+        return check
+    words = f"traffic into this node, because {why}"
+    if any(targets_in_ping_baseline(before, group, "IPv4") for group in KNOCKED):
+        return replace(check, untried=(*check.untried, f"{NOT_TRIED}{words}"))
+    return replace(check, notes=(*check.notes, f"not checked: {words}"))
 
 
 def is_waiting_for_dns_pods(
