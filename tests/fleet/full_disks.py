@@ -42,6 +42,7 @@ _LOST_IN_REBOOT: Final = (
     "_ends",
 )
 """The attributes that stand for records which stay in memory while the disk is full."""
+_UNSTORED_NAMES: Final = frozenset(Path(record).name for record in MAY_STAY_UNSTORED)
 _NO_ROOM: Final = Permission(answer=BoardAnswer.WAIT, why="its turn cannot be stored")
 
 
@@ -187,10 +188,12 @@ def fill_disk(site: AptSite, host: Host, seconds: float) -> None:
         return
     site.note(host.name, f"its disk is full for {seconds / HOUR:.1f} hours")
     node.fill_disk()
-    learned: dict[str, Learned] = {node.boot: host.learned}
+    on_disk: dict[str, Learned] = {node.boot: host.learned}
 
     def keep_baseline(_: Host | None) -> None:
-        host.learned = learned.setdefault(node.boot, host.learned)
+        stored = dict(on_disk.setdefault(node.boot, host.learned))
+        in_memory = {x: text for x, text in host.learned if x in _UNSTORED_NAMES and host.is_up}
+        host.learned = tuple(sorted((stored | in_memory).items()))
 
     site.on_change.append(keep_baseline)
     site.agenda.after(seconds + TRY_AGAIN, partial(_make_room, site, host, keep_baseline))
