@@ -21,7 +21,12 @@ _NODES: Final = "/api/v1/nodes"
 _PODS: Final = "/api/v1/namespaces/default/pods"
 _EVENTS: Final = "/api/v1/namespaces/default/events"
 _BUDGETS: Final = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
-_BINDINGS: Final = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/rolebindings"
+_RBAC: Final = "/apis/rbac.authorization.k8s.io/v1"
+_BINDINGS: Final = {
+    f"{_RBAC}/namespaces/{NAMESPACE}/rolebindings": BOARD_PATH,
+    f"{_RBAC}/clusterrolebindings": _NODES,
+}
+"""Where the manifest's bindings for the board and the Nodes are, and what each lets a node get."""
 _DNS: Final = (f"{SYSTEM}/services/kube-dns", f"{SYSTEM}/endpoints/kube-dns")
 _AT_ONCE: Final = {"gracePeriodSeconds": 0}
 
@@ -31,8 +36,8 @@ class Real:
 
     def __init__(self, server: KubeServer) -> None:
         self._server = server
-        self._binding = self.do("GET", f"{_BINDINGS}/{BOARD}")
-        self._has_role = True
+        self._bindings = {place: self.do("GET", f"{place}/{BOARD}") for place in _BINDINGS}
+        self._has_role: bool | None = None
         self.versions: dict[str, str] = {}
         """The version of an object in the fake cluster, and the one that it has here."""
         self.list_versions: dict[str, str] = {}
@@ -49,22 +54,22 @@ class Real:
 
     def empty(self) -> None:
         self.versions.clear()
-        self._has_role = self._server.ask("GET", f"{_BINDINGS}/{BOARD}")[0] == 200
+        self._has_role = None  # another test may have applied the manifest
         for path in (_NODES, _PODS, _BUDGETS, _EVENTS, BOARD_PATH, *_DNS):
             self.do("DELETE", path, _AT_ONCE)
 
     def give_role(self, *, is_given: bool) -> None:
-        """Give the nodes their Role, or take it away; wait until that is so."""
+        """Give the nodes their roles, or take them away; wait until that is so."""
         if is_given == self._has_role:
             return
         self._has_role = is_given
-        if is_given:
-            metadata = {"name": BOARD, "namespace": NAMESPACE}
-            self.do("POST", _BINDINGS, {**self._binding, "metadata": metadata})
-        else:
-            self.do("DELETE", f"{_BINDINGS}/{BOARD}")
-        while (self.ask("system:node:any", "GET", BOARD_PATH)[0] == 403) is is_given:
-            pass
+        for place, allowed in _BINDINGS.items():
+            if not is_given:
+                self.do("DELETE", f"{place}/{BOARD}")
+            elif self._server.ask("GET", f"{place}/{BOARD}")[0] == 404:
+                self.do("POST", place, {**self._bindings[place], "metadata": {"name": BOARD}})
+            while (self.ask("system:node:any", "GET", allowed)[0] == 403) is is_given:
+                pass
 
     def ask(
         self,
@@ -252,7 +257,7 @@ def _node(node: Body) -> Body:
     labels = node["metadata"].get("labels", {})
     return {
         "annotations": node["metadata"].get("annotations"),
-        "labels": {key: labels[key] for key in labels if key.startswith("trialboot.io/")},
+        "labels": {key: labels[key] for key in labels if key != "kubernetes.io/hostname"},
         "spec": node["spec"],
         "conditions": node["status"].get("conditions"),
         "boot": node["status"].get("nodeInfo", {}).get("bootID", ""),

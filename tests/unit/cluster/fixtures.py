@@ -51,9 +51,10 @@ def compared(request: pytest.FixtureRequest, server: ApiServer) -> Iterator[None
     if not request.param:
         yield
         return
-    twin = TwinCluster(server.cluster, request.getfixturevalue("real"))
-    server.cluster = twin
+    real = request.getfixturevalue("real")
+    server.cluster = twin = TwinCluster(server.cluster, real)
     yield
+    real.give_role(is_given=True)  # other tests share that server
     if twin.differences:
         pytest.fail("\n".join(twin.differences), pytrace=False)
 

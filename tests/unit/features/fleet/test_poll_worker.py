@@ -65,8 +65,8 @@ def asked(host: Host) -> LastBoardAnswer:
 
 
 def sent(server: ApiServer) -> list[str]:
-    """Return the requests that were not about the Node object."""
-    methods = [request.method for request in server.log if "/nodes/" not in request.path]
+    """Return the requests to the board."""
+    methods = [request.method for request in server.log if "/configmaps/" in request.path]
     server.log.clear()
     return methods
 
