@@ -318,7 +318,12 @@ class Cluster:
     def _read_other_nodes(self, node: str, asked: Asked) -> Success:
         """Answer for another Node, for all that have a label, or with the table of all."""
         if not (self.has_role and self.may_read_nodes):
-            raise failure(403, f"node '{node}' can read only its own Node object", kind="nodes")
+            why = (
+                f'nodes is forbidden: User "{USER}{node}" cannot list resource "nodes" in API '
+                f"group \"\" at the cluster scope: node '{node}' cannot read all nodes, only its "
+                "own Node object"
+            )
+            raise failure(403, why, kind="nodes")
         if name := asked.path.removeprefix("/api/v1/nodes").lstrip("/"):
             return self._get_node(name, asked)
         if asked.accept == _TABLE:

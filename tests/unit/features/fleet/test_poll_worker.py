@@ -65,8 +65,8 @@ def asked(host: Host) -> LastBoardAnswer:
 
 
 def sent(server: ApiServer) -> list[str]:
-    """Return the requests to the board."""
-    methods = [request.method for request in server.log if "/configmaps/" in request.path]
+    """Return the requests that were not about the Node object."""
+    methods = [request.method for request in server.log if "/nodes/" not in request.path]
     server.log.clear()
     return methods
 
@@ -321,7 +321,7 @@ def test_first_node_writes_board_entry_three_times_per_trial(
     remembers(host, BLESSED)
     poll_worker.work(host)
     assert said(server) is BoardReportKind.SOUND
-    assert sent(server) == ["GET", "PATCH"] * 3
+    assert [x.method for x in server.log if "/configmaps/" in x.path] == ["GET", "PATCH"] * 3
 
 
 # --- FleetLock ----------------------------------------------------------------------------------
@@ -343,7 +343,7 @@ def test_fleetlock_slot_is_released_after_sound_boot_without_using_board(
         poll_worker.work(host)
         assert lock.holders["default"] == set()
     assert looked(host) == PollState(boot=trials.HERE)
-    assert sent(server) == []
+    assert [x for x in server.log if "/configmaps/" in x.path] == []
 
 
 def test_slot_release_fails_without_machine_id(host: Host) -> None:
