@@ -11,6 +11,8 @@ from trialboot.core.checks.network.pings import PingGroup
 
 HEALTHY = TrueScene(setup=Setup(), peers=(Peer(True, True), Peer(True, False)))
 SETUPS = [Setup(cni=cni, is_tunnelled=x) for cni in ("flannel", "cilium") for x in (True, False)]
+OF_EVERY_NODE = {PingGroup[x] for x in ("PODS", "NODES", "FULL_SIZE", "API", "DNS", "EGRESS")}
+"""The simulated node serves no client, so nobody knocks."""
 
 
 def list_groups(scene, *, answered):
@@ -21,7 +23,7 @@ def list_groups(scene, *, answered):
 @pytest.mark.parametrize("setup", SETUPS)
 def test_all_pings_of_a_healthy_node_are_answered(setup):
     scene = replace(HEALTHY, setup=setup)
-    assert list_groups(scene, answered=True) >= set(PingGroup) - {PingGroup.POD_API}
+    assert list_groups(scene, answered=True) >= OF_EVERY_NODE
     assert list_groups(scene, answered=False) == set()
 
 
@@ -44,4 +46,8 @@ def test_absent_router_silences_nothing_in_the_cluster():
 
 def test_lost_forwarding_silences_only_what_pods_send():
     scene = replace(HEALTHY, setup=Setup(cni="cilium"), faults=frozenset({Fault.NO_FORWARDING}))
-    assert list_groups(scene, answered=False) == {PingGroup.POD_API, PingGroup.EGRESS}
+    assert list_groups(scene, answered=False) == {
+        PingGroup.POD_API,
+        PingGroup.EGRESS,
+        PingGroup.POD_NODES,
+    }

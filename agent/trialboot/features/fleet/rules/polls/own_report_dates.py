@@ -79,7 +79,8 @@ def remember_dates(
 
     A date that is both keeps its uptime: a report that is never moved may share it with a soak.
     """
-    old = (*_list_dates((read, turn and turn.soak)), turn.server_time if turn else NEVER)
+    soak = turn.soak if turn else None
+    old = (*_list_dates((read, soak)), turn.server_time if turn else NEVER)
     true = {x: x for x in _list_dates(written)} | {x: dates.move(x, now) for x in old}
     uptimes = ((date, seconds_between(dates.booted_at, at)) for date, at in true.items() if date)
     return replace(dates, uptimes=tuple(uptimes))
