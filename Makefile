@@ -4,9 +4,7 @@
 PYTHON = $(shell packaging/set-up --python)
 RUN = PYTHONPATH=agent $(PYTHON)
 
-VM_TESTS = $(PYTHON) -m pytest --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
-
-.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-machines test-system test-cluster images test-stories test-incident test-rehearsals test-some-on-oldest test-beside-incident test-long test-exhaustive lint format docs renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
+.PHONY: help tour run demo rehearse quick test test-host test-coverage test-deep test-oldest test-system test-cluster test-long test-exhaustive lint format docs renew bench bench-cluster fleet deb rpm dist clean set-up set-up-machines
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -48,7 +46,7 @@ LIGHT = tests/unit tests/fleet tests/histories tests/tour
 # CI leaves out what test-coverage runs.
 MARKED = not hypothesis and not deep$(if $(WITH_COVERAGE), and not core and not trusted)
 
-test: set-up  ## linters, types, unit tests, a simulated year and the tour
+test: set-up  ## linters, types, unit tests, simulated rollouts and the tour
 	$(PYTHON) -m pytest -q -m "$(MARKED)" --numprocesses=2 --dist=worksteal --durations=5 $(LIGHT)
 
 # These mostly wait, so four run at a time.
@@ -59,56 +57,25 @@ test-host: set-up-machines  ## the daemon on a private bus, this machine's kerne
 # property tests, whose coverage is random.
 test-coverage: set-up  ## full branch coverage of the rules and the trusted code
 	@mkdir -p build
-	$(PYTHON) -m pytest -q -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
+	$(PYTHON) -m pytest -q -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core agent/trialboot/package_rollout $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/package_rollout tests/unit/features/*/rules
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
 	$(PYTHON) -m pytest -q -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders snapshot records workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
 
-# Property tests, power cuts, the model of accidents.
-test-deep: set-up
+test-deep: set-up  ## property tests, power cuts and the model of accidents
 	$(PYTHON) -m pytest -q -m "(deep or hypothesis) and not long" --numprocesses=2 --dist=worksteal --durations=10
 
-# The unit tests on Python 3.10 with the oldest libraries.
-test-oldest: set-up
+test-oldest: set-up  ## the unit tests on Python 3.10, with the oldest libraries
 	@packaging/test-oldest --numprocesses=4 --dist=worksteal tests/unit tests/bus tests/host
 
-# CI's tests in containers and virtual machines.
-test-machines: test-system test-stories
-
 # These wait for much of their time, so four run at a time.
-test-system: set-up-machines
+test-system: set-up-machines  ## the packages, in containers with a real systemd
 	$(RUN) -m tests.system.roots bookworm trixie
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=4 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
-# The tests on a real Kubernetes cluster. They share it, so they run in one process.
-test-cluster: set-up-machines
+# They share the cluster, so they run in one process.
+test-cluster: set-up-machines  ## the tests on a real Kubernetes cluster
 	TRIALBOOT_DEB=$(or $(BUILT),$$(packaging/build-deb build)) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
-
-# In the order in which CI needs them. The tests build their images themselves if this has not run.
-images: set-up-machines
-	$(RUN) -m tests.system.roots bookworm trixie
-	$(RUN) -m tests.system.cluster.images
-	TRIALBOOT_GUESTS=bookworm $(RUN) -m tests.vm.image
-
-# The story is the longest part and needs one core. The cluster and the rehearsals get the other.
-test-stories: set-up-machines
-	deb=$$(packaging/build-deb build) && TRIALBOOT_DEB=$$deb TRIALBOOT_GUESTS=bookworm $(MAKE) --jobs=2 --keep-going BUILT=$$deb test-incident test-beside-incident
-
-test-incident:
-	$(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
-
-test-rehearsals:
-	$(VM_TESTS) -m "vm and not long" tests/vm/test_rehearsals.py
-
-# The code that uses libraries, the stored records, and whole runs of the daemon and its workers.
-ALSO_ON_OLDEST = tests/tour $(addprefix tests/unit/,host cluster released scenarios report/test_metrics.py test_config.py)
-
-test-some-on-oldest:
-	packaging/test-oldest $(ALSO_ON_OLDEST)
-
-# One at a time and at a lower priority, because the story needs a core to itself.
-test-beside-incident:
-	nice -n 5 $(MAKE) --jobs=1 --keep-going test-cluster test-rehearsals $(if $(WITH_OLDEST),test-some-on-oldest)
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
@@ -116,8 +83,7 @@ test-long: set-up-machines  ## the release suite (hours); run it again to resume
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(RUN) -m tests.release_suite $$(packaging/build-deb build) $(JOBS)
 
-# Six steps of the model, and all mutants.
-test-exhaustive: set-up
+test-exhaustive: set-up  ## six steps of the model, and all mutants (hours)
 	TRIALBOOT_EXPLORE_DEPTH=6 TRIALBOOT_MUTATIONS=1 $(PYTHON) -m pytest -m deep
 
 lint: set-up  ## only the linters

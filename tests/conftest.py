@@ -34,7 +34,7 @@ st.register_type_strategy(
 )
 st.register_type_strategy(float, st.floats(allow_nan=False))  # JSON has none
 _UNIT = Path(__file__).parent / "unit"
-_PURE = (_UNIT / "core", *_UNIT.glob("features/*/rules"))
+_PURE = (_UNIT / "core", _UNIT / "package_rollout", *_UNIT.glob("features/*/rules"))
 _TRUSTED = [Path(__file__).parents[1] / place for place in TESTS]
 _ANY = {field.name: ... for field in fields(Menu)}
 _LOADERS = st.sampled_from([*GRUBS, SYSTEMD_BOOT, "another one"])

@@ -177,7 +177,7 @@ class MayRebootConfig:
     """The section `may_reboot`: what the command of that name answers."""
 
     without_change: bool = False
-    """Exit with 0 if the known-good boots because the change is held or failed, as in 0.2.0."""
+    """Exit with 0 if the known-good boots because the change is held or failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -306,7 +306,7 @@ def parse_config_files(files: Mapping[str, bytes]) -> ConfigWithOrigins:
 
 
 def _with_implied_settings(by_key: dict[str, Any]) -> dict[str, Any]:
-    """Default `cordon_after_boot` to `cordon_at_rest`, which decided both up to 0.7.0."""
+    """Default `cordon_after_boot` to `cordon_at_rest`, so that it can switch both off."""
     if "verify.cordon_at_rest" not in by_key:
         return by_key
     return {"verify.cordon_after_boot": by_key["verify.cordon_at_rest"], **by_key}
@@ -331,7 +331,7 @@ def parse_and_validate_settings(
             mistakes.append(ConfigMistake(document.find_line_number(place, item), why))
             values.pop(key, None)
     for key in _NAME_LIST_KEYS & values.keys():
-        values[key] = tuple(filter(None, values[key]))  # ignore empty names: 0.1.0 accepted them
+        values[key] = tuple(filter(None, values[key]))  # ignore empty names
     if units := values.get("verify.units"):  # as in systemctl, a service needs no suffix
         values["verify.units"] = tuple(
             name if name.endswith(_UNIT_SUFFIXES) else f"{name}.service" for name in units

@@ -68,6 +68,7 @@ sed -i 's,/usr/bin/python3,%{interpreter},' systemd/*.service packaging/examples
 mkdir manual
 cp -pR $(cat debian/trialboot.docs) README.md \
     systemd/trialboot-operator-checks.service.d.example packaging/examples manual/
+cp -pR packaging/ansible manual/examples/
 packaging/relink-manual manual
 
 %install
@@ -99,12 +100,11 @@ cat >>%{buildroot}%{_tmpfilesdir}/trialboot.conf <<END
 # The daemon copies its login message to this file: under SELinux sshd may not read /run/trialboot.
 f /run/motd.d/trialboot 0644 root root -
 END
-put 644 /usr/share/dbus-1/system.d packaging/dbus/org.trialboot1.conf
-put 644 /usr/share/bash-completion/completions packaging/completion/bash/trialboot
-put 644 /usr/share/fish/vendor_completions.d packaging/completion/fish/trialboot.fish
-put 644 /usr/share/zsh/site-functions packaging/completion/zsh/_trialboot
-put 644 %{_sysconfdir}/trialboot packaging/trialboot.toml
-put 644 /usr/share/trialboot packaging/10-upgrade.toml
+put 644 /usr/share/dbus-1/system.d packaging/node/dbus/org.trialboot1.conf
+put 644 /usr/share/bash-completion/completions packaging/node/completion/bash/trialboot
+put 644 /usr/share/fish/vendor_completions.d packaging/node/completion/fish/trialboot.fish
+put 644 /usr/share/zsh/site-functions packaging/node/completion/zsh/_trialboot
+put 644 %{_sysconfdir}/trialboot packaging/node/trialboot.toml
 mkdir -p %{buildroot}%{_sysconfdir}/trialboot/checks.d/required.d \
     %{buildroot}%{_sysconfdir}/trialboot/checks.d/wanted.d \
     %{buildroot}%{_sysconfdir}/trialboot/notify.d
@@ -112,17 +112,17 @@ for section in 1 5 8; do
     put 644 "%{_mandir}/man$section" docs/man/*."$section".gz
 done
 
-put 755 %{ours} packaging/boot/* packaging/dpkg/package-hook packaging/dpkg/package-notice packaging/dnf/dnf5-hook
-cp -R packaging/initramfs %{buildroot}%{ours}/
-put 755 %{ours}/watchdog packaging/watchdog/trialboot-watchdog
-put 755 /usr/lib/dracut/modules.d/90trialboot-watchdog packaging/watchdog/90trialboot-watchdog/*.sh
-put 755 %{_sysconfdir}/grub.d packaging/grub/09_trialboot
-put 644 %{_sysconfdir}/default/grub.d packaging/grub/trialboot.cfg
-put 644 %{ours}/dnf packaging/dnf/trialboot.py
-put 644 %{_sysconfdir}/dnf/libdnf5-plugins/actions.d packaging/dnf/trialboot.actions
-put 755 /usr/lib/systemd/system-generators packaging/generators/trialboot-k3s
-put 755 /usr/lib/systemd/system-shutdown packaging/kexec/trialboot-kexec
-put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
+put 755 %{ours} packaging/node/boot/* packaging/node/dpkg/package-hook packaging/node/dpkg/package-notice packaging/node/dnf/dnf5-hook
+cp -R packaging/node/initramfs %{buildroot}%{ours}/
+put 755 %{ours}/watchdog packaging/node/watchdog/trialboot-watchdog
+put 755 /usr/lib/dracut/modules.d/90trialboot-watchdog packaging/node/watchdog/90trialboot-watchdog/*.sh
+put 755 %{_sysconfdir}/grub.d packaging/node/grub/09_trialboot
+put 644 %{_sysconfdir}/default/grub.d packaging/node/grub/trialboot.cfg
+put 644 %{ours}/dnf packaging/node/dnf/trialboot.py
+put 644 %{_sysconfdir}/dnf/libdnf5-plugins/actions.d packaging/node/dnf/trialboot.actions
+put 755 /usr/lib/systemd/system-generators packaging/node/generators/trialboot-k3s
+put 755 /usr/lib/systemd/system-shutdown packaging/node/kexec/trialboot-kexec
+put 755 /usr/lib/kernel/install.d packaging/node/kernel-install/*.install
 
 %files
 %license LICENSE
@@ -171,7 +171,7 @@ exit 0
 find %{ours}/modules -name __pycache__ -prune -exec rm -rf {} + || :
 %{ours}/set-up-python || :
 %{ours}/selinux-labels add || :
-# A removal or a downgrade has moved it aside.
+# The removal of a release up to 0.11.0 has moved this setting aside.
 if [ -e /var/lib/trialboot/10-upgrade.toml ] && [ ! -e %{old_answer} ]; then
     mkdir -p /etc/trialboot/trialboot.d && mv /var/lib/trialboot/10-upgrade.toml %{old_answer}
 fi
@@ -225,14 +225,6 @@ if ! timeout 600 %{interpreter} -I -B -m trialboot.workers.downgrade; then
 fi
 exit 0
 
-# This also runs at a downgrade, before %%preun moves the file aside again.
-%triggerun -- trialboot < 0.3.0
-if [ ! -e %{old_answer} ] && install -D -m 644 /usr/share/trialboot/10-upgrade.toml %{old_answer}; then
-    echo "trialboot: may-reboot keeps saying yes on a held or recovered node, as before 0.3.0:"
-    echo "trialboot: may_reboot.without_change is set in %{old_answer}"
-fi
-exit 0
-
 # An upgrade applies no presets, and earlier releases had none: if the daemon is enabled, enable the
 # other units too. They start at the next boot.
 %triggerpostun -- trialboot < 0.4.0
@@ -259,17 +251,10 @@ exit 0
 # because the host would boot what has failed. Our hooks for dnf have asked already, since rpm would
 # go on to remove the packages that only trialboot needs.
 %preun
+[ "$1" -eq 0 ] || exit 0
 refused=3
-if [ "$1" -eq 0 ] && [ -e /var/lib/trialboot/decision.json ]; then
+if [ -e /var/lib/trialboot/decision.json ]; then
     timeout 60 %{interpreter} -I -B -m trialboot.workers.check_removal || [ $? -ne $refused ] || exit 1
-fi
-set_old_answer_aside() {
-    [ ! -e %{old_answer} ] || { install -d -m 700 /var/lib/trialboot && mv %{old_answer} /var/lib/trialboot/; }
-}
-# Releases before 0.4.0 refuse this file's key. At a downgrade the command is the older one already.
-if [ "$1" -ne 0 ]; then
-    [ ! -e %{old_answer} ] || ! trialboot --version 2>/dev/null | grep -q ' 0\.[123]\.' || set_old_answer_aside
-    exit 0
 fi
 if [ -d /run/systemd/system ]; then
     systemctl stop %{services} >/dev/null 2>&1 || :
@@ -302,7 +287,6 @@ elif [ $code -ne 0 ]; then
     echo "trialboot: trialboot-known-good.conf from loader/entries." >&2
 fi
 systemctl --no-reload disable %{services} >/dev/null 2>&1 || :
-set_old_answer_aside
 rm -f /run/motd.d/trialboot || :
 %{ours}/selinux-labels remove || :
 %{ours}/set-up-python --remove || :

@@ -26,7 +26,7 @@ from trialboot.writers.boot_store import boot_sets, free_space, second_initrd
 from trialboot.writers.boot_store.boot_sets import BootSetSources
 
 _RELEASE = "6.12.117-amd64"
-_INITRAMFS = Path(__file__).parents[2] / "packaging" / "initramfs"
+_INITRAMFS = Path(__file__).parents[2] / "packaging" / "node/initramfs"
 _FIRMWARE_FILES, _MODULE_FILES = 3500, 4000
 _BYTES = 32 << 10
 """A file: enough that hashing them all again would show (240 MiB), and soon made."""

@@ -9,7 +9,7 @@ from typing import Any, Final
 from tests.bench.cost import cpu_ms, least, row
 
 _ROUNDS: Final = 20
-_DPKG: Final = Path(__file__).parents[2] / "packaging/dpkg"
+_DPKG: Final = Path(__file__).parents[2] / "packaging/node/dpkg"
 _SHELL: Final = shutil.which("dash") or "/bin/sh"
 _SETTING: Final = 'APT::Some::Group::of::settings::Number{0} "a value of usual length";\n'
 # As long as the one of Debian 12: 117 lines, 7 KiB.

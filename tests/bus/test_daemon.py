@@ -1080,7 +1080,7 @@ def test_disarm_or_sigterm_during_rollback_preparation_prevents_reboot(
         daemon.send_signal(signal.SIGTERM)
         assert machine.ends(daemon)[0] == 0
         assert todo_of(machine.decision()) == "SecureRollback good, Reboot boot-now"
-    else:  # what «trialboot observe» does
+    else:  # what «trialboot disarm» does
         machine.configure(OBSERVE)
         machine.ask("Reload")
         wait_for("observe mode", lambda: machine.state()["mode"] == "observe")

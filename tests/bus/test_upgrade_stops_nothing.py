@@ -32,9 +32,9 @@ from tests.bus.states_before_upgrade import (
 )
 from tests.vm.released import RELEASES
 from trialboot.core.rollout.board_entries import ApplicationComparisonReport, Entry, Proven
-from trialboot.core.rollout.packages.package_results import ASKER_WAITS
 from trialboot.features.fleet.rules.board.board_format import parse_board
 from trialboot.features.fleet.stored_board_answers import POLL_STATE
+from trialboot.package_rollout.failures.package_results import ASKER_WAITS
 
 pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 

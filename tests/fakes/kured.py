@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import yaml
 
-VALUES: Final = Path(__file__).parents[2] / "packaging/helm/kured-values.yaml"
+VALUES: Final = Path(__file__).parents[2] / "packaging/cluster/helm/kured-values.yaml"
 
 
 def values() -> dict[str, Any]:

@@ -1,8 +1,8 @@
 """Simulates drawn worlds, years of clusters and single rollouts. It fails if a law is broken.
 
-`world SEED` shows what happens in one world, `ordinary-year SEED` in one ordinary year, and
-`trace NODES REBOOTER SEED KERNEL` in one of `years`. `summary FILE` and `compare OLD NEW` read
-what `--results` has stored, and `differences OLD NEW` what `--record` has.
+`world SEED` shows what happens in one world, `ordinary-year SEED` in one ordinary year.
+`summary FILE` and `compare OLD NEW` read what `--results` has stored, and `differences OLD NEW`
+what `--record` has.
 """
 
 import argparse
@@ -15,7 +15,6 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from tests.fleet import table
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.cluster import Story, play
 from tests.fleet.mishaps import MISHAPS, parse_mishaps
@@ -32,11 +31,9 @@ from tests.fleet.runs import (
 )
 from tests.fleet.summary import compare_results, summarize_results
 from tests.fleet.traffic import describe_traffic
-from tests.fleet.year import PERIOD, STRAY, Year, draw_plans
 
 _AWAY: Final = ((2.0, 14.0), (30.0, 34.0))
 _ROW: Final = "{:48}{:>8}{:>11}{:>17}{:>14}"
-_REBOOTERS: Final = (Rebooter.KURED, Rebooter.TIMER, Rebooter.KURED_WINDOW)
 
 
 def rollouts() -> Iterator[tuple[str, Story]]:
@@ -67,12 +64,6 @@ def late_faults() -> Iterator[tuple[str, Story]]:
     yield "kured, hangs for good after 10 minutes", hangs
 
 
-def years(seeds: int) -> Iterator[tuple[int, Rebooter, range]]:
-    """Yield the rows of the table: nodes, who reboots them, and the seeds."""
-    for nodes in (1, 3, 12):
-        yield from ((nodes, rebooter, range(1, seeds + 1)) for rebooter in _REBOOTERS)
-
-
 def _print_stories(pool: Executor, stories: dict[str, Story]) -> None:
     print(
         _ROW.format("simulated update", "ran it", "end on it", "hours until all", "idle reboots")
@@ -85,20 +76,6 @@ def _print_stories(pool: Executor, stories: dict[str, Story]) -> None:
             _ROW.format(name, found.tried, found.running, hours, f"{found.idle:.1f}"), flush=True
         )
     print()
-
-
-def _print_years(pool: Executor, count: int) -> bool:
-    """Print the table, and below it each broken law; return whether there is one."""
-    rows, broken = list(years(count)), []
-    played = [pool.map(partial(table.play_year, nodes, who), seeds) for nodes, who, seeds in rows]
-    print(table.HEAD)
-    for (nodes, who, seeds), results in zip(rows, played, strict=True):
-        reports = list(results)
-        print(table.format_row(nodes, who, reports), flush=True)
-        for seed, report in zip(seeds, reports, strict=True):
-            broken += [f"{nodes} '{who}' {seed}: {law}" for law in table.broken_laws(report)]
-    print(f"\n{table.NOTES}\n", *broken, sep="\n")
-    return bool(broken)
 
 
 def _list_variants(asked: argparse.Namespace, *, is_year: bool) -> list[Variant]:
@@ -166,15 +143,8 @@ def _print_comparison(old: Path, new: Path) -> None:
         print(*compare_results(before[first], after[second]), "", sep="\n")
 
 
-def _print_trace(nodes: int, rebooter: Rebooter, seed: int, kernel: int) -> None:
-    year = Year(nodes, rebooter, seed)
-    year.run(list(draw_plans(seed, nodes))[: kernel + 1], STRAY)
-    print(year.trace((kernel - 1) * PERIOD, kernel * PERIOD))
-
-
 def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests.fleet", description=__doc__)
-    parser.add_argument("--seeds", type=int, default=4, help="years of each small cluster")
     parser.add_argument("--worlds", type=int, default=1000, help="drawn worlds")
     parser.add_argument(
         "--skip-whole", action="store_true", help="apt never leaves out the stopped versions"
@@ -212,11 +182,8 @@ def _parse_arguments() -> argparse.Namespace:
         "--record", type=Path, metavar="FOLDER", help="store all that the nodes decide"
     )
     parts = parser.add_subparsers(dest="part")
-    for name in ("worlds", "ordinary-years", "years", "rollouts", "late"):
+    for name in ("worlds", "ordinary-years", "rollouts", "late"):
         parts.add_parser(name)
-    trace = parts.add_parser("trace")
-    for name in ("nodes", "rebooter", "seed", "kernel"):
-        trace.add_argument(name, type=Rebooter if name == "rebooter" else int)
     for name in ("world", "ordinary-year"):
         parts.add_parser(name).add_argument("seed", type=int)
     parts.add_parser("summary").add_argument("file", type=Path)
@@ -232,7 +199,7 @@ def _print_many(asked: argparse.Namespace) -> bool:
         for name, stories in (("rollouts", rollouts), ("late", late_faults)):
             if asked.part in {None, name}:
                 _print_stories(pool, dict(stories()))
-        has_failed = asked.part in {None, "years"} and _print_years(pool, asked.seeds)
+        has_failed = False
         for name, is_year in (("ordinary-years", True), ("worlds", False)):
             for variant in _list_variants(asked, is_year=is_year) * (asked.part in {None, name}):
                 has_failed |= _print_worlds(pool, asked, variant)
@@ -251,8 +218,6 @@ def main() -> int:
         return int(bool(found))
     if asked.part == "traffic":
         print(describe_traffic(asked.nodes))
-    elif asked.part == "trace":
-        _print_trace(asked.nodes, asked.rebooter, asked.seed, asked.kernel)
     elif asked.part == "summary":
         _print_summary(asked.file)
     elif asked.part == "compare":

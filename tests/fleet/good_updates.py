@@ -17,7 +17,7 @@ from tests.fleet.causes import Cause, CauseFinder, Causes, count_events, describ
 from tests.fleet.figures import Score
 from tests.fleet.hosts import Host, Update
 from trialboot.core.rollout.board_entries import Entry, Failed, PackagesFailed
-from trialboot.core.rollout.packages.package_results import name_version
+from trialboot.package_rollout.failures.package_results import name_version
 
 if TYPE_CHECKING:
     from tests.fleet.mixed_world import MixedWorld

@@ -123,7 +123,9 @@ def _reboot_some_time(site: Site, host: Host) -> None:
 
 @cache
 def kured_values() -> Any:
-    return yaml.safe_load((PACKAGING / "helm/kured-values.yaml").read_text())["configuration"]
+    return yaml.safe_load((PACKAGING / "cluster/helm/kured-values.yaml").read_text())[
+        "configuration"
+    ]
 
 
 def _tell_node(host: Host, *, is_undrainable: bool) -> None:

@@ -17,8 +17,8 @@ from tests.fleet.rebooters import Rebooter
 from tests.fleet.site import FREED_DRAIN
 from tests.fleet.stops_and_soaks import StopsAndSoaks
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.rollout.packages.package_results import name_version
 from trialboot.core.status_enums import Phase
+from trialboot.package_rollout.failures.package_results import name_version
 
 if TYPE_CHECKING:
     from tests.fleet.mixed_world import MixedWorld

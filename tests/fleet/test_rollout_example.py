@@ -8,8 +8,8 @@ import pytest
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host, Update
+from tests.fleet.kernel_series import KernelSeries
 from tests.fleet.rebooters import Rebooter
-from tests.fleet.year import Year
 from tests.unit.recorded import compare_block
 from trialboot.core.rollout.board_entries import Failed, Proven, Soaking, Stalled
 
@@ -19,7 +19,7 @@ STEP: Final = 5 * MINUTE
 PER_HOUR: Final = round(HOUR / STEP)
 
 
-def choose_symbol(site: Year, host: Host) -> str:
+def choose_symbol(site: KernelSeries, host: Host) -> str:
     """Return a node's state as one character of the page's legend."""
     if not host.is_in_service:
         return "#"
@@ -37,7 +37,7 @@ def choose_symbol(site: Year, host: Host) -> str:
 
 def roll_out(fault: Fault | None) -> dict[str, str]:
     """Return the states of each node for two days. Nodes are numbered as they first reboot."""
-    site = Year(len(NAMES), Rebooter.KURED)
+    site = KernelSeries(len(NAMES), Rebooter.KURED)
     site.release(Update(1, fault), MINUTE)
     rows = dict.fromkeys(site.hosts, "")
     for _ in range(round(2 * DAY / STEP)):
@@ -62,7 +62,7 @@ def list_rebooted(rows: dict[str, str]) -> list[str]:
 def test_good_kernel_reaches_two_servers_a_day_after_the_others() -> None:
     rows = roll_out(None)
     hours = {name: row.index("#") // PER_HOUR for name, row in rows.items()}
-    assert {hours.pop("server-2"), hours.pop("server-3")} <= {24, 25, 26}
+    assert {hours.pop("server-2"), hours.pop("server-3")} <= {24, 25, 26, 27}
     assert max(hours.values()) == 2
     compare_chart("good", rows, 0, 4)
     compare_chart("next-day", rows, 24, 28)

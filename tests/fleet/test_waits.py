@@ -5,9 +5,9 @@ import re
 import pytest
 
 from tests.fleet.agenda import DAY, HOUR, MINUTE
+from tests.fleet.kernel_series import behind_alert_after
 from tests.fleet.node import POLICY
 from tests.fleet.rebooters import PACKAGING, kured_values
-from tests.fleet.year import behind_alert_after
 from trialboot.core.formats.duration import parse_duration
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.status_enums import IN_VAIN
@@ -74,7 +74,7 @@ def test_limits_are_those_of_the_code(reason, limits):
 
 
 def test_alerts_are_shipped():
-    rules = "".join(file.read_text() for file in PACKAGING.glob("prometheus/*.yml"))
+    rules = "".join(file.read_text() for file in PACKAGING.glob("cluster/prometheus/*.yml"))
     assert ALERTS - set(re.findall(r"alert: (\w+)", rules)) == set()
     assert f"fires after {behind_alert_after() // DAY:.0f} days" in PAGE
 

@@ -4,7 +4,7 @@ import struct
 import subprocess
 from pathlib import Path
 
-SCRIPT = Path(__file__).parents[2] / "packaging/grub/09_trialboot"
+SCRIPT = Path(__file__).parents[2] / "packaging/node/grub/09_trialboot"
 START = 8  # the partition's first sector
 METADATA = bytes(range(256)) * 200
 

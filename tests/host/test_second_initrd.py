@@ -11,7 +11,7 @@ from tests.host.conftest import Inside, sh
 
 pytestmark = pytest.mark.host
 
-INITRAMFS = Path(__file__).parents[2] / "packaging/initramfs"
+INITRAMFS = Path(__file__).parents[2] / "packaging/node/initramfs"
 SCRIPT = INITRAMFS / "scripts/trialboot"
 HOOK = INITRAMFS / "usr/lib/dracut/hooks/pre-pivot/99-trialboot.sh"
 RELEASE = os.uname().release

@@ -12,7 +12,7 @@ from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run, with_places, w
 
 pytestmark = pytest.mark.host
 
-SCRIPT = "packaging/boot/selinux-labels"
+SCRIPT = "packaging/node/boot/selinux-labels"
 TREE, KEPT = "usr/lib/modules/6.12", "usr/lib/trialboot/kept/ab/modules/6.12"
 LABELS = {
     "kernel/nic.ko.xz": "modules_object_t",

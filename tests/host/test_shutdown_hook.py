@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 UNSHARE = shutil.which("unshare")
-HOOK = Path(__file__).parents[2] / "packaging/kexec/trialboot-kexec"
+HOOK = Path(__file__).parents[2] / "packaging/node/kexec/trialboot-kexec"
 pytestmark = pytest.mark.skipif(UNSHARE is None, reason="util-linux' unshare is not here")
 
 

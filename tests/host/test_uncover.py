@@ -45,7 +45,7 @@ class Node:
 
     def __init__(self, root: Path) -> None:
         self.root = root
-        self.second = (ROOT / "packaging/initramfs/scripts/trialboot").read_text()
+        self.second = (ROOT / "packaging/node/initramfs/scripts/trialboot").read_text()
         driver = module_files.module("name=nic", "firmware=nic/fw.bin", "firmware=nic/phy-*.bin")
         files = {"kernel/nic.ko": driver, "kernel/vxlan.ko": module_files.module("name=vxlan")}
         module_files.install(root, RELEASE, files)
@@ -79,7 +79,7 @@ class Node:
         root = self.root
         write(root, "second", self.second)
         script = with_places(
-            "packaging/boot/uncover",
+            "packaging/node/boot/uncover",
             lib=root / "lib",
             proc=root / "proc",
             firmware_path=root / "firmware_path",

@@ -322,8 +322,6 @@ def _is_message(node: ast.AST) -> bool:
     match node:
         case ast.JoinedStr() | ast.Expr(ast.Call(ast.Attribute(ast.Name("log" | "_log")))):
             return True
-        case ast.Expr(ast.Call(ast.Name("assert_never"))):
-            return True
         case _:
             return False
 

@@ -34,18 +34,18 @@ _LAYOUTS: Final = " ".join(row.name for row in HOSTS)
 SUBJECTS: Final = (
     _subject(
         "loaders core/menus writers/boot_store workers/pin.py workers/take_turn.py",
-        "packaging/grub packaging/kernel-install",
+        "packaging/node/grub packaging/node/kernel-install",
         f"{_LAYOUTS} signed-grub signature lost-one-shot kernel initrd",
     ),
-    _subject("workers/stage_kexec.py host/boot/kexec_load.py", "packaging/kexec", "kexec"),
+    _subject("workers/stage_kexec.py host/boot/kexec_load.py", "packaging/node/kexec", "kexec"),
     _subject(
         "snapshot/firmware_to_try.py readers/initrd_firmware.py",
-        "packaging/boot packaging/initramfs",
+        "packaging/node/boot packaging/node/initramfs",
         "e100 modules",
     ),
     _subject(
         "workers/standstill.py workers/late_start.py writers/reboot.py",
-        "packaging/watchdog",
+        "packaging/node/watchdog",
         "watchdog emergency dead-volume",
     ),
     _subject(
@@ -78,7 +78,7 @@ SUBJECTS: Final = (
     _subject("host", "packaging/test-oldest", "oldest-python"),
     _subject(
         "",
-        "debian/trialboot.* packaging/dpkg packaging/dnf packaging/rpm systemd",
+        "debian/trialboot.* packaging/node/dpkg packaging/node/dnf packaging/rpm systemd",
         "containers dnf debian-13",
     ),
 )

@@ -13,7 +13,7 @@ from tests.fakes.folder import write
 from tests.system.cluster_node import Node
 from tests.vm.image import cache
 
-EXAMPLES = Path(__file__).parents[2] / "packaging/examples/ansible"
+EXAMPLES = Path(__file__).parents[2] / "packaging/ansible"
 TOOLS = ("ansible-core==2.19.15", "ansible-lint==26.11.0")
 FENCE = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 """Mounts and processes of its own: no reboot could leave them."""

@@ -7,7 +7,7 @@ from typing import Final
 from tests.system import kubeserver
 from tests.system.made_once import made_once
 
-CHART: Final = Path(__file__).parents[2] / "packaging/helm/trialboot"
+CHART: Final = Path(__file__).parents[2] / "packaging/cluster/helm/trialboot"
 
 
 def program(major: int) -> Path:

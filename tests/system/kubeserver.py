@@ -42,7 +42,7 @@ extendedKeyUsage = serverAuth
 subjectAltName = IP:127.0.0.1, IP:{SERVER}, IP:10.96.0.1, DNS:kubernetes
 """
 """A section for openssl: pods know the server by the address of its Service."""
-MANIFEST: Final = Path(__file__).parents[2] / "packaging/kubernetes/fleet.yaml"
+MANIFEST: Final = Path(__file__).parents[2] / "packaging/cluster/kubernetes/fleet.yaml"
 _SECONDS: Final = 300.0
 """The most that a start takes, or one command, on a machine that is busy with others."""
 _CLOSED: Final = (ConnectionError, ssl.SSLEOFError)

@@ -70,7 +70,7 @@ def test_chart_renders_same_objects_as_plain_manifest(tmp_path: Path) -> None:
             wanted["metadata"].setdefault("annotations", {})["helm.sh/resource-policy"] = "keep"
         assert one == wanted
     dashboard = found["ConfigMap", "trialboot-dashboard"]["data"]["trialboot.json"]
-    assert dashboard == (ROOT / "packaging/grafana/trialboot.json").read_text()
+    assert dashboard == (ROOT / "packaging/cluster/grafana/trialboot.json").read_text()
 
 
 def test_chart_that_is_only_rendered_gets_its_budget_from_the_values(tmp_path: Path) -> None:

@@ -21,11 +21,10 @@ from trialboot.records import verdict_records
 
 PYTHON = "/usr/lib/trialboot/python/bin/python3"
 PLUGIN = "/usr/lib/python3/dist-packages/dnf-plugins/trialboot.py"
-OLD_ANSWER = "/etc/trialboot/trialboot.d/10-upgrade.toml"
 # The files of an earlier release that an upgrade meets.
 OLD_SPEC = f"""\
 Name: trialboot
-Version: VERSION
+Version: 0.3.0
 Release: 1
 Summary: an earlier release
 License: none
@@ -36,7 +35,7 @@ AutoReqProv: no
 cd %{{buildroot}}
 install -D /dev/null .{PLUGIN}
 install -D /dev/null usr/bin/trialboot
-printf '#!/bin/sh\\necho trialboot VERSION\\n' >usr/bin/trialboot
+printf '#!/bin/sh\\necho trialboot 0.3.0\\n' >usr/bin/trialboot
 install -D -m 644 -t usr/lib/systemd/system {REPOSITORY}/systemd/trialbootd.service
 %files
 {PLUGIN}
@@ -87,22 +86,16 @@ def test_reinstalling_python_restores_links_to_our_modules_and_dnf_plugin(host: 
 
 
 @pytest.mark.parametrize("release", ["rhel-10-epel"])
-@pytest.mark.parametrize(("version", "keeps_answer"), [("0.2.0", True), ("0.3.0", False)])
-def test_upgrade_from_older_release_enables_all_units(
-    host: RpmHost, tmp_path: Path, version: str, keeps_answer: bool
-) -> None:
-    (tmp_path / "old.spec").write_text(OLD_SPEC.replace("VERSION", version))
+def test_upgrade_from_older_release_enables_all_units(host: RpmHost, tmp_path: Path) -> None:
+    (tmp_path / "old.spec").write_text(OLD_SPEC)
     defines = ("--define", f"_topdir {tmp_path}", "--define", f"_rpmdir {host.place}/root")
     command.output("rpmbuild", "-bb", "--quiet", *defines, tmp_path / "old.spec")
-    old = f"/root/noarch/trialboot-{version}-1.noarch.rpm"
+    old = "/root/noarch/trialboot-0.3.0-1.noarch.rpm"
     host.dnf("install", "system-release", old)
     host.run("systemctl", "enable", "trialbootd.service")
     host.dnf("upgrade", "trialboot")
     assert units(host)["enabled"] == STARTED_BY_BOOT
     assert (host.place / PLUGIN[1:]).is_symlink()
-    assert host.exists(OLD_ANSWER) is keeps_answer
-    host.dnf("downgrade", old)
-    assert not host.exists(OLD_ANSWER)
 
 
 @pytest.fixture(scope="module")

@@ -91,6 +91,6 @@ def test_sizes_are_those_of_the_simulation_and_a_full_board_is_pruned(tmp_path):
         fill_board(server, FULL // ENTRY_TEXT + 1)
         with ApiClient(host) as api:
             full = read_board(api)
-            prune_board(host, api, replace(full, nodes=read_node_facts(api, full, waiting_node())))
+            prune_board(api, replace(full, nodes=read_node_facts(api, full, waiting_node())))
             assert len(read_board(api).entries) == len(full.entries) - MAX_AT_ONCE
     assert measured == pytest.approx(assumed, rel=0.1)

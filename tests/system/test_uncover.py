@@ -60,7 +60,7 @@ sh /srv/uncover
 @pytest.mark.parametrize("debian", ["trixie", "sid"], indirect=True)
 def test_kernel_finds_kept_modules_after_a_soft_reboot(machine: Machine) -> None:
     places = {"proc": "/run/kernel", "modprobe_path": "/run/kernel/modprobe"}
-    write(machine.place, "srv/uncover", with_places("packaging/boot/uncover", **places))
+    write(machine.place, "srv/uncover", with_places("packaging/node/boot/uncover", **places))
     machine.run(("sh", "-ec", ROLLED_BACK))
     # After a boot, systemd reads a new mount up to a second late, and its options later still.
     options = ("systemctl", "show", "-POptions", "run-trialboot-late.mount")

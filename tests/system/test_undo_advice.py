@@ -28,20 +28,23 @@ from tests.unit.features.doctor.rules.hosts import WELL
 from tests.vm import command
 from trialboot.core.basic_host_facts import Package, Unknown
 from trialboot.core.packages.package_changes import diff_packages, group_by_source
-from trialboot.core.packages.package_commands import build_hold_command, build_undo_command
-from trialboot.core.packages.repair_progress import RepairProgress
-from trialboot.core.packages.repair_step import (
-    Downgrade,
-    Reinstall,
-    choose_repair_step,
-    plan_reinstall,
-)
-from trialboot.core.packages.suspect_packages import ChangedPackages
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.update.update_origin import BootSetOrigin, find_boot_set_origin
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.doctor.rules.kernel_updates import check_host_receives_kernel_updates
+from trialboot.package_rollout.repair.package_commands import (
+    build_hold_command,
+    build_undo_command,
+)
+from trialboot.package_rollout.repair.repair_progress import RepairProgress
+from trialboot.package_rollout.repair.repair_step import (
+    Downgrade,
+    Reinstall,
+    choose_repair_step,
+    plan_reinstall,
+)
+from trialboot.package_rollout.suspect_packages import ChangedPackages
 from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
 

@@ -9,7 +9,7 @@ import pytest
 from tests.system import roots
 from tests.vm.node import REPOSITORY
 
-OURS = REPOSITORY / "packaging/watchdog"
+OURS = REPOSITORY / "packaging/node/watchdog"
 PLACES = {
     "trialboot-watchdog": "usr/lib/trialboot/watchdog",
     "hooks/trialboot-watchdog": "usr/share/initramfs-tools/hooks",

@@ -7,7 +7,7 @@ from pathlib import Path
 from trialboot.cli.commands import GROUPS
 from trialboot.cli.parser import build_parser
 
-FOLDER = Path(__file__).parents[2] / "packaging/completion"
+FOLDER = Path(__file__).parents[2] / "packaging/node/completion"
 HEAD = "# Made by tests/unit/completions.py from the command's own parser: do not edit.\n"
 
 

@@ -17,10 +17,10 @@ from pathlib import Path
 import pytest
 
 from tests.unit.recorded import compare_block
-from trialboot.core.rollout.packages.failure_states import FAILURE_MOVES
-from trialboot.core.rollout.packages.turn_states import TURN_MOVES
 from trialboot.core.trial.state_machine.transitions import LEGAL
 from trialboot.features.fleet.rules.turns.at_risk import RISK_RULES, AtRiskReason
+from trialboot.package_rollout.failures.failure_states import FAILURE_MOVES
+from trialboot.package_rollout.turn.turn_states import TURN_MOVES
 
 ROOT = Path(__file__).parents[2]
 AGENT = ROOT / "agent"
@@ -256,7 +256,12 @@ def test_status_does_not_load_the_rules(module: str) -> None:
 
 ROLLOUT = [
     path
-    for folder in ("core/rollout", "features/fleet/rules")
+    for folder in (
+        "core/rollout",
+        "features/fleet/rules",
+        "package_rollout/failures",
+        "package_rollout/turn",
+    )
     for path in sorted((AGENT / "trialboot" / folder).rglob("*.py"))
 ]
 
@@ -321,21 +326,21 @@ def test_no_condition_of_the_rollout_has_more_than_three_parts() -> None:
     assert found == set()
 
 
-@pytest.mark.parametrize(
-    "folder",
-    [
-        *(f"core/{x}" for x in ("checks", "trial/state_machine", "trial/execution")),
-        *(f"features/fleet/rules/{x}" for x in ("entries", "packages", "polls")),
-        *(f"features/fleet/rules/{x}" for x in ("soaks", "trials", "turns")),
-    ],
-)
-def test_rules_name_no_older_release(folder: str) -> None:
-    """What a release has stored otherwise stands beside the stored form."""
-    texts = {x.name: x.read_text("utf-8") for x in (AGENT / "trialboot" / folder).rglob("*.py")}
-    assert texts
-    assert [
-        name for name, text in texts.items() if re.search(r"\b0[._]\d+[._]0\b(?!\.)", text)
-    ] == []
+def test_architecture_gives_the_true_size_of_the_trusted_code() -> None:
+    text = (ROOT / "docs/dev/architecture.md").read_text(encoding="utf-8")
+    (told,) = re.findall(r"all that they import, they have about ([\d,]+) lines", text)
+    settings = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
+    listed = settings.partition('name = "Trusted code')[2].partition("source_modules")[2]
+    entries = re.findall(r"trialboot\.(?:daemon|workers)\.\w+", listed.partition("]")[0])
+    loaded = (x for x in modules_of(", ".join(entries)).split() if x.startswith("trialboot"))
+    lines = sum(Path(find_spec(name).origin).read_bytes().count(b"\n") for name in loaded)
+    assert int(told.replace(",", "")) == pytest.approx(lines, rel=0.05)
+
+
+def test_only_migrations_name_a_release() -> None:
+    release = re.compile(r"(?<![\d.])0\.[1-9]\d?\.0(?!\.?\d)")
+    places = {x.relative_to(AGENT) for x in MODULES if release.search(x.read_text("utf-8"))}
+    assert {str(x) for x in places if "migrations" not in str(x)} <= {"trialboot/__init__.py"}
 
 
 @pytest.mark.parametrize(

@@ -36,8 +36,6 @@ from trialboot.core.menus.known_good_entry_edits import (
 )
 from trialboot.core.menus.menu import GRUB_BLS
 from trialboot.core.menus.systemd_boot import format_known_good_entry
-from trialboot.core.packages.apt_answers import parse_simulated_install
-from trialboot.core.packages.dnf_plan import parse_dnf5_table
 from trialboot.core.packages.package_run_journal import add_finished_run
 from trialboot.core.packages.transaction import Transaction, describe_transaction
 from trialboot.core.text.safe_text import sanitize_user_reason
@@ -60,6 +58,8 @@ from trialboot.features.rehearsal.rules.root_disk import choose_root_disk
 from trialboot.host.file_systems.size_limited_reads import sanitize_line
 from trialboot.host.run_programs import run_command
 from trialboot.loaders.host_menu_backup import describe_dropped_args_and_initrds
+from trialboot.package_rollout.plan.dnf_plan import parse_dnf5_table
+from trialboot.package_rollout.repair.apt_answers import parse_simulated_install
 from trialboot.records.worker_trouble import Trouble, worker_trouble_record
 from trialboot.report import state_file
 from trialboot.report.to_json.accepted_losses_json import losses_to_json

@@ -30,8 +30,8 @@ from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
 from trialboot.records import accepted_loss_records, verdict_records
 from trialboot.report.rows.common_screen_rows import AT_REST
+from trialboot.report.state.migrations import add_missing_state_keys
 from trialboot.report.state.monitoring_summary import list_known_losses_of_state
-from trialboot.report.state.older_state_files import add_missing_state_keys
 from trialboot.report.state.state_json_types import StateJson
 from trialboot.report.state.why_boot_failed import verdict_reasons_and_evidence
 from trialboot.verification.accepted_loss_store import read_baseline_lines
@@ -70,7 +70,7 @@ def accept_command(host: Host, *, lines: Sequence[str], undo: bool, yes: bool = 
             return _NOT_SOUND
         print_message_to_stderr("this boot is sound")
     failed = state["condemned"][-1] if state["condemned"] else None
-    # Before 0.6.0 no losses were stored. But this boot had all faults of that trial, and is sound.
+    # Its losses may not be stored. But this boot had all faults of that trial, and is sound.
     if failed and (
         has_failed_only_by_accepted_losses(last, failed["at"], accepted)
         or (failed["control"] == KnownGoodComparison.NODE and not was_in_order)

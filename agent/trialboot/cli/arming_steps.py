@@ -62,7 +62,8 @@ def default_settings_undone_on_error(
                     raise LoaderError(f"not armed: {error}; {way}") from error
                 rows.append(("not set", f"{setting}: {error}"))
             else:
-                written += [setting] * is_changed
+                if is_changed:
+                    written.append(setting)
                 rows.append(("set", f"{setting}: {_EFFECTS[setting]}"))
         yield rows
     except TrialbootError:

@@ -168,7 +168,6 @@ GROUPS: Final = {
             "trialboot disarm",
             make_flag("--force", "even if the next boot then loads what has failed"),
             YES,
-            names="disarm observe",
         ),
         Subcommand(
             "cli.configuration.config_command",

@@ -11,7 +11,7 @@ from trialboot.cli.terminal import print_lines, print_message_to_stderr, warn_an
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import HostError
 from trialboot.core.protection.doctor_setting import DoctorSetting
-from trialboot.features.doctor.renew_drop_in import renew_drop_in
+from trialboot.features.doctor.migrations import renew_drop_in
 from trialboot.features.install import install_system_files
 from trialboot.features.install.install_system_files import PythonEnvironment
 from trialboot.features.install.python_environment import current_python_environment

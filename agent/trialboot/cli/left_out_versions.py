@@ -3,16 +3,16 @@
 from trialboot.cli.upgrade_question import Plan, is_plan_outdated, make_plan
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import APT_CONFIG
-from trialboot.core.rollout.packages.upgrade_stops import (
+from trialboot.host.host import Host
+from trialboot.package_rollout.stops.upgrade_stops import (
     UpgradeStops,
     select_versions_to_leave_out,
 )
-from trialboot.core.rollout.packages.waiting_packages import (
+from trialboot.package_rollout.stops.waiting_packages import (
     WaitingPackages,
     list_newer_versions,
     list_waiting_packages,
 )
-from trialboot.host.host import Host
 from trialboot.records.package_result_records import STOPS
 from trialboot.records.waiting_package_records import LEFT_OUT, load_part, save_part
 from trialboot.writers.upgrade_blacklist import write_upgrade_blacklist

@@ -11,18 +11,18 @@ from datetime import datetime, timedelta, timezone
 from trialboot.cli.daemon_client import call_daemon, raise_if_daemon_refuses
 from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.core.errors import HostError
-from trialboot.core.rollout.packages.package_results import with_retry
 from trialboot.core.status_enums import Phase
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.stored_board_answers import POLL_STATE
 from trialboot.host.host import Host
+from trialboot.package_rollout.failures.package_results import with_retry
 from trialboot.records.package_result_records import load_package_facts
 from trialboot.records.trial_records import read_trial
 from trialboot.report import state_file
 from trialboot.report.rows.common_screen_rows import text_if_in_cluster
-from trialboot.report.state.older_state_files import add_missing_state_keys
+from trialboot.report.state.migrations import add_missing_state_keys
 from trialboot.report.state.state_json_types import BootSetJson, StateJson
 from trialboot.report.state.why_boot_failed import failure_reasons, is_change_to_blame
 

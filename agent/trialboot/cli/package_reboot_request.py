@@ -22,7 +22,7 @@ def is_reboot_requested(host: Host) -> bool:
 
 def _would_dnf_request_reboot(host: Host) -> bool:
     # The journal's classes are a tenth of the cost of kured's sentinel, which runs each minute.
-    from trialboot.core.packages.dnf_needs_reboot import do_new_packages_need_reboot  # noqa: PLC0415
+    from trialboot.package_rollout.plan.dnf_needs_reboot import do_new_packages_need_reboot  # noqa: PLC0415
     from trialboot.records.package_records import JOURNAL  # noqa: PLC0415
 
     journal = JOURNAL.load(host)

@@ -10,15 +10,31 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.pings import is_any_loss_on_this_node
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import SourceChange
-from trialboot.core.packages.package_commands import is_rpm
-from trialboot.core.packages.repair_progress import (
+from trialboot.core.packages.run_order import find_start_of_period
+from trialboot.core.packages.transaction import Journal
+from trialboot.core.status_enums import Outcome, Phase
+from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
+from trialboot.host.host import Host
+from trialboot.package_rollout.failures.failure_states import BLAMING, FailureState
+from trialboot.package_rollout.failures.package_failure_suspects import (
+    find_start_of_failures,
+    list_lasting_failures,
+)
+from trialboot.package_rollout.failures.package_results import (
+    PackageFailure,
+    find_place_of_failure,
+    get_source,
+    split_version,
+)
+from trialboot.package_rollout.repair.package_commands import is_rpm
+from trialboot.package_rollout.repair.repair_progress import (
     RepairProgress,
     find_repair_progress,
     find_start_of_repair,
     list_downgrades_before_last,
     list_downgrades_in_effect,
 )
-from trialboot.core.packages.repair_step import (
+from trialboot.package_rollout.repair.repair_step import (
     AwaitVerdict,
     Downgrade,
     NoSuspectLeft,
@@ -26,23 +42,7 @@ from trialboot.core.packages.repair_step import (
     choose_repair_step,
     plan_reinstall,
 )
-from trialboot.core.packages.run_order import find_start_of_period
-from trialboot.core.packages.snapshot_archive import SOURCES_FILE
-from trialboot.core.packages.transaction import Journal
-from trialboot.core.rollout.packages.failure_states import BLAMING, FailureState
-from trialboot.core.rollout.packages.package_failure_suspects import (
-    find_start_of_failures,
-    list_lasting_failures,
-)
-from trialboot.core.rollout.packages.package_results import (
-    PackageFailure,
-    find_place_of_failure,
-    get_source,
-    split_version,
-)
-from trialboot.core.status_enums import Outcome, Phase
-from trialboot.features.history.history_file import read_last_sound_boot_time_if_needed
-from trialboot.host.host import Host
+from trialboot.package_rollout.repair.snapshot_archive import SOURCES_FILE
 from trialboot.readers.apt_versions import InstalledApt, read_held_packages
 from trialboot.records.package_records import JOURNAL
 from trialboot.records.package_result_records import load_package_failures

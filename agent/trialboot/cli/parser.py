@@ -40,13 +40,9 @@ class Subcommand:
     module is imported, so that the other commands cost no time.
     """
 
-    def __init__(
-        self, function: str, text: str, example: str, *options: Option, names: str = ""
-    ) -> None:
+    def __init__(self, function: str, text: str, example: str, *options: Option) -> None:
         self.function = function
-        name = function.rpartition(".")[2].removesuffix("_command").replace("_", "-")
-        self.names = (names or name).split()
-        """Its name, by default that of its function, followed by older aliases."""
+        self.name = function.rpartition(".")[2].removesuffix("_command").replace("_", "-")
         self.text = text
         """What it does. The list of all commands shows it up to the first semicolon."""
         self.example = example
@@ -70,9 +66,9 @@ class _Parser(argparse.ArgumentParser):
         if self.groups is None:
             return f"{super().format_help()}\nexample:\n  {self.example}\n"
         blocks: list[Block] = [f"usage: {_USAGE}", "", _ABOUT]
-        width = max(len(each.names[0]) for group in self.groups.values() for each in group)
+        width = max(len(each.name) for group in self.groups.values() for each in group)
         for title, group in self.groups.items():
-            rows = [(one.names[0].ljust(width), one.text.partition(";")[0]) for one in group]
+            rows = [(one.name.ljust(width), one.text.partition(";")[0]) for one in group]
             blocks += ["", ColoredText(TextColor.STRONG, f"{title}:"), Table(rows)]
         blocks += ["", ColoredText(TextColor.STRONG, _PLUGIN), Table(_PLUGIN_ROWS)]
         blocks += ["", "«trialboot COMMAND --help» shows options and an example."]
@@ -88,8 +84,7 @@ def build_parser(groups: Groups) -> tuple[_Parser, Mapping[str, _Parser]]:
     parser.add_argument("--version", action="version", version=f"trialboot {__version__}")
     adding = parser.add_subparsers(required=True, metavar="COMMAND", prog="trialboot")
     for command in (command for group in groups.values() for command in group):
-        name, *aliases = command.names
-        one = adding.add_parser(name, aliases=aliases, description=command.text)
+        one = adding.add_parser(command.name, description=command.text)
         one.example = command.example
         one.set_defaults(function=command.function)
         for add in command.options:
@@ -100,7 +95,7 @@ def build_parser(groups: Groups) -> tuple[_Parser, Mapping[str, _Parser]]:
 def parse_command_line(groups: Groups, words: Sequence[str]) -> dict[str, Any]:
     """Return the function and the options of a command line. Exits with 2 if it is wrong."""
     words = _normalize_argv(words)
-    named = [one for group in groups.values() for one in group if words[0] in one.names]
+    named = [one for group in groups.values() for one in group if words[0] == one.name]
     parser, commands = build_parser({"": named} if named else groups)
     if words[0] in _ONLY_IN_PLUGIN:
         _exit_with_pointer_to_plugin(parser, words[0])

@@ -10,7 +10,11 @@ from trialboot.config import read_config
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.rollout.packages.package_results import (
+from trialboot.core.status_enums import BoardAnswer
+from trialboot.features.fleet.stored_poll_orders import load_poll_orders
+from trialboot.host.host import Host
+from trialboot.host.records import store_unstored
+from trialboot.package_rollout.failures.package_results import (
     ASKER_WAITS,
     UpgradeRequest,
     continue_wait,
@@ -18,14 +22,11 @@ from trialboot.core.rollout.packages.package_results import (
     get_source,
     name_version,
 )
-from trialboot.core.rollout.packages.upgrade_stops import find_remembered_stop
-from trialboot.core.status_enums import BoardAnswer
-from trialboot.host.host import Host
-from trialboot.host.records import store_unstored
+from trialboot.package_rollout.stops.upgrade_stops import find_remembered_stop
 from trialboot.readers.package_hook_notes import read_package_hook_notes
 from trialboot.readers.plan_inputs import PlanInputs, read_plan_inputs
 from trialboot.readers.upgrade_plan import read_upgrade_plan
-from trialboot.records.fleet_records import LAST_ANSWER, load_poll_orders
+from trialboot.records.fleet_records import LAST_ANSWER
 from trialboot.records.package_result_records import DONE, REQUEST, STOPS, load_package_facts
 
 SHORTEST_PAUSE, PAUSE = 10.0, 120.0

@@ -150,8 +150,8 @@ def _explain_missing_credential(folders: KubeletFolders) -> str:
 def _has_unreported_failure(host: Host) -> bool:
     """Return whether this node's first contact with its cluster could cordon or stop anything.
 
-    Releases up to 0.10.0 found a credential only in the usual places, and an upgrade of trialboot
-    must stop nothing by itself.
+    The node may have failed before its credential was found, and an upgrade of trialboot that
+    finds it must stop nothing by itself.
     """
     from trialboot.records import node_object_records  # noqa: PLC0415  slow, and rarely needed
 

@@ -21,8 +21,6 @@ class Unknown:
 class Package:
     """One installed package of the package database."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"source", "source_version"})
-
     name: str
     architecture: str
     version: str

@@ -32,7 +32,7 @@ class BootSet:
     """SHA-256 of the device tree that the entry loads; empty if the kernel gets the firmware's."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"devicetree"})
-    """Fields that records and the fingerprint omit while empty, to match releases up to 0.2.0."""
+    """Fields that a manifest and the fingerprint omit while empty, so that stored ones match."""
 
     @property
     def fingerprint(self) -> Fingerprint:

@@ -11,7 +11,7 @@ class Moment:
 
     at: Timestamp
     boot: str
-    """Empty if an older release has stored only the date."""
+    """Empty if a record has only the date."""
     uptime: float
     """Seconds since the kernel of `boot` started."""
 

@@ -192,14 +192,16 @@ class Bus:
         """Return the descriptor that is readable when a message has arrived."""
         return int(self.connection.get_unix_fd())
 
-    def dispatch_messages(self) -> None:
-        """Handle all messages that have arrived. Call it before every sleep, readable or not.
+    def dispatch_messages(self) -> bool:
+        """Handle all messages that have arrived, and return whether there was one.
 
-        A signal that arrives during a blocking call is queued in libdbus, and the descriptor does
-        not become readable for it.
+        Call it before every sleep: a signal that arrives during a blocking call is queued in
+        libdbus, and the descriptor does not become readable for it.
         """
+        had_message = False
         while self._glib.g_main_context_iteration(None, 0):
-            pass
+            had_message = True
+        return had_message
 
     def acquire_name(self) -> None:
         """Request our name on the bus. Raises `HostError` if another daemon has it."""

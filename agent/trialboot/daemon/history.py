@@ -12,14 +12,7 @@ from trialboot.core.packages.run_times_and_restarts import (
     list_services_that_may_explain,
     list_times_of_package_runs,
 )
-from trialboot.core.packages.suspect_packages import list_changed_packages
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.rollout.packages.package_failure_suspects import (
-    list_lasting_failures,
-    list_suspects,
-    would_suspects_be_recorded,
-)
-from trialboot.core.rollout.packages.package_results import PackageFailure
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.events import Judgement
@@ -41,6 +34,13 @@ from trialboot.features.history.rules.boots import (
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.host.systemd import read_start_of_unit
+from trialboot.package_rollout.failures.package_failure_suspects import (
+    list_lasting_failures,
+    list_suspects,
+    would_suspects_be_recorded,
+)
+from trialboot.package_rollout.failures.package_results import PackageFailure
+from trialboot.package_rollout.suspect_packages import list_changed_packages
 from trialboot.records import duration_and_counter_records
 
 _RELEASE = "/proc/sys/kernel/osrelease"

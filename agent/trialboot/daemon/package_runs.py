@@ -10,6 +10,7 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import BootId, Unknown, empty_if_unknown
 from trialboot.core.errors import StoreError
+from trialboot.core.migrations.package_sources import add_missing_sources
 from trialboot.core.moment import Moment
 from trialboot.core.packages.hook_note import HookNote
 from trialboot.core.packages.node_upgrades import (
@@ -22,7 +23,6 @@ from trialboot.core.packages.node_versions import VersionSighting
 from trialboot.core.packages.package_changes import PackageChange, has_boot_package
 from trialboot.core.packages.package_contents import PackageContents
 from trialboot.core.packages.package_run_journal import (
-    add_missing_sources,
     apply_notes_to_package_journal,
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,
@@ -52,6 +52,8 @@ class PackageRuns:
         self._boot = boot
         self.journal: Journal = self._load_package_journal()
         self._has_sources = False
+        self._imported: tuple[str, ...] | None = None
+        """The files of the notes that the journal has, until they are deleted."""
 
     def _load_package_journal(self) -> Journal:
         size = 0
@@ -88,11 +90,12 @@ class PackageRuns:
         return has_boot_package((*run.planned, *(row.name for row in changes)))
 
     def import_hook_notes(self) -> tuple[HookNote, ...]:
-        """Move the hooks' notes into the journal, and return them. Close a run that has died.
+        """Add the hooks' notes to the journal, and return them. Close a run that has died.
 
-        On `StoreError` the notes stay in the spool.
+        On `StoreError` the notes are read again by the next call.
         """
-        spooled = package_hook_notes.read_package_hook_notes(self._host)
+        imported = self._imported or ()
+        spooled = package_hook_notes.read_package_hook_notes(self._host, skip=imported)
         journal = apply_notes_to_package_journal(
             self.journal,
             spooled.notes,
@@ -104,8 +107,14 @@ class PackageRuns:
             locked=package_hook_notes.is_package_database_locked(self._host),
         )
         self._save_package_journal(journal)
-        package_hook_notes.remove_package_hook_notes(self._host, spooled.files)
+        self._imported = (*imported, *spooled.files)
         return spooled.notes
+
+    def delete_imported_notes(self) -> None:
+        """Empty the spool. The state must show its notes by then: «status --watch» trusts that."""
+        files, self._imported = self._imported, None
+        if files is not None:
+            package_hook_notes.remove_package_hook_notes(self._host, files)
 
     def reconcile_with_snapshot(self, next_boot: NextBoot, time: Timestamp) -> Transaction | None:
         """Add what a snapshot found in the package databases; return the run that this settles."""

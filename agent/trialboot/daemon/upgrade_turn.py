@@ -3,13 +3,10 @@
 from contextlib import suppress
 
 from trialboot.core.errors import StoreError
-from trialboot.core.rollout.packages.older_upgrade_turn import (
-    OlderTurnProgress,
-    complete_older_turn,
-)
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.host import records
 from trialboot.host.host import Host
+from trialboot.package_rollout.failures.migrations import OlderTurnProgress, complete_older_turn
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 from trialboot.records.package_result_records import RESULTS, TURN, load_upgrade_turn
 
 
@@ -21,9 +18,7 @@ class UpgradeTurnRecord:
         self.turn = self._stored = load_upgrade_turn(host)
         older = records.load(host, RESULTS, OlderTurnProgress)
         if self.turn and isinstance(older, OlderTurnProgress):
-            # 0.9.0 named no takers, and left the copy of a turn that it had deleted.
-            was_deleted = not (self.turn.takers or host.exists(TURN))
-            self.change(None if was_deleted else complete_older_turn(self.turn, older))
+            self.change(complete_older_turn(self.turn, older, is_from_copy=not host.exists(TURN)))
 
     @property
     def is_stored(self) -> bool:

@@ -14,7 +14,11 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.packages.apt_answers import (
+from trialboot.core.packages.package_changes import PackageChange
+from trialboot.core.timestamp import Timestamp
+from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
+from trialboot.host.host import Host
+from trialboot.package_rollout.repair.apt_answers import (
     INDEX_FORMAT,
     ListedVersion,
     PackageIndex,
@@ -23,16 +27,12 @@ from trialboot.core.packages.apt_answers import (
     parse_listed_versions,
     parse_simulated_install,
 )
-from trialboot.core.packages.package_changes import PackageChange
-from trialboot.core.packages.snapshot_archive import (
+from trialboot.package_rollout.repair.snapshot_archive import (
     SOURCES_FILE,
     LoggedChange,
     list_times_when_listed,
     parse_dpkg_log,
 )
-from trialboot.core.timestamp import Timestamp
-from trialboot.host.file_systems.size_limited_reads import read_with_size_limit
-from trialboot.host.host import Host
 
 _CACHE: Final = "/var/cache/apt/archives"
 _MAX_BYTES: Final = 1 << 24

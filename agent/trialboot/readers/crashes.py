@@ -66,12 +66,6 @@ def read_crash_logs(host: Host, *, until: float = inf) -> tuple[CrashLog, ...]:
     return tuple(dumps[-_MAX_LOGS:])
 
 
-def identify_pstore_logs_as_older_release(host: Host) -> tuple[str, ...]:
-    """Return the identities by which 0.4.0 knows the panics that systemd-pstore has archived."""
-    paths = sorted(_glob_or_empty(host, _PSTORE[0], f"**/{_JOINED}"), key=_mtime_sort_key)
-    return tuple(_identify(_read_or_empty(path)) for path in paths[-_MAX_LOGS:])
-
-
 def _identify(log: bytes) -> str:
     """Identify a log by its content: systemd-pstore may archive the same one at each boot."""
     return sha256(log).hexdigest()[:16]

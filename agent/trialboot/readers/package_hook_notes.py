@@ -1,13 +1,13 @@
 """Reads the notes of the package managers' hooks, and whether a package manager still runs.
 
-The format is defined by packaging/dpkg/package-hook: `key=value` lines, of which the last is
+The format is defined by packaging/node/dpkg/package-hook: `key=value` lines, of which the last is
 `end`; a file without it is incomplete.
 """
 
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timezone
@@ -37,13 +37,13 @@ class PendingHookNotes:
     files: tuple[str, ...]
 
 
-def read_package_hook_notes(host: Host) -> PendingHookNotes:
-    """Read all notes. Remove them once the journal has them; notes read twice count once there."""
+def read_package_hook_notes(host: Host, skip: Collection[str] = ()) -> PendingHookNotes:
+    """Read all notes but the files in `skip`. A note that is read twice counts only once."""
     notes, files = [], []
     for path in sorted(host.path(FOLDER).glob("*.ev")):
         # A note that cannot be read now is tried again at the next wake-up.
         with suppress(OSError):
-            if path.is_file():
+            if path.name not in skip and path.is_file():
                 changed = datetime.fromtimestamp(path.stat().st_mtime, timezone.utc)
                 notes.append(
                     parse_package_hook_note(_read_hook_note_text(path), to_timestamp(changed))

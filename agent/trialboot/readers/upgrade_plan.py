@@ -11,20 +11,20 @@ from typing import Final, TypeAlias
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.packages.automatic_upgrades import (
+from trialboot.core.packages.package_changes import add_rebuild
+from trialboot.host.host import Host, find_executable
+from trialboot.host.packages import apt_simulation, dnf_simulation
+from trialboot.package_rollout.plan.automatic_upgrades import (
     AutomaticReboot,
     DnfAutomaticSettings,
     parse_dnf_automatic,
 )
-from trialboot.core.packages.dnf_plan import (
+from trialboot.package_rollout.plan.dnf_plan import (
     DNF5_PACKAGE_FORMAT,
     name_dnf5_sources,
     parse_dnf4_plan,
     parse_dnf5_table,
 )
-from trialboot.core.packages.package_changes import add_rebuild
-from trialboot.host.host import Host, find_executable
-from trialboot.host.packages import apt_simulation, dnf_simulation
 
 _DPKG: Final = "/var/lib/dpkg/status"
 _UNATTENDED: Final = "/usr/bin/unattended-upgrade"

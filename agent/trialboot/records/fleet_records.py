@@ -5,7 +5,6 @@ from typing import Final
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
-from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.host.host import Host
 from trialboot.host.records import Record
 
@@ -15,26 +14,16 @@ WAITING: Final = Record(f"{STATE}/waiting.json", OneShotAwaitingTurn)
 """The one-shot that waits for a reboot with permission. No file: none waits."""
 LAST_ANSWER: Final = Record(f"{RUN}/fleet.json", LastBoardAnswer)
 """The fleet's last answer, for people and metrics."""
-ORDERS: Final = Record(f"{RUN}/fleet-orders.json", PollOrders)
-"""What the last poll has left for the daemon, which deletes it once that is stored."""
 PERMISSION: Final = Record(f"{RUN}/leave", LastBoardAnswer)
 """The fleet's answer to the reboot that is under way."""
 CLUSTER_SIZE: Final = Record(f"{STATE}/cluster-size.json", int)
 """The number of Nodes when they were last listed."""
-PRUNING_REFUSED: Final = Record(f"{RUN}/pruning-refused.json", str)
-"""When the admission policy last refused that, as those up to 0.6.0 do."""
 
 
 def has_seen_board(host: Host) -> bool:
     """Return whether this node is known to have found a rollout board in its cluster."""
     membership = MEMBERSHIP.load(host)
     return isinstance(membership, BoardMembership) and membership.seen
-
-
-def load_poll_orders(host: Host) -> PollOrders:
-    """Return what the daemon has yet to do after a poll."""
-    orders = ORDERS.load(host)
-    return orders if isinstance(orders, PollOrders) else PollOrders()
 
 
 def load_fleet_membership(host: Host) -> BoardMembership:

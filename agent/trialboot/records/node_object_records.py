@@ -29,9 +29,6 @@ class DeliveredNodeState:
 
     STORED_AS: ClassVar[str] = "Delivered"
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"drain", "lacks_room", "is_overruled", "excluded_for"}
-    )
 
     desired: DesiredNodeState
     cordoned: bool

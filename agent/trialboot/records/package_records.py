@@ -19,7 +19,7 @@ PACKAGES_SEEN: Final = Record(f"{STATE}/packages-seen.json", tuple[Package, ...]
 CONTENTS: Final = Record(
     f"{STATE}/packages-with-settings.json", tuple[PackageContents | Package, ...]
 )
-"""What the packages of both lists ship. 0.11.0 has bare packages here: those with settings."""
+"""What the packages of both lists ship. Bare packages in it are skipped."""
 NODE_VERSIONS: Final = Record(f"{STATE}/node-versions.json", tuple[Package, ...])
 """The versions of the kubelet and the runtime whose changes are all in the journal."""
 SIGHTING: Final = Record(f"{RUN}/node-versions-seen.json", VersionSighting)

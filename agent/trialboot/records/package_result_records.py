@@ -6,17 +6,17 @@ Each record has one writer, which its description names.
 from typing import Final
 
 from trialboot.core.daemon_paths import RUN, STATE, UPGRADE_STOPS
-from trialboot.core.rollout.packages.package_results import (
+from trialboot.core.timestamp import Timestamp
+from trialboot.host.host import Host
+from trialboot.host.records import Record
+from trialboot.package_rollout.failures.package_results import (
     PackageFacts,
     PackageFailure,
     PackageResults,
     UpgradeRequest,
 )
-from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
-from trialboot.core.timestamp import Timestamp
-from trialboot.host.host import Host
-from trialboot.host.records import Record
+from trialboot.package_rollout.stops.upgrade_stops import UpgradeStops
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 
 RESULTS: Final = Record(f"{STATE}/package-results.json", PackageResults)
 """The daemon's."""

@@ -5,10 +5,10 @@ from typing import Final
 
 from trialboot.core.daemon_paths import RUN, STATE
 from trialboot.core.errors import StoreError
-from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade, is_skip_recent
 from trialboot.core.text.pod_quotes import drop_quotes
 from trialboot.host.host import Host
 from trialboot.host.records import Record
+from trialboot.package_rollout.stops.skipped_upgrade import SkippedUpgrade, is_skip_recent
 
 _SKIPPED: Final = (
     Record(f"{RUN}/upgrade-skipped.json", SkippedUpgrade, mode=0o644),

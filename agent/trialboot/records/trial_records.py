@@ -19,7 +19,7 @@ from trialboot.host.records import Record
 
 _DECISION: Final = Record(f"{STATE}/decision.json", Decision)
 _SET_ASIDE_AS: Final = "set aside as"
-"""Precedes a file's name in `Trial.report_only`. Older releases write it, so it is a format."""
+"""Precedes a file's name in `Trial.report_only`. It is part of the format."""
 _SET_ASIDE: Final = re.compile(rf"{_SET_ASIDE_AS} (\S+)")
 
 

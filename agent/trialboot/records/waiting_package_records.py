@@ -5,11 +5,11 @@ from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.daemon_paths import RUN, STATE
-from trialboot.core.rollout.packages.skipped_upgrade import SKIP_IS_SHOWN
-from trialboot.core.rollout.packages.waiting_packages import WaitingPackages, mark_freed_packages
 from trialboot.core.timestamp import seconds_between
 from trialboot.host.host import Host
 from trialboot.host.records import Record
+from trialboot.package_rollout.stops.skipped_upgrade import SKIP_IS_SHOWN
+from trialboot.package_rollout.stops.waiting_packages import WaitingPackages, mark_freed_packages
 from trialboot.records.package_result_records import STOPS
 
 LEFT_OUT: Final = Record(f"{STATE}/upgrade-left-out.json", WaitingPackages)

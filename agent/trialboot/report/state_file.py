@@ -25,8 +25,8 @@ from trialboot.report.daemon_down import (
     is_shutting_down,
 )
 from trialboot.report.login_notice import build_login_notice_lines, build_warning_lines
+from trialboot.report.state.migrations import add_missing_state_keys
 from trialboot.report.state.monitoring_summary import format_duration
-from trialboot.report.state.older_state_files import add_missing_state_keys
 from trialboot.report.state.state_json_types import StateJson, require_present
 
 FORMAT: Final = 1
@@ -36,7 +36,7 @@ MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
 _MESSAGE_FOR_PAM: Final = "/run/motd.d/trialboot"
 """A copy that SELinux lets sshd read. Only the rpm creates it: other hosts would show it twice."""
 NOTICE: Final = f"{RUN}/notice"
-"""packaging/dpkg/package-notice prints this file after a package run that touches what boots."""
+"""packaging/node/dpkg/package-notice prints this file after a run that touches what boots."""
 WARNINGS: Final = f"{RUN}/warnings"
 """It prints this one after any other run."""
 
@@ -163,4 +163,4 @@ def read_state(host: Host) -> StateJson:
         raise HostError(
             f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
         )
-    return add_missing_state_keys(state)  # an older release may have written it
+    return add_missing_state_keys(state)

@@ -259,8 +259,6 @@ def _find_booted_candidate(
 def _make_booted_set(
     context: NextBootContext, entry: EntryId, detail: BootSetDetails
 ) -> BootedSet:
-    # After a downgrade in this boot, the older release has to read the record.
-    detail = replace(detail, microcode_revision="")
     return BootedSet(
         boot=context.kernel.boot, entry=entry, detail=detail, settings=context.snapshot.settings
     )

@@ -38,7 +38,7 @@ from trialboot.readers import initrd, initrd_firmware
 from trialboot.readers.firmware_files import hash_unpacked_firmware
 from trialboot.readers.initrd_firmware import InitrdContents
 from trialboot.records.failed_firmware_on_board import load_fleet_firmware_failures
-from trialboot.records.failures_of_older_release import with_suspects_of_older_failures
+from trialboot.records.migrations import with_suspects_of_older_failures
 from trialboot.snapshot.boot_set_details import (
     NextBootContext,
     entry_file_paths,

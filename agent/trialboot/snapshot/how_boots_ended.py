@@ -20,7 +20,7 @@ from trialboot.core.trial.state import Trial
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.readers.crashes import read_crash_logs, was_reset_by_watchdog
-from trialboot.snapshot.counted_crash_logs import load_and_upgrade_boot_ends, save_boot_ends
+from trialboot.snapshot.migrations import load_and_upgrade_boot_ends, save_boot_ends
 
 UPTIMES: Final = f"{daemon_paths.STATE}/uptimes"
 

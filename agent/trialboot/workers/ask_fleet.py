@@ -32,7 +32,6 @@ from trialboot.core.rollout.board import (
     Permission,
 )
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.rollout.packages.package_results import list_past_runs
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.desired_node_state import (
     DesiredNodeState,
@@ -69,6 +68,7 @@ from trialboot.features.fleet.stored_board_answers import (
 )
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
+from trialboot.package_rollout.failures.package_results import list_past_runs
 from trialboot.readers import systemd_startup_state
 from trialboot.records import fleet_records, node_object_records, trial_records
 from trialboot.records.package_result_records import load_package_facts

@@ -179,7 +179,7 @@ def repair_kept_boot_set(
         raise BootStoreError(
             f"the boot set {short_fingerprint(boot_set.fingerprint)} cannot be repaired: {why}, "
             "and this host "
-            f"has its {lost} no more: «trialboot observe», and «trialboot arm» once the host's "
+            f"has its {lost} no more: «trialboot disarm», and «trialboot arm» once the host's "
             "own entry runs"
         )
     cache.update(hashes)

@@ -3,9 +3,9 @@
 import sys
 
 from trialboot.core.basic_host_facts import Unknown
-from trialboot.core.rollout.packages.package_results import name_version
 from trialboot.host.host import Host
 from trialboot.host.output import print_line
+from trialboot.package_rollout.failures.package_results import name_version
 from trialboot.readers.upgrade_plan import read_upgrade_plan
 from trialboot.records.package_records import PLAN
 from trialboot.workers import service

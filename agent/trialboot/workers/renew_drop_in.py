@@ -2,7 +2,7 @@
 
 import sys
 
-from trialboot.features.doctor.renew_drop_in import has_unsafe_drop_in, renew_drop_in
+from trialboot.features.doctor.migrations import has_unsafe_drop_in, renew_drop_in
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.workers import service

@@ -31,7 +31,7 @@ from tests.system.cluster.upgrade_nights import (
 from tests.system.switch import GATEWAY, SERVER
 from tests.vm.errors import CommandFailed
 from trialboot.core.rollout.board_entries import PACKAGES_FAILED
-from trialboot.core.rollout.packages.package_results import RUN_STAYS_SUSPECT
+from trialboot.package_rollout.failures.package_results import RUN_STAYS_SUSPECT
 
 pytestmark = pytest.mark.long
 

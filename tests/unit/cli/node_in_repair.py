@@ -14,12 +14,6 @@ from trialboot.core.moment import Moment
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Journal, PackageRunState, Transaction
 from trialboot.core.rollout.board import PackageFinding
-from trialboot.core.rollout.packages.package_failures import (
-    with_finding,
-    with_package_runs,
-    with_package_verdict,
-)
-from trialboot.core.rollout.packages.package_results import PackageResults
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.checks_of_this_boot import EVERY_CHECK
@@ -27,6 +21,10 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
 from trialboot.host.host import Host
+from trialboot.package_rollout.failures.follow_polls import with_finding
+from trialboot.package_rollout.failures.follow_runs import with_package_runs
+from trialboot.package_rollout.failures.follow_verdicts import with_package_verdict
+from trialboot.package_rollout.failures.package_results import PackageResults
 from trialboot.records.package_records import JOURNAL
 from trialboot.records.package_result_records import RESULTS
 from trialboot.records.trial_records import save_decision

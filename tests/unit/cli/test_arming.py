@@ -357,14 +357,11 @@ def test_arm_prompts_on_terminal_before_lowering_minimum_protection(
 # --- disarm -------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("word", ["disarm", "observe"])
-def test_disarm_reloads_daemon_and_lists_remaining_settings_made_by_doctor(
-    shell: Shell, word: str
-) -> None:
+def test_disarm_reloads_daemon_and_lists_remaining_settings_made_by_doctor(shell: Shell) -> None:
     systemd_boot(shell.root)
     shell.configure('mode = "armed"\n')
     shell.write("/etc/default/grub.d/trialboot-panic.cfg", "x")
-    assert shell.run(word) == 0
+    assert shell.run("disarm") == 0
     said = shell.err
     assert "being given back" in said, "the daemon begins with it now"
     assert "trialboot-panic.cfg stays; «trialboot doctor --unset panic» removes it" in said

@@ -310,11 +310,11 @@ def test_arm_changes_only_the_mode_line_in_config(
     assert node.run("arm") == 0
     assert node.file.read_text() == armed
     assert node.file.stat().st_mode & 0o777 == 0o644
-    assert node.run("observe") == 0
+    assert node.run("disarm") == 0
     assert node.file.read_text() == armed.replace('"armed"', '"observe"', 1)
 
 
-@pytest.mark.parametrize("command", ["arm", "disarm", "observe"])
+@pytest.mark.parametrize("command", ["arm", "disarm"])
 def test_arm_and_disarm_trigger_daemon_config_reload(node: Shell, command: str) -> None:
     assert node.run(command) == 0
     assert node.asked == ["Reload"]
@@ -391,7 +391,7 @@ def test_keyboard_interrupt_exits_130(shell: Shell) -> None:
 
 
 @pytest.mark.parametrize(
-    "command", [*chain(*cli.GROUPS.values())], ids=lambda command: command.names[0]
+    "command", [*chain(*cli.GROUPS.values())], ids=lambda command: command.name
 )
 def test_command_handler_parameters_match_cli_options(command: Any) -> None:
     module, _, name = command.function.rpartition(".")

@@ -11,10 +11,10 @@ from tests.fakes.folder import folder_host
 from tests.unit.cli.node_in_repair import NO_CONTAINERS, NodeInRepair, list_commands
 from tests.unit.core.packages.changed_packages import k3s, row
 from tests.unit.report.states import PROVEN
-from trialboot.core.rollout.packages.package_results import PackageFailure
 from trialboot.core.status_enums import Outcome
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.verdict import Verdict
+from trialboot.package_rollout.failures.package_results import PackageFailure
 from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.screens.status_screen import build_status_screen
 

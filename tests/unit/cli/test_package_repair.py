@@ -13,14 +13,14 @@ from tests.unit.cli.node_in_repair import NO_CONTAINERS, NodeInRepair, list_comm
 from tests.unit.core.packages.changed_packages import row
 from tests.unit.report.states import PROVEN, WISH, change
 from trialboot.cli.package_repair import find_repair_advice
-from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, SOURCES_FILE
-from trialboot.core.rollout.packages.package_results import (
-    APPLICATIONS_RECOVER_WITHIN,
-    PackageFailure,
-)
 from trialboot.core.status_enums import ChangeArea, Outcome
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.verdict import Check, CheckAnswer, Verdict
+from trialboot.package_rollout.failures.package_results import (
+    APPLICATIONS_RECOVER_WITHIN,
+    PackageFailure,
+)
+from trialboot.package_rollout.repair.snapshot_archive import REMOVE_SNAPSHOTS, SOURCES_FILE
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.records.package_records import JOURNAL
 from trialboot.report.advice.headline_and_advice import choose_most_urgent_status

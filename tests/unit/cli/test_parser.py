@@ -42,7 +42,7 @@ def test_help_begins_with_the_daily_commands_and_names_all_of_the_plugin(shell: 
 
 
 def test_each_command_that_only_the_plugin_has_points_there(shell: Shell) -> None:
-    own = {name for command in chain(*GROUPS.values()) for name in command.names}
+    own = {command.name for command in chain(*GROUPS.values())}
     names = sorted(plugin._COMMANDS.keys() - own)
     assert "pause" in names
     for name in names:
@@ -51,12 +51,10 @@ def test_each_command_that_only_the_plugin_has_points_there(shell: Shell) -> Non
         assert f"Run 'kubectl trialboot {name}'" in shell.err
 
 
-@pytest.mark.parametrize(
-    "command", [*chain(*GROUPS.values())], ids=lambda command: command.names[0]
-)
+@pytest.mark.parametrize("command", [*chain(*GROUPS.values())], ids=lambda command: command.name)
 def test_command_help_includes_valid_example(shell: Shell, command: Subcommand) -> None:
-    assert exit_code_of(shell, "help", command.names[0]) == 0
-    assert shell.out.startswith(f"usage: trialboot {command.names[0]} ")
+    assert exit_code_of(shell, "help", command.name) == 0
+    assert shell.out.startswith(f"usage: trialboot {command.name} ")
     assert shell.out.endswith(f"\nexample:\n  {command.example}\n")
     calls = [shlex.split(part) for part in command.example.replace("|", "&&").split("&&")]
     used = [

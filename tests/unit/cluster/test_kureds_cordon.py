@@ -7,6 +7,7 @@ import pytest
 
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import Clock, folder_host, write
+from trialboot import __version__
 from trialboot.cli.kured import kured_command
 from trialboot.cluster.kured_cordon import find_start_of_kured_cordon
 from trialboot.config import PATH
@@ -20,11 +21,14 @@ LONG_AGO = Timestamp("2025-01-01T12:00:00Z")
 def state(phase: str, outcome: str = "", *against: str, cordon: bool = False) -> dict[str, Any]:
     return {
         "phase": phase,
+        "version": __version__,
         "mode": "armed",
         "pinned": True,
         "verdict": {"outcome": outcome, "checks": {}} if outcome else None,
         "may_reboot": {"answer": not against, "reasons": list(against)},
-        "cluster": {"cordon_wished": cordon},
+        "cluster": {"cordon_wished": cordon, "cordon_overruled": False},
+        "broken": "",
+        "awaits_verdict": False,
         "boot": "this",
         "running": {"release": "2"},
         "next": None,

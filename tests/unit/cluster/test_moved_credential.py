@@ -12,11 +12,11 @@ from tests.unit.core.trial.samples import RECOVERED, STEADY
 from tests.unit.features.fleet.rules.package_polls import FAILURE
 from trialboot.cluster.kubelet_credential import find_kubeconfig
 from trialboot.core.errors import ClusterError
-from trialboot.core.rollout.packages.package_results import PackageResults
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.state import Decision
 from trialboot.core.verdict import Verdict
 from trialboot.host.host import Host
+from trialboot.package_rollout.failures.package_results import PackageResults
 from trialboot.records import node_object_records, package_result_records, trial_records
 from trialboot.workers import node
 

@@ -101,7 +101,7 @@ def test_clock_that_was_set_back_starts_the_worker(desk):
 def test_worker_follows_each_verdict_while_an_update_waits(desk):
     desk.trial = flat_replace(WAITING, boot="b")
     trial_records.save_decision(desk.host, Decision(trial=desk.trial))
-    desk.node.update_labels()
+    desk.node.follow_summary("armed")
     assert all(desk.verify() for _ in range(4))
 
 

@@ -13,7 +13,6 @@ from trialboot.core.formats.kernel_command_line import (
     normalize_command_line,
 )
 from trialboot.core.menus.kept_boot_files import KeptBootFiles
-from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.status_enums import short_fingerprint
 from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
 
@@ -22,15 +21,6 @@ from trialboot.core.update.file_tree import HashedFileTree, hash_file_tree
 def test_changing_any_part_changes_the_fingerprint(part: str) -> None:
     changed: BootSet = replace(boot_set(), **{part: "another"})
     assert changed.fingerprint != boot_set().fingerprint
-
-
-def test_record_omits_devicetree_key_when_unset() -> None:
-    """A release that does not know the field refuses it."""
-    with_one = replace(boot_set(), devicetree="tree")
-    assert "devicetree" not in to_json_value(boot_set())
-    assert to_json_value(with_one)["devicetree"] == "tree"
-    for each in (boot_set(), with_one):
-        assert parse_record(BootSet, to_json_value(each)) == each
 
 
 def test_each_file_of_kept_boot_set_is_paired_with_its_bls_key() -> None:

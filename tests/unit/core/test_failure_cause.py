@@ -9,9 +9,6 @@ from trialboot.core.failure_cause import (
     strip_count_of_other_findings,
     summarize_cause,
 )
-from trialboot.core.record_codec import parse_record
-from trialboot.core.trial.state_types import Failure
-from trialboot.core.verdict import Verdict
 
 
 @pytest.mark.parametrize(
@@ -38,26 +35,6 @@ def test_resource_shortfall_is_read_back_as_about_a_pool():
 
 
 PROBE = "load test: 7.2 refuses «a probe» (EINVAL), 6.12 accepted it"
-
-
-@pytest.mark.parametrize(
-    ("findings", "expected"),
-    [
-        (["link a is gone", "the kernel refused cilium-agent: load program: EINVAL"], True),
-        (["load test: a.o: program p is refused by 7.2 (E2BIG), 6.12 accepted it"], True),
-        (["the kernel refused kube-proxy: Extension MARK revision 0 not supported"], False),
-        (["the kernel refused a: load program: x", "the kernel reports: ice: bad file"], True),
-        (["link a is gone", PROBE], False),
-        ([], False),
-    ],
-)
-def test_older_records_get_the_verifiers_refusal_from_their_findings(findings, expected):
-    verdict = {"outcome": "worse", "reasons": findings[:1], "evidence": findings[1:]}
-    failed = {"fingerprint": "f", "release": "7.2", "why": "", "at": "", "reasons": findings}
-    assert parse_record(Verdict, verdict).refused_by_verifier is expected
-    assert parse_record(Failure, failed).refused_by_verifier is expected
-    stored = {**failed, "refused_by_verifier": not expected}
-    assert parse_record(Failure, stored).refused_by_verifier is not expected
 
 
 def test_refused_probe_is_evidence_and_never_the_cause():

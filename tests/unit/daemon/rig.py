@@ -183,7 +183,7 @@ class Rig:
         return StateFileInputs(
             at=self.host.timestamp(),
             mode=str(self.runner.mode),
-            trial=self.trial,
+            trial=self.runner.shown_trial,
             next_boot=None,
             verifying=self.judging.worker.run is not None,
             failing_so_far=self.judging.due_verdict.failing,

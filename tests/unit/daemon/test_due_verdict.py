@@ -66,6 +66,7 @@ def test_routine_verification_makes_no_verdict_due(rig: Rig) -> None:
 
 def test_verdict_is_due_from_the_start_of_a_package_run(rig: Rig) -> None:
     run_apt(rig, "begin")
+    rig.scheduler.run_due_work()
     assert rig.state["due_verdict"] == DUE
     run_apt(rig, "end")
     begin_verification(rig)

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 from tests.unit.daemon.desk import Desk
-from tests.unit.features.fleet.rules.nodes import BLESSED, NOT_SURE, WAITING
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.kubernetes.drain_blockers import Drain, DrainBlocker
@@ -103,13 +102,13 @@ def test_uncordoned_node_is_polled_once_a_day(desk: NodeDesk) -> None:
     assert desk.later(DAILY) == 1
 
 
-def test_labels_are_updated_on_phase_change_but_not_on_verdict(desk: NodeDesk) -> None:
+def test_worker_starts_only_if_the_summary_has_changed(desk: NodeDesk) -> None:
     desk.node.set_desired_state(FREE)
-    desk.node.update_labels_if_outdated(BLESSED, None)
+    desk.node.follow_summary("steady")
     assert desk.later(HOUR) == 1
-    desk.node.update_labels_if_outdated(NOT_SURE, None)
+    desk.node.follow_summary("steady")
     assert desk.later(HOUR) == 0
-    desk.node.update_labels_if_outdated(WAITING, None)
+    desk.node.follow_summary("armed")
     assert desk.later(HOUR) == 1
 
 
@@ -117,7 +116,7 @@ def test_phase_change_during_worker_run_triggers_another_label_update(desk: Node
     """The running worker has read the old trial."""
     desk.node.set_desired_state(FREE)
     desk.scheduler.run_due_work()
-    desk.node.update_labels_if_outdated(WAITING, None)
+    desk.node.follow_summary("armed")
     desk.turn()
     assert desk.later(HOUR) == 1
 

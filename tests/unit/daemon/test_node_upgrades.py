@@ -9,13 +9,21 @@ from tests.unit.daemon.rig import Rig
 from trialboot.core.basic_host_facts import Package
 from trialboot.core.packages.node_versions import VersionSighting, name_node_versions
 from trialboot.core.packages.transaction import NO_MANAGER
-from trialboot.core.rollout.packages.package_results import PackageFailure, find_place_of_failure
 from trialboot.core.verdict import Verdict
+from trialboot.package_rollout.failures.package_results import (
+    PackageFailure,
+    find_place_of_failure,
+)
 from trialboot.records.package_records import JOURNAL, NODE_VERSIONS, PACKAGES, SIGHTING
 from trialboot.records.verdict_records import JUDGEMENT
 
 OLD, NEW = "v1.35.4+k3s1", "v1.36.3+k3s1"
 RUNNING = replace(STEADY, judged=SOUND)
+
+
+def import_notes(rig):
+    rig.snapshots.runs.import_hook_notes()
+    rig.snapshots.runs.delete_imported_notes()
 
 
 def begin(rig: Rig) -> None:
@@ -90,7 +98,7 @@ def test_verdict_during_a_package_run_counts_if_no_version_has_changed(start) ->
     verify(rig, SOUND, "v1.35.4")
     begin(rig)
     rig.begin_package_run()
-    rig.snapshots.runs.import_hook_notes()
+    import_notes(rig)
     assert end(rig, WORSE, "v1.35.4")
 
 
@@ -99,7 +107,7 @@ def test_change_during_a_package_run_waits_for_its_packages(start) -> None:
     verify(rig, SOUND, "v1.35.4")
     begin(rig)
     rig.begin_package_run()
-    rig.snapshots.runs.import_hook_notes()
+    import_notes(rig)
     assert (end(rig, WORSE, "v1.36.3"), list_upgrades(rig)) == (False, [])
 
 
@@ -112,7 +120,7 @@ def test_trial_with_a_new_k3s_fails_only_inconclusively(
     NODE_VERSIONS.save(rig.host, name_node_versions(OLD, ""))
     if has_package_run:
         rig.begin_package_run()
-        rig.snapshots.runs.import_hook_notes()
+        import_notes(rig)
     verify(rig, WORSE, kubelet)
     assert rig.trial.judged.in_doubt is in_doubt
     assert bool(list_upgrades(rig)) is (in_doubt and not has_package_run)

@@ -51,9 +51,16 @@ class Place:
         return PackageRuns(self.host, BOOT)
 
 
+def import_notes(runs: PackageRuns):
+    """Do with the notes what one turn of the daemon does."""
+    notes = runs.import_hook_notes()
+    runs.delete_imported_notes()
+    return notes
+
+
 def is_running(runs: PackageRuns) -> bool:
     """Look at the processes once more, without a new note."""
-    runs.import_hook_notes()
+    import_notes(runs)
     return bool(runs.active_package_manager)
 
 
@@ -63,18 +70,18 @@ def place(tmp_path: Path) -> Place:
 
 
 def test_package_journal_is_not_written_if_hooks_left_no_notes(place: Place) -> None:
-    assert place.runs().import_hook_notes() == ()
+    assert import_notes(place.runs()) == ()
     assert not (place.root / JOURNAL.lstrip("/")).exists()
 
 
 def test_package_run_is_active_from_its_begin_hook_to_its_end_hook(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    assert runs.import_hook_notes()
+    assert import_notes(runs)
     assert runs.active_package_manager == "apt"
     assert place.notes() == []
     place.note(310, "end")
-    assert len(runs.import_hook_notes()) == 1
+    assert len(import_notes(runs)) == 1
     assert (runs.last_run_affects_boot, runs.active_package_manager) == (True, "")
 
 
@@ -82,13 +89,13 @@ def test_installing_unrelated_package_is_not_marked_as_affecting_boot(place: Pla
     runs = place.runs()
     place.note(300, "begin", "vim - - none < 9 amd64 none /vim.deb")
     place.note(310, "end")
-    runs.import_hook_notes()
+    import_notes(runs)
     assert runs.last_run_affects_boot is False
 
 
 def test_package_journal_survives_daemon_restart(place: Place) -> None:
     place.note(300, "begin", KERNEL)
-    place.runs().import_hook_notes()
+    import_notes(place.runs())
     assert place.runs().active_package_manager == "apt"
 
 
@@ -98,17 +105,17 @@ def test_notes_from_hooks_are_kept_while_package_journal_is_unwritable(place: Pl
     (place.root / JOURNAL.lstrip("/")).mkdir()
     (place.root / "run").touch()  # memory does not take it either
     with pytest.raises(StoreError):
-        runs.import_hook_notes()
+        import_notes(runs)
     assert len(place.notes()) == 1
     (place.root / JOURNAL.lstrip("/")).rmdir()
-    assert runs.import_hook_notes()
+    assert import_notes(runs)
     assert place.notes() == []
 
 
 def test_package_run_is_marked_interrupted_when_apt_process_dies(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    runs.import_hook_notes()
+    import_notes(runs)
     assert is_running(runs)
     shutil.rmtree(place.root / f"proc/{APT}")
     assert not is_running(runs)
@@ -118,7 +125,7 @@ def test_package_run_is_marked_interrupted_when_apt_process_dies(place: Place) -
 def test_package_run_without_known_process_ends_after_ten_idle_minutes(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL, chain="")
-    runs.import_hook_notes()
+    import_notes(runs)
     place.write("/proc/uptime", "899.00 1.00")
     assert is_running(runs)
     place.write("/proc/uptime", "901.00 1.00")
@@ -134,7 +141,7 @@ DPKG = "var/lib/dpkg/lock"
 def test_package_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    runs.import_hook_notes()
+    import_notes(runs)
     shutil.rmtree(place.root / f"proc/{APT}")
     with held(write(place.root, DPKG)):
         assert is_running(runs)
@@ -147,7 +154,7 @@ def test_package_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: P
 def test_idle_package_run_ends_once_dpkg_lock_is_free_even_if_apt_is_alive(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    runs.import_hook_notes()
+    import_notes(runs)
     place.write("/proc/uptime", "901.00 1.00")
     with held(write(place.root, DPKG)):
         assert is_running(runs)
@@ -159,7 +166,7 @@ def test_snapshot_closes_finished_package_run_and_stores_new_package_list(place:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     place.note(310, "end")
-    runs.import_hook_notes()
+    import_notes(runs)
     place.write(package_records.PACKAGES_SEEN, "newer")
     ended = runs.reconcile_with_snapshot(next_boot(), TIME)
     assert ended is not None
@@ -222,3 +229,12 @@ def test_corrupt_package_journal_that_cannot_be_moved_aside_causes_no_crash(plac
     runs = place.runs()
     assert runs.journal == ()
     assert f"{JOURNAL} cannot be set aside: " in read_notes_about_lost_records(place.host)[0]
+
+
+def test_note_is_imported_once_although_it_stays_until_the_turn_ends(place: Place) -> None:
+    place.note(10, "begin")
+    runs = place.runs()
+    assert [len(runs.import_hook_notes()) for _ in range(2)] == [1, 0]
+    assert len(place.notes()) == 1
+    runs.delete_imported_notes()
+    assert place.notes() == []

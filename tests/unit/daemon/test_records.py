@@ -18,11 +18,12 @@ from tests.unit.core.trial.samples import (
 )
 from tests.unit.daemon.rig import Rig, next_boot_of
 from trialboot.core.rollout.board import BoardMembership, Recall
-from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.trial.execution.observe_mode import ObservedBoot, ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.queries.pending_update import PendingUpdate, PendingUpdateReason
 from trialboot.core.trial.state import Trial
 from trialboot.daemon.pending_update import PendingUpdateTracker
+from trialboot.features.fleet.rules.polls.poll_orders import PollOrders
+from trialboot.features.fleet.stored_poll_orders import ORDERS, load_poll_orders
 from trialboot.records import duration_and_counter_records, fleet_records, node_object_records
 
 UPDATED = next_boot_of(GOOD, NEW)
@@ -46,14 +47,14 @@ def test_final_failure_has_no_pause(start) -> None:
 
 def test_behind_clock_survives_restarts_and_ignores_rewording(start) -> None:
     host = start(WAITING).host
-    assert PendingUpdateTracker(host).update(WAITING, UPDATED, "wait")
+    PendingUpdateTracker(host).update(WAITING, UPDATED, "wait")
     clock = PendingUpdateTracker(host)
-    assert not clock.update(WAITING, replace(UPDATED, taken_at="2026-02-01T00:00:00Z"), "soon")
+    clock.update(WAITING, replace(UPDATED, taken_at="2026-02-01T00:00:00Z"), "soon")
     assert (duration_and_counter_records.load_pending_update(host), clock.behind) == (
         BEHIND,
         replace(BEHIND, why="soon"),
     )
-    assert clock.update(BLESSED, next_boot_of(NEW, NEW), None)
+    clock.update(BLESSED, next_boot_of(NEW, NEW), None)
     assert not host.exists(duration_and_counter_records.BEHIND)
 
 
@@ -61,15 +62,11 @@ def test_behind_clock_runs_in_memory_until_it_can_be_stored(start) -> None:
     host = start(WAITING).host
     host.path(duration_and_counter_records.BEHIND).mkdir()
     clock = PendingUpdateTracker(host)
-    assert (clock.update(WAITING, UPDATED, "wait"), clock.behind) == (False, BEHIND)
+    clock.update(WAITING, UPDATED, "wait")
+    assert clock.behind == BEHIND
     host.path(duration_and_counter_records.BEHIND).rmdir()
-    assert (
-        clock.update(WAITING, UPDATED, "wait"),
-        duration_and_counter_records.load_pending_update(host),
-    ) == (
-        True,
-        BEHIND,
-    )
+    clock.update(WAITING, UPDATED, "wait")
+    assert duration_and_counter_records.load_pending_update(host) == BEHIND
 
 
 def observing(start) -> Rig:
@@ -137,9 +134,9 @@ def test_only_a_readable_record_says_that_a_board_was_seen(start) -> None:
 
 def test_missing_or_damaged_orders_of_a_poll_order_nothing(start) -> None:
     host = start(FRESH).host
-    assert fleet_records.load_poll_orders(host) == PollOrders()
+    assert load_poll_orders(host) == PollOrders()
     orders = PollOrders(recall=Recall(fingerprint="1a2b", part="", trouble="a hang"))
-    fleet_records.ORDERS.save(host, orders)
-    assert fleet_records.load_poll_orders(host) == orders
+    ORDERS.save(host, orders)
+    assert load_poll_orders(host) == orders
     next(host.root.rglob("fleet-orders.json")).write_text("{")
-    assert fleet_records.load_poll_orders(host) == PollOrders()
+    assert load_poll_orders(host) == PollOrders()

@@ -49,15 +49,19 @@ def test_after_worse_verdict_daemon_checks_known_good_then_notifies_then_reboots
 def test_worse_verdict_is_published_while_the_known_good_is_checked(start) -> None:
     rig = start(TRYING)
     rig.runner.process_event(judged(WORSE))
+    rig.scheduler.run_due_work()
     assert rig.bus.reboots == []
     assert state_file.read_state(rig.host)["phase"] == "condemned"
 
 
 def test_blessing_is_published_only_once_the_new_known_good_is_kept(start) -> None:
     rig = start(TRYING)
-    rig.publisher.write_state_file()
     rig.runner.process_event(judged(SOUND))
-    assert state_file.read_state(rig.host)["phase"] == "trial"
+    rig.scheduler.run_due_work()
+    assert (rig.stored.trial.phase, rig.runner.pin.is_active) == ("steady", True)
+    assert (rig.state["phase"], rig.state["due_verdict"]) == ("trial", {"failing": []})
+    rig.settle()
+    assert rig.state["phase"] == "steady"
 
 
 def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:

@@ -62,20 +62,12 @@ def test_no_op_event_starts_no_worker_and_logs_nothing(start, caplog) -> None:
     assert (rig.later(), caplog.messages) == ([], [])
 
 
-def test_state_file_is_written_also_after_an_event_that_changes_nothing(start) -> None:
+def test_deleted_state_file_is_written_again(start) -> None:
     rig = start(STEADY)
     rig.process()
     rig.host.path(STATE_FILE).unlink()
     rig.process(seen(GOOD))
     assert rig.state["phase"] == "steady"
-
-
-def test_change_of_trial_state_schedules_update_of_node_labels(start) -> None:
-    rig = start(STEADY)
-    rig.process(judged(SOUND))
-    rig.later()
-    rig.process(HOLD)
-    assert rig.bus.started == ["node"]
 
 
 def test_unfinished_arming_is_dropped_in_observe_mode(start, caplog) -> None:

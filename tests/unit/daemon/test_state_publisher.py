@@ -8,6 +8,9 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial.next_boots import NEXT_BOOT
+from tests.unit.core.trial.samples import STEADY
+from tests.unit.daemon.rig import Rig
+from trialboot.core.daemon_paths import SPOOL, STATE_FILE
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
 from trialboot.core.rollout.board_entries import Trying
 from trialboot.core.status_enums import BoardAnswer
@@ -82,3 +85,18 @@ def test_worker_timeout_or_failure_is_reported_with_its_cause(
     assert publisher.add_worker_trouble("snapshot", result, None) == told
     records.save(host, worker_trouble_record("snapshot"), Trouble(kind="x", why="no /boot"))
     assert publisher.add_worker_trouble("snapshot", result, None) == "no /boot"
+
+
+def test_state_file_is_written_only_if_more_than_its_time_has_changed(tmp_path):
+    publish(tmp_path, FIRST, replace(FIRST, at=LATER))
+    assert read_state(folder_host(tmp_path))["at"] == AT
+
+
+def test_notes_are_deleted_only_when_the_state_shows_their_run(tmp_path):
+    rig, seen = Rig(tmp_path, STEADY), []
+    rig.begin_package_run()
+    rig.snapshots.process_hook_notes()
+    rig.scheduler.after_publishing.insert(0, lambda: seen.append(rig.host.exists(STATE_FILE)))
+    assert any(rig.host.path(SPOOL).iterdir())
+    rig.scheduler.run_due_work()
+    assert (seen, any(rig.host.path(SPOOL).iterdir())) == ([True], False)

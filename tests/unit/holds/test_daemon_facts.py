@@ -16,16 +16,17 @@ from tests.unit.report.states import WISH, blocked_drain
 from trialboot.core.daemon_paths import SPOOL
 from trialboot.core.packages.transaction import HalfInstalledPackage, PackageRunState, Transaction
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, PackageWait, Permission
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
-from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer, Phase
 from trialboot.core.trial.actions import Keep
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.process import Daemon
+from trialboot.features.fleet.rules.polls.poll_orders import PollOrders
 from trialboot.host.idle_lock import is_daemon_idle
+from trialboot.package_rollout.failures.package_results import PackageResults
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 from trialboot.records import fleet_records, node_object_records, trial_records
-from trialboot.records.package_result_records import TURN
+from trialboot.records.package_result_records import RESULTS, TURN
 from trialboot.report.state_file import read_state
 from trialboot.writers.reboot_required_file import FLAG
 
@@ -203,6 +204,8 @@ def test_quick_sentinel_answers_only_while_no_reboot_is_due(
 
 def take_request_for_node_worker(daemon):
     """Return whether the Node's summary is due to be written, and forget that."""
+    daemon._follow_summary()
+    daemon._publisher.write_state_file()
     due = daemon._runner.node.worker.due
     is_due = due.has_come
     due.clear()
@@ -214,12 +217,12 @@ def take_request_for_node_worker(daemon):
     [
         ({"storage_waits": "the last replica"}, ["storage"]),
         ({"package_wait": PackageWait("it has failed", "systemd")}, ["packages"]),
-        ({"upgrade_wait": PackageWait("it has failed", "systemd")}, []),
     ],
 )
 def test_poll_publishes_the_start_and_the_end_of_a_wait(start_daemon, wait, names):
-    daemon = start_daemon()
-    host, free = daemon._host, daemon._fleet.last_answer
+    free = start_daemon()._fleet.last_answer
+    daemon = start_daemon(WAITING, next_boot=UPDATED)
+    host, free = daemon._host, replace(free, fingerprint=WAITING.candidate.boot_set.fingerprint)
     node_object_records.save_desired_state(host, replace(WISH, boot=BOOT))
     take_request_for_node_worker(daemon)
     for waits, is_news in (({}, False), (wait, True), (wait, False), ({}, True)):
@@ -241,10 +244,11 @@ def test_poll_publishes_the_start_and_the_end_of_a_wait(start_daemon, wait, name
 def test_plugin_hears_when_the_nodes_own_hold_ends(start_daemon, trial, verdict, damage, is_news):
     daemon = start_daemon(trial)
     node_object_records.save_desired_state(daemon._host, replace(WISH, boot=BOOT))
-    follow = daemon._runner.node.update_labels_if_outdated
-    follow(replace(trial, judged=verdict), replace(UPDATED, damage=damage))
+    runner = daemon._runner
+    runner.decision = Decision(trial=replace(trial, judged=verdict))
+    runner.next_boot = replace(UPDATED if trial.candidate else SAME, damage=damage)
     take_request_for_node_worker(daemon)
-    follow(trial, UPDATED)
+    runner.decision, runner.next_boot = Decision(trial=trial), replace(runner.next_boot, damage=())
     assert take_request_for_node_worker(daemon) is is_news
 
 
@@ -291,3 +295,13 @@ def test_interrupted_run_keeps_its_turn_only_while_a_package_is_half_installed(
     for _ in range(2):
         daemon._judging.add_suspects(Judgement(boot=BOOT, at=now, verdict=SOUND))
     assert (TURN.load(host) is None) is has_passed
+
+
+def test_turn_starts_the_node_worker_for_new_package_results(start_daemon):
+    daemon = start_daemon()
+    node_object_records.save_desired_state(daemon._host, replace(WISH, boot=BOOT))
+    take_request_for_node_worker(daemon)
+    RESULTS.save(daemon._host, PackageResults(unbooted=("systemd@2",)))
+    for reconcile in daemon._scheduler.reconcilers:
+        reconcile()
+    assert daemon._runner.node.worker.due.has_come

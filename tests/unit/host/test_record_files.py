@@ -10,8 +10,8 @@ from trialboot.host.records import serialize_record
 @pytest.mark.parametrize(
     ("is_large", "text"),
     [
-        (False, '{\n "format": 1,\n "masked": true,\n "value": [\n  "é\\udc80"\n ]\n}\n'),
-        (True, '{"format": 1, "masked": true, "value": ["é\\udc80"]}\n'),
+        (False, '{\n "format": 1,\n "schema": 5,\n "value": [\n  "é\\udc80"\n ]\n}\n'),
+        (True, '{"format": 1, "schema": 5, "value": ["é\\udc80"]}\n'),
     ],
 )
 def test_record_is_utf8_with_escapes_for_other_bytes(is_large, text) -> None:

@@ -27,7 +27,7 @@ from trialboot.writers.boot_store.boot_sets import BootSetSources
 HERE = Path(__file__).parent
 PLAIN = (HERE / "debian12-grub.cfg").read_text(encoding="utf-8")
 OURS = (HERE / "debian12-grub-known-good.cfg").read_text(encoding="utf-8")
-INITRAMFS = HERE.parents[2] / "packaging" / "initramfs"
+INITRAMFS = HERE.parents[2] / "packaging" / "node/initramfs"
 UUID = "5f0c6b3e-1111-2222-3333-444455556666"
 SIMPLE = f"gnulinux-simple-{UUID}"
 OLD = f"gnulinux-advanced-{UUID}>gnulinux-6.1.0-56-amd64-advanced-{UUID}"

@@ -12,8 +12,8 @@ from tests.unit.packaging.fleet import (
 )
 
 ROOT: Final = Path(__file__).parents[3]
-RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
-GATE: Final = ROOT / "packaging/prometheus/reboot-gate.yml"
+RULES: Final = sorted((ROOT / "packaging/cluster/prometheus").glob("*.rules.yml"))
+GATE: Final = ROOT / "packaging/cluster/prometheus/reboot-gate.yml"
 
 
 def groups(*files: Path) -> list[dict[str, Any]]:

@@ -58,7 +58,7 @@ class Hook:
 
     def move(self, **places: object) -> None:
         self._places |= places
-        self.script.write_text(with_places("packaging/dpkg/package-hook", **self._places))
+        self.script.write_text(with_places("packaging/node/dpkg/package-hook", **self._places))
         self.script.chmod(0o755)
 
     def run(self, event: str, plan: str = "", env: Mapping[str, str] | None = None) -> None:

@@ -7,7 +7,9 @@ import yaml
 
 from tests.unit.packaging.alert_rules import GATE, ROOT, RULES, groups, promtool, rules
 
-DASHBOARD = json.loads((ROOT / "packaging/grafana/trialboot.json").read_text(encoding="utf-8"))
+DASHBOARD = json.loads(
+    (ROOT / "packaging/cluster/grafana/trialboot.json").read_text(encoding="utf-8")
+)
 QUERY = DASHBOARD["panels"][0]["targets"][0]["expr"]
 NODE = 'job="trialboot",instance="n1"'
 HEALTHY = {

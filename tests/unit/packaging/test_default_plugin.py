@@ -17,7 +17,7 @@ from trialboot.core.menus.menu import (
 )
 from trialboot.loaders.grub_bls import GrubBls
 
-PLUGIN = ROOT / "packaging/kernel-install/21-trialboot-default.install"
+PLUGIN = ROOT / "packaging/node/kernel-install/21-trialboot-default.install"
 LAST_PLUGIN = PLUGIN.with_name("99-zz-trialboot.install")
 # Debian's tool has no file of its own for «-».
 EDITENV = """\

@@ -4,11 +4,11 @@ import re
 
 from tests.unit.packaging.scripts import ROOT
 
-EXAMPLES = ROOT / "packaging/examples"
+FOLDERS = (ROOT / "packaging/examples", ROOT / "packaging/ansible")
 
 
 def test_no_example_sets_or_mentions_the_setting_for_networkd() -> None:
-    files = (path for path in EXAMPLES.rglob("*") if path.is_file() and path.suffix != ".pyc")
+    files = (x for top in FOLDERS for x in top.rglob("*") if x.is_file() and x.suffix != ".pyc")
     texts = {path.name: path.read_text() for path in files}
     assert {"install.yml", "upgrade.yml", "cloud-init.yaml"} <= texts.keys()
     assert [

@@ -17,7 +17,7 @@ from trialboot.features.fleet.rules.board.board_format import (
     entry_key,
 )
 
-MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
+MANIFEST: Final = Path(__file__).parents[3] / "packaging/cluster/kubernetes/fleet.yaml"
 RIGHTS: Final = {
     BOARD_NAME: {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list"]},
     "trialboot-disruption-budgets": {

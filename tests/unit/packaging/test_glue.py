@@ -31,7 +31,7 @@ def apt_configuration(folder: Path) -> list[str]:
         pytest.skip("apt-config is not here")
     configuration = folder / "apt.conf"
     configuration.write_text(
-        f'Dir::Etc::parts "{ROOT}/packaging/apt"; Dir::Etc::main "/dev/null";\n'
+        f'Dir::Etc::parts "{ROOT}/packaging/node/apt"; Dir::Etc::main "/dev/null";\n'
     )
     code, said, _ = run(apt_config, "dump", APT_CONFIG=str(configuration))
     assert code == 0
@@ -63,7 +63,7 @@ def test_apt_hook_commands_start_with_program_path_and_tolerate_missing_program(
 
 
 def test_our_apt_config_is_sorted_before_apt_hooks_of_other_packages() -> None:
-    (name,) = (path.name for path in (ROOT / "packaging/apt").iterdir())
+    (name,) = (path.name for path in (ROOT / "packaging/node/apt").iterdir())
     assert all(name < other for other in ("05etckeeper", "20packagekit", "99needrestart"))
 
 
@@ -77,7 +77,7 @@ WHOLE = "KERNEL={0}/kernel\nINITRDS='{0}/initrd {0}/second'\n"
 
 def settings_of(place: Path) -> list[str]:
     """Read the file as grub-mkconfig does: default, whether GRUB saves, the host's own default."""
-    text = (ROOT / "packaging/grub/trialboot.cfg").read_text()
+    text = (ROOT / "packaging/node/grub/trialboot.cfg").read_text()
     for file in ("/boot/trialboot/known-good.sh", "/etc/grub.d/09_trialboot", PROXMOX):
         assert file in text
         text = text.replace(file, f"{place}/{Path(file).name}")
@@ -142,7 +142,7 @@ def test_grub_menu_managed_by_proxmox_boot_tool_is_not_changed(
     furnish(tmp_path)
     (tmp_path / Path(PROXMOX).name).write_text(partitions)
     assert settings_of(tmp_path) == settings
-    script = (ROOT / "packaging/grub/09_trialboot").read_text()
+    script = (ROOT / "packaging/node/grub/09_trialboot").read_text()
     assert PROXMOX in script
     script = script.replace(PROXMOX, f"{tmp_path}/{Path(PROXMOX).name}")
     places = {"TRIALBOOT_KNOWN_GOOD": f"{tmp_path}/known-good.sh", "pkgdatadir": "/nowhere"}
@@ -167,7 +167,7 @@ def entry_of(place: Path, known_good: str) -> str:
         "pkgdatadir": str(place),
         "GRUB_DEVICE_BOOT": "/dev/vda1",
     }
-    code, menu, _ = run(DASH, ROOT / "packaging/grub/09_trialboot", **environment)
+    code, menu, _ = run(DASH, ROOT / "packaging/node/grub/09_trialboot", **environment)
     assert code == 0
     return menu
 
@@ -247,15 +247,15 @@ def test_start_that_timed_out_before_it_was_queued_is_queued(
 
 
 def test_dpkg_config_calls_hook_and_ignores_its_failure() -> None:
-    lines = (ROOT / "packaging/dpkg/trialboot").read_text().splitlines()
+    lines = (ROOT / "packaging/node/dpkg/trialboot").read_text().splitlines()
     assert [line for line in lines if not line.startswith("#")] == [
         f"pre-invoke={HOOK} dpkg-begin 2>/dev/null || true",
         f"post-invoke={HOOK} dpkg-end 2>/dev/null || true",
     ]
 
 
-BY_DPKG = "packaging/dpkg/zzz-trialboot"
-BY_KERNEL_INSTALL = "packaging/kernel-install/99-zz-trialboot.install"
+BY_DPKG = "packaging/node/dpkg/zzz-trialboot"
+BY_KERNEL_INSTALL = "packaging/node/kernel-install/99-zz-trialboot.install"
 # Each hook for kernels, its first word, and what it tells beside the release.
 KERNEL_HOOKS = {
     "postinst.d/zzz-trialboot": (BY_DPKG, ""),
@@ -324,14 +324,14 @@ def test_motd_script_prints_daemon_message_sanitized_and_truncated(
     if motd is not None:
         place.write_bytes(motd.encode())
     script = tmp_path / "85-trialboot"
-    script.write_text(with_places("packaging/motd/85-trialboot", motd=place))
+    script.write_text(with_places("packaging/node/motd/85-trialboot", motd=place))
     for output in ("", " >/dev/full", " >&-"):
         done = run("/bin/sh", "-c", f"{DASH} {script}{output} 2>/dev/null")
         assert done == (0, "" if output else said, "")
 
 
 def test_dbus_policy_gives_non_root_users_read_only_access() -> None:
-    root = ET.parse(ROOT / "packaging/dbus/org.trialboot1.conf").getroot()  # noqa: S314  ours
+    root = ET.parse(ROOT / "packaging/node/dbus/org.trialboot1.conf").getroot()  # noqa: S314  ours
     ours, others = root.findall("policy")
     assert ours.attrib == {"user": "root"}
     assert others.attrib == {"context": "default"}
@@ -346,7 +346,7 @@ def test_dbus_policy_gives_non_root_users_read_only_access() -> None:
 
 
 def test_shipped_config_lists_every_key_with_its_default() -> None:
-    text = (ROOT / "packaging/trialboot.toml").read_text()
+    text = (ROOT / "packaging/node/trialboot.toml").read_text()
     assert parse_config(text) == Config()
     keys = [line.removeprefix("#") for line in text.splitlines() if _is_key(line)]
     assert parse_config("\n".join(keys)) == Config()

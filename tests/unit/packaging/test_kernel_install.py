@@ -8,7 +8,7 @@ import pytest
 from tests.fakes import folder
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
 
-PLUGIN = ROOT / "packaging/kernel-install/99-zz-trialboot.install"
+PLUGIN = ROOT / "packaging/node/kernel-install/99-zz-trialboot.install"
 SYSTEMDS = Path("/usr/lib/kernel/install.d/90-loaderentry.install")
 MACHINE = "6a9857a393724b7a981ebb5b8495b9ea"
 RELEASE = "6.12.117-amd64"
@@ -100,10 +100,10 @@ def test_only_our_initrd_script_reads_kernel_argument_for_kept_firmware() -> Non
     """It is loaded by the known-good's entry: in another one the words do nothing."""
     files = [path for path in (ROOT / "packaging").rglob("*") if path.is_file()]
     reading = {path for path in files if b"trialboot.firmware=" in path.read_bytes()}
-    assert reading == {ROOT / "packaging/initramfs/scripts/trialboot"}
+    assert reading == {ROOT / "packaging/node/initramfs/scripts/trialboot"}
     places = (ROOT / "debian/trialboot.install").read_text().splitlines()
-    assert [line for line in places if line.startswith("packaging/initramfs")] == [
-        "packaging/initramfs usr/lib/trialboot"
+    assert [line for line in places if line.startswith("packaging/node/initramfs")] == [
+        "packaging/node/initramfs usr/lib/trialboot"
     ]
 
 

@@ -28,7 +28,7 @@ def generate(folder: Path, *files: str) -> list[Path]:
     for name in files:
         (units / name).touch()
     subprocess.run(
-        [ROOT / "packaging/generators/trialboot-k3s", made],
+        [ROOT / "packaging/node/generators/trialboot-k3s", made],
         env={"TRIALBOOT_UNITS": str(units), "PATH": "/usr/bin:/bin"},
         check=True,
     )

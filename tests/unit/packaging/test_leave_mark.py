@@ -12,7 +12,7 @@ from trialboot.core.menus.systemd_boot import encode_string_variable
 from trialboot.core.trial.queries.boot_marker_evidence import BootMarker
 from trialboot.snapshot.boot_marker_files import MARKS, read_boot_markers
 
-SCRIPT = ROOT / "packaging/boot/leave-mark"
+SCRIPT = ROOT / "packaging/node/boot/leave-mark"
 SELECTED = "sys/firmware/efi/efivars/LoaderEntrySelected-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 PLACES = ("/var/lib", "/sys/", "/proc/", "/system-update", "/etc/system-update", "/.autorelabel")
 BOOT = "0f5d2c3e-1111-2222-3333-444455556666"

@@ -14,7 +14,7 @@ for my $unit (@ARGV) {
 
 def test_needrestart_excludes_workers_and_keeps_its_default_exclusions() -> None:
     units = {path.name for path in (ROOT / "systemd").glob("*.service")} | {"dbus.service"}
-    settings = ROOT / "packaging/needrestart/trialboot.conf"
+    settings = ROOT / "packaging/node/needrestart/trialboot.conf"
     code, spared, complaint = run("perl", "-e", SPARED, settings, *units)
     assert (code, complaint) == (0, "")
     assert units - set(spared.split()) == {"trialbootd.service"}

@@ -286,7 +286,7 @@ def test_spool_file_is_written_without_package_plan_if_awk_is_missing(place: Pla
 
 
 def test_hook_and_daemon_use_same_boot_package_patterns() -> None:
-    file = ROOT / "packaging/dpkg/package-hook"
+    file = ROOT / "packaging/node/dpkg/package-hook"
     before, begin, rest = file.read_text(encoding="utf-8").partition("\nboot_packages='^(")
     _, end, after = rest.partition(")$'\n")
     names = "'\\\n'|".join(BOOT_PACKAGES)

@@ -34,7 +34,7 @@ class Place:
         self.bin.mkdir()
         self.script = folder / "package-notice"
         text = with_places(
-            "packaging/dpkg/package-notice",
+            "packaging/node/dpkg/package-notice",
             plan_touches_boot=self.mark,
             notice=self.notice,
             warnings=self.warnings,

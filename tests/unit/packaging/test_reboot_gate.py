@@ -90,10 +90,6 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
         HAS_LONGHORN | {'longhorn_node_count_total{cluster="other"}': "3x70"},
         {31: [BLIND]},
     ),
-    "the warning would pause an old kured": (
-        HAS_LONGHORN | HAS_ROOK | {"trialboot_kured_paused_by_alerts": "1x70"},
-        {31: []},
-    ),
     "Ceph is scraped late": (
         HAS_ROOK | {"ceph_health_status": "_x40 0x10"},
         {29: [], 31: [BLIND], 41: []},
@@ -108,10 +104,6 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
     "bad soak with storage": (BROKEN | UNWELL | STORAGE | {WORSE: "0x70"}, {61: []}),
     "a sound node is recalled": (BROKEN | RECALLED | STORAGE | {WORSE: "0x70"}, {61: CLOSED}),
     "a healthy node would pass too": (UNWELL | STORAGE | OTHER_PENDING, {61: CLOSED}),
-    "so would one that reports only its phase": (
-        UNWELL | STORAGE | {'trialboot_phase{instance="n2",phase="armed"}': "1x70"},
-        {61: CLOSED},
-    ),
     "the healthy node has no turn": (
         UNWELL | STORAGE | OTHER_PENDING | {'trialboot_may_reboot{instance="n2"}': "0x70"},
         {59: CLOSED, 61: []},
@@ -141,10 +133,6 @@ CASES: dict[str, tuple[dict[str, str], dict[int, list[str]]]] = {
     ),
     "a frozen node holds no repair": (UNWELL | OTHER_DOWN | {NO_BOARD: "0x70"}, {61: []}),
     "it does without a board": (UNWELL | OTHER_DOWN | {NO_BOARD: "1x70"}, {61: [NODE, AGENT]}),
-    "it does beside a release that knows no board": (
-        UNWELL | OTHER_DOWN | {NO_BOARD: "0x70", 'trialboot_info{version="0.1.0"}': "1x70"},
-        {61: [NODE, AGENT]},
-    ),
     "a dead NodePort": ({PROBE: "1 0 1", EXPORTER: "1x2"}, {0: [], 1: [TRAFFIC], 2: []}),
     "a dead exporter": ({PROBE: "1 stale", EXPORTER: "1 0"}, {0: [], 1: [TRAFFIC]}),
     "another job's probe": ({PROBE.replace("node-traffic", "shop"): "0"}, {0: []}),

@@ -35,7 +35,7 @@ class Place:
         self.state = folder / "run/trialboot"
         self.state.mkdir(parents=True)
         self.notice = write_program(folder / "package-notice", "echo look; echo noise >&2")
-        self.hook = self.copy("packaging/dpkg/package-hook", "package-hook")
+        self.hook = self.copy("packaging/node/dpkg/package-hook", "package-hook")
 
     def copy(self, source: str, name: str) -> Path:
         text = (ROOT / source).read_text(encoding="utf-8")
@@ -67,7 +67,7 @@ def place(tmp_path: Path) -> Place:
 
 
 def test_dnf5_actions_file_works_with_oldest_version_of_actions_plugin() -> None:
-    lines = (ROOT / "packaging/dnf/trialboot.actions").read_text().splitlines()
+    lines = (ROOT / "packaging/node/dnf/trialboot.actions").read_text().splitlines()
     actions = [line.split(":", 4) for line in lines if not line.startswith("#")]
     assert [[callback, command] for callback, *_, command in actions] == [
         ["pre_transaction", f"{OURS}/dnf5-hook leave ${{pkg.action}}"],
@@ -82,7 +82,7 @@ def test_dnf5_actions_file_works_with_oldest_version_of_actions_plugin() -> None
 
 def _dnf5(place: Place, event: str, reply: str = "") -> tuple[str, str]:
     """Run the hook as dnf5 does; whatever happens it must end with 0."""
-    hook = place.copy("packaging/dnf/dnf5-hook", "dnf5-hook")
+    hook = place.copy("packaging/node/dnf/dnf5-hook", "dnf5-hook")
     code, said, complaint = run(DASH, hook, event, given=reply)
     assert code == 0
     return said, complaint
@@ -152,7 +152,7 @@ def test_long_dnf5_reply_is_stored_completely_and_quickly(place: Place) -> None:
 
 
 def test_dnf5_hook_exits_without_waiting_for_stdin_eof(place: Place) -> None:
-    hook = place.copy("packaging/dnf/dnf5-hook", "dnf5-hook")
+    hook = place.copy("packaging/node/dnf/dnf5-hook", "dnf5-hook")
     with subprocess.Popen(
         [DASH, str(hook), "begin"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     ) as process:
@@ -202,7 +202,7 @@ def test_dnf5_is_stopped_only_by_a_refused_removal(
     tmp_path: Path, action: str, code: int, answer: str
 ) -> None:
     check = write_program(tmp_path / "check", f"echo no >&2; exit {code}")
-    text = (ROOT / "packaging/dnf/dnf5-hook").read_text(encoding="utf-8")
+    text = (ROOT / "packaging/node/dnf/dnf5-hook").read_text(encoding="utf-8")
     for fixed in ("package-hook", "python/bin/python3"):
         text = text.replace(f"{OURS}/{fixed}", str(check))
     assert run(DASH, "-c", text, "hook", "leave", action) == (0, answer, "")
@@ -245,7 +245,7 @@ PLAN: list[_Item] = [
 
 def _dnf4(place: Place, items: list[_Item], *, root: str = "/", ends: bool = True) -> str:
     """Run the plugin in a dnf of its own that ends with 7; give what stood on the terminal."""
-    place.copy("packaging/dnf/trialboot.py", "trialboot.py")
+    place.copy("packaging/node/dnf/trialboot.py", "trialboot.py")
     (place.folder / "dnf.py").write_text(_DNF)
     program = place.folder / "run.py"
     program.write_text(_RUN.format(folder=str(place.folder), root=root, items=items, ends=ends))
@@ -255,7 +255,7 @@ def _dnf4(place: Place, items: list[_Item], *, root: str = "/", ends: bool = Tru
 
 
 def test_dnf4_plugin_parses_as_python_3_7_and_imports_only_stdlib_and_dnf() -> None:
-    text = (ROOT / "packaging/dnf/trialboot.py").read_text()
+    text = (ROOT / "packaging/node/dnf/trialboot.py").read_text()
     tree = ast.parse(text, feature_version=(3, 7))
     named = {
         name.name for node in ast.walk(tree) if isinstance(node, ast.Import) for name in node.names
@@ -350,7 +350,7 @@ def test_every_rpm_scriptlet_ends_with_exit_0() -> None:
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text()
     scriptlets = re.split(r"\n%(?!{)", spec[spec.index("\n%post\n") :])
     bodies = [part.partition("\n")[2] for part in scriptlets if part.strip()]
-    assert len(bodies) == 12
+    assert len(bodies) == 11
     for body in bodies:
         commands = [line for line in body.splitlines() if line and not line.startswith("#")]
         assert commands[-1] == "exit 0"

@@ -13,7 +13,7 @@ from tests.fakes.folder import write
 from tests.unit.packaging.scripts import ROOT, SILENT, run
 
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-PROGRAM = ROOT / "packaging/watchdog/trialboot-watchdog"
+PROGRAM = ROOT / "packaging/node/watchdog/trialboot-watchdog"
 DEVICE = "sys/class/watchdog/watchdog0"
 SWITCH = "etc/trialboot/watchdog-in-initrd"
 HOLDERS = "sys/module/watchdog/holders"
@@ -253,5 +253,5 @@ def test_missing_watchdog_device_is_silently_ignored(initrd: Initrd) -> None:
 def test_initramfs_hook_does_nothing_unless_enabled() -> None:
     if Path("/", SWITCH).exists():
         pytest.skip("this machine has asked for it")
-    hook = ROOT / "packaging/watchdog/hooks/trialboot-watchdog"
+    hook = ROOT / "packaging/node/watchdog/hooks/trialboot-watchdog"
     assert run("/bin/sh", hook) == SILENT

@@ -37,7 +37,6 @@ DNF_PLUGINS = "usr/lib/python3.12/site-packages/dnf-plugins"
 # Files of a package that no wheel brings, each with its reason.
 NOT_IN_THE_WHEEL = {
     "packaging/rpm/set-up-python": "the wheel is installed into an existing environment",
-    "packaging/10-upgrade.toml": "only a package knows the version it replaces",
 }
 
 
@@ -101,7 +100,7 @@ def test_wheel_installs_only_packaged_files_and_removal_script(
     by_wheel: set[tuple[str, str]],
 ) -> None:
     packaged = {source for source, _ in by_debian()} | by_rpm()
-    ours = {"packaging/local/remove-local-files"}
+    ours = {"packaging/node/local/remove-local-files"}
     assert {source for source, _ in by_wheel} - packaged == ours
 
 

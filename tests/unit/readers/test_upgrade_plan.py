@@ -9,9 +9,9 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
-from trialboot.core.packages.automatic_upgrades import AutomaticReboot
 from trialboot.host.host import Host
 from trialboot.host.run_programs import ProgramResult
+from trialboot.package_rollout.plan.automatic_upgrades import AutomaticReboot
 from trialboot.readers.plan_inputs import read_plan_inputs
 from trialboot.readers.upgrade_plan import (
     has_automatic_upgrades,

@@ -407,12 +407,12 @@ def _node_summary() -> Iterator[str]:
 
 
 def _alerts() -> Iterator[str]:
-    for file in (SOURCE / "packaging/prometheus").glob("*.yml"):
+    for file in (SOURCE / "packaging/cluster/prometheus").glob("*.yml"):
         yield from re.findall(r"- alert: (\w+)", file.read_text())
 
 
 def _chart_values() -> Iterator[str]:
-    values = yaml.safe_load((SOURCE / "packaging/helm/trialboot/values.yaml").read_text())
+    values = yaml.safe_load((SOURCE / "packaging/cluster/helm/trialboot/values.yaml").read_text())
     for name, value in values.items():
         yield from (f"{name}.{key}" for key in value) if isinstance(value, dict) else (name,)
 
@@ -451,7 +451,7 @@ def _entry_points() -> Iterator[str]:
 def _hook_words() -> Iterator[str]:
     """List what configuration files call and read: an edited one outlives an upgrade."""
     for name in ("dpkg/package-hook", "dnf/dnf5-hook"):
-        script = (SOURCE / "packaging" / name).read_text()
+        script = (SOURCE / "packaging/node" / name).read_text()
         yield from re.findall(rf"^# +({Path(name).name} [a-z-]+)", script, re.MULTILINE)
     for line in (SOURCE / "debian/trialboot.install").read_text().splitlines():
         file, folder = line.split()
@@ -462,7 +462,7 @@ def _hook_words() -> Iterator[str]:
 
 def _menu_words() -> Iterator[str]:
     """List the variables by which the menu's script, which may be an edited one, is told."""
-    script = (SOURCE / "packaging/grub/09_trialboot").read_text()
+    script = (SOURCE / "packaging/node/grub/09_trialboot").read_text()
     yield from re.findall(r"\b([A-Z_]+)=''", script)
 
 

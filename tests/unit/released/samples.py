@@ -35,13 +35,6 @@ from trialboot.core.rollout.board_entries import (
     RehearsalFailed,
     Stalled,
 )
-from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
-from trialboot.core.rollout.packages.waiting_packages import (
-    Step,
-    WaitCause,
-    WaitingPackage,
-    WaitingPackages,
-)
 from trialboot.core.status_enums import KnownGoodComparison, Phase, ProtectionLevel
 from trialboot.core.trial.execution.observe_mode import ObservedBoots, OutcomeIfArmed
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind, BootEnds, KernelCrashCount
@@ -60,6 +53,13 @@ from trialboot.features.doctor.rules.facts_and_rows import DoctorRow, Severity
 from trialboot.features.history.rules.boots import History
 from trialboot.features.notify.rules.notification import Notification, NotifiedEvent
 from trialboot.features.rehearsal.rules.result import NewlyRefusedProgram, RehearsalResult
+from trialboot.package_rollout.stops.skipped_upgrade import SkippedUpgrade
+from trialboot.package_rollout.stops.waiting_packages import (
+    Step,
+    WaitCause,
+    WaitingPackage,
+    WaitingPackages,
+)
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.metrics import CHECKS
 from trialboot.report.to_json.accepted_losses_json import losses_to_json

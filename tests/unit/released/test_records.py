@@ -25,16 +25,6 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record_codec import to_json_value as plain
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, OneShotAwaitingTurn
 from trialboot.core.rollout.may_reboot_polls import MayRebootPolls
-from trialboot.core.rollout.packages.older_upgrade_turn import OlderTurnProgress
-from trialboot.core.rollout.packages.package_results import (
-    PackageResults,
-    UpgradeRequest,
-)
-from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
-from trialboot.core.rollout.packages.turn_states import TurnState
-from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
-from trialboot.core.rollout.packages.waiting_packages import WaitingPackages
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.actions import Keep, PinKnownGood, UpdateNode
@@ -61,9 +51,18 @@ from trialboot.features.load_test.rules.result import KeptObjectsManifest, LoadT
 from trialboot.features.notify.rules.notification import PendingDelivery, StateBehindNotifications
 from trialboot.features.rehearsal.rules.result import RehearsalResult
 from trialboot.host import records
+from trialboot.package_rollout.failures.package_results import (
+    PackageResults,
+    UpgradeRequest,
+)
+from trialboot.package_rollout.stops.skipped_upgrade import SkippedUpgrade
+from trialboot.package_rollout.stops.upgrade_stops import UpgradeStops
+from trialboot.package_rollout.stops.waiting_packages import WaitingPackages
+from trialboot.package_rollout.turn.turn_states import TurnState
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 from trialboot.records import node_object_records, trial_records
 from trialboot.records.earlier_verification_records import UsualKernelErrors
-from trialboot.records.failures_of_older_release import FirmwareOfFailedUpdate
+from trialboot.records.migrations import FirmwareOfFailedUpdate
 from trialboot.records.package_result_records import RESULTS, TURN
 from trialboot.records.worker_trouble import Trouble
 
@@ -143,6 +142,10 @@ PHASES: Final = {
     "failed-on-probation": Phase.CONDEMNED,
 }
 """The phase of each part in which the node was not steady."""
+UNUSED: Final = {
+    *("Check.is_runtime_only", "Entry.blamed_before", "Leave.is_for_broken_nodes", "Trial.cures"),
+    *("PackageFailure.likely", "PackageResults.passed_turn", "PackageResults.sound_since"),
+}
 FILES: Final = sorted(
     path
     for path in (*RECORDS.iterdir(), *FOLDER.glob("*/*/var/**/*"), *FOLDER.glob("*/*/run/**/*"))
@@ -158,6 +161,16 @@ def _kind_of(path: Path) -> Any:
     if path.name in {"fleet.json", "leave"}:
         return BoardMembership if "lib" in path.parts else LastBoardAnswer
     return Trouble if path.suffix == ".trouble" else KINDS[path.stem]
+
+
+def without_unused_keys(stored: Any) -> Any:
+    """Leave out what a migration drops. The turn takes two keys of the package results over."""
+    if isinstance(stored, list):
+        return list(map(without_unused_keys, stored))
+    if not isinstance(stored, dict):
+        return stored
+    kept = (key for key in stored if f"{stored.get('is')}.{key}" not in UNUSED)
+    return {key: without_unused_keys(stored[key]) for key in kept}
 
 
 def assert_kept(stored: Any, read: Any) -> None:
@@ -177,10 +190,7 @@ def assert_kept(stored: Any, read: Any) -> None:
 def test_a_released_record_opens_whole(path: Path) -> None:
     record = records.load(folder_host(path.parent), f"/{path.name}", _kind_of(path))
     stored, read = json.loads(path.read_text())["value"], plain(record)
-    if isinstance(record, PackageResults):  # the turn takes two of its keys over
-        progress = records.load(folder_host(path.parent), f"/{path.name}", OlderTurnProgress)
-        read = plain(progress) | read
-    assert_kept(stored, read)
+    assert_kept(without_unused_keys(stored), read)
 
 
 @each("path", "*/var/lib/trialboot/upgrade-turn.json")

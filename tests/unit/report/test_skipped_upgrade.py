@@ -4,8 +4,8 @@ import pytest
 
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import PROVEN, state, trial, unchanged
-from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
 from trialboot.core.status_enums import Phase
+from trialboot.package_rollout.stops.skipped_upgrade import SkippedUpgrade
 from trialboot.records.skipped_upgrade_records import save_skipped_upgrade
 from trialboot.report.metrics import render_metrics_page
 

@@ -6,13 +6,13 @@ import pytest
 
 from tests.unit.cli.shell import Shell
 from tests.unit.report.states import PROVEN, state, trial, unchanged
-from trialboot.core.rollout.packages.waiting_packages import (
+from trialboot.core.status_enums import Phase
+from trialboot.package_rollout.stops.waiting_packages import (
     Step,
     WaitCause,
     WaitingPackage,
     WaitingPackages,
 )
-from trialboot.core.status_enums import Phase
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.rows.waiting_package_rows import describe_waiting_packages
 

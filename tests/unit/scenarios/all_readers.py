@@ -24,5 +24,7 @@ def look(host: Node) -> int:
     with suppress(TrialbootError):
         snapshot.work(host.host)
     with suppress(TrialbootError):
-        PackageRuns(host.host, BootId("b")).import_hook_notes()
+        runs = PackageRuns(host.host, BootId("b"))
+        runs.import_hook_notes()
+        runs.delete_imported_notes()
     return code

@@ -8,7 +8,7 @@ from tests.unit.screens.life import Life, life
 from tests.unit.screens.steady_nodes import steady_after_the_readme
 from tests.unit.screens.transcripts import run
 from tests.unit.screens.verdicts import SOUND
-from trialboot.core.rollout.packages.package_results import PackageFailure, PackageResults
+from trialboot.package_rollout.failures.package_results import PackageFailure, PackageResults
 from trialboot.records.package_result_records import RESULTS
 
 NO_ROUTES = worse_by("no route is left")

@@ -57,7 +57,6 @@ from trialboot.cli import commands as cli
 from trialboot.cli.kured import decide_if_kured_should_reboot
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_screen import render_verdict_screen
-from trialboot.core.rollout.packages.package_results import PackageFailure, PackageResults
 from trialboot.core.status_enums import BoardReportKind, Outcome, Phase
 from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.queries.next_reboot import is_reboot_of_no_use
@@ -65,6 +64,7 @@ from trialboot.core.trial.state_types import MAX_TIMELINE
 from trialboot.core.trial.timeline_tags import TimelineTag
 from trialboot.core.verdict import Verdict
 from trialboot.host import records
+from trialboot.package_rollout.failures.package_results import PackageFailure, PackageResults
 from trialboot.records import fleet_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.handback_records import save_whether_forced

@@ -25,7 +25,7 @@ FORETOLD_BY_A = PredictedBoot(boot=BootId("a"), entry=EntryId("first"), once=Tru
 
 
 def leave(host: Host, boot: str, age: int = 0) -> None:
-    """Write a mark as packaging/boot/leave-mark does, some seconds ago."""
+    """Write a mark as packaging/node/boot/leave-mark does, some seconds ago."""
     place = host.path(f"{MARKS}/{boot}.mark")
     place.write_text("version=Linux version 6.1 (x)\nline=ro\nselected=\nneed=\nend\n")
     os.utime(place, (NOW - age, NOW - age))

@@ -58,7 +58,7 @@ def test_upgrade_within_a_boot_trusts_no_clock(root: Path) -> None:
     assert [panics(boot(root, name)) for name in "ab"] == [[], []]
 
 
-def test_full_record_keeps_present_logs_under_the_names_of_both_releases(root: Path) -> None:
+def test_full_record_keeps_present_logs(root: Path) -> None:
     dumps = (identity(LOG), *map(str, range(MAX_DUMPS - 2)), "parts in a")
     next_and_past_boot_records.ENDS.save(folder_host(root), BootEnds(boot="a", dumps=dumps))
-    assert boot(root, "b").dumps == (*dumps[2:-1], identity(JOINED), identity(LOG), "parts in b")
+    assert boot(root, "b").dumps == (*dumps[1:-1], identity(LOG), "parts in b")

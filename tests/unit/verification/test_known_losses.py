@@ -9,9 +9,9 @@ from tests.unit.core.trial.samples import GOOD, NEW
 from tests.unit.verification.simulated_node import K3S, WELL, Moment, learned
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.packages.transaction import PackageRunState, Transaction
-from trialboot.core.rollout.packages.package_results import PackageFailure, PackageResults
 from trialboot.core.verdict import list_known_losses
 from trialboot.features.bundle.replay import replay_bundle
+from trialboot.package_rollout.failures.package_results import PackageFailure, PackageResults
 from trialboot.records.package_records import JOURNAL
 from trialboot.records.package_result_records import RESULTS
 

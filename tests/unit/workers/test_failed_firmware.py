@@ -27,7 +27,7 @@ from trialboot.readers import cpu_disk_and_cgroups, initrd
 from trialboot.readers.initrd_firmware import read_firmware_files
 from trialboot.records import fleet_records
 from trialboot.records.failed_firmware_on_board import save_fleet_firmware_failures
-from trialboot.records.failures_of_older_release import BROUGHT, FirmwareOfFailedUpdate
+from trialboot.records.migrations import BROUGHT, FirmwareOfFailedUpdate
 from trialboot.report.disarm_warning import read_why_own_default_is_bad
 from trialboot.report.screens.next_screen import failed_firmware_rows
 from trialboot.workers import keep_boot_sets, take_turn

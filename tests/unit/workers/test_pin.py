@@ -549,7 +549,7 @@ def test_repair_does_not_restore_modules_from_damaged_boot_store_copy(node: Node
     ).unlink()
     loader = Recorder(node)
     left = kept_files(node, wanted.boot_set)
-    told = "module tree is not what .* this host has its module tree no more: «trialboot observe»"
+    told = "module tree is not what .* this host has its module tree no more: «trialboot disarm»"
     with pytest.raises(BootStoreError, match=told):
         pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert loader.done == []
@@ -700,7 +700,7 @@ def test_host_default_is_restored_if_known_good_kernel_is_unrecoverable(node: No
     trial = flat_trial(known_good=good, pinned=True)
     again = f"until then the boot loader is the host's own again, with «{SIMPLE}»"
     told = repair(node, trial)
-    assert "has its kernel no more: «trialboot observe», and «trialboot arm»" in told
+    assert "has its kernel no more: «trialboot disarm», and «trialboot arm»" in told
     assert told.endswith(again)
     for _ in range(2):
         assert (reached(node), Grub(node.host).state().known_good) == (SIMPLE, "")

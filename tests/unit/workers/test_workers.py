@@ -16,6 +16,7 @@ from tests.unit.report.states import state, trial
 from tests.unit.workers.debian_host import BOOT, NEXT_BOOT, OLD, Debian, debian
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.errors import HostError, StoreError
+from trialboot.core.migrations.steps import SCHEMA
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -329,6 +330,6 @@ def test_failed_worker_stores_its_error_and_next_run_deletes_it() -> None:
         "place": "/boot/trialboot",
         "lacks": 7,
     }
-    assert json.loads(record) == {"format": 1, "masked": True, "value": trouble}
+    assert json.loads(record) == {"format": 1, "schema": SCHEMA, "value": trouble}
     assert last.strip() == "[74, 0] False"
     assert done.stderr.splitlines() == ["no room in /boot"]

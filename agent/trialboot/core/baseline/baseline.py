@@ -100,16 +100,13 @@ class Baseline:
 
     If a newer release wrote the baseline, a boot is compared with the parts this release knows.
 
-    Those of 0.3.0 and older have the routes of virtual addresses, and lack `node_ready`. Those of
-    0.2.0 and older also lack the route to the node's own pods.
+    A stored one may have the routes of virtual addresses, and may lack `node_ready` and the route
+    to the node's own pods.
     """
 
     STORED_AS: ClassVar[str] = "Contract"
     SKIPS_UNKNOWN: ClassVar[bool] = True
     STORED_KEYS: ClassVar[dict[str, str]] = {"services": "daemons", "named_services": "services"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"policies", "static_routes", "virtual_functions", "services", "cards", "known_losses"}
-    ) | {"daemons", "uptime"}
 
     format: int
     learned_at: Timestamp
@@ -149,14 +146,13 @@ class Baseline:
     kernel_health: tuple[AbsentKernelFault, ...] = ()
     policies: tuple[PolicyEnforcer, ...] = ()
     static_routes: tuple[NodeRoute, ...] = ()
-    """Compared like `routes`. Among those, 0.5.0 and older would find them gone."""
+    """Compared like `routes`."""
     virtual_functions: tuple[str, ...] = ()
     """The bus addresses of the links that are SR-IOV functions."""
     services: tuple[str, ...] = ()
     """The services that ran, and whose failure counts."""
     named_services: tuple[str, ...] = ()
-    """Those whose failure is only named. Releases up to 0.11.0 have all services here, because
-    they did not keep the failed ones apart."""
+    """Those whose failure is only named. A stored baseline without `daemons` has all here."""
     cards: tuple[NodeLink, ...] = ()
     """All network cards, also unused ones. Not an item: it shows which card is new."""
     known_losses: tuple[str, ...] = ()
@@ -326,7 +322,7 @@ def baseline_lines_with_subjects(baseline: Baseline) -> tuple[tuple[str, str], .
 def item_matches_any_pattern(item: BaselineItem, patterns: tuple[str, ...]) -> bool:
     """Return whether one of the operator's patterns matches this baseline item.
 
-    A route or rule also matches without its extra attributes, which is how 0.2.0 printed it.
+    A route or rule also matches without its extra attributes, as a stored pattern may lack them.
     """
     if line_matches_any_pattern(item.subject, patterns):
         return True

@@ -6,7 +6,7 @@ from typing import ClassVar, Final
 from trialboot.core.sample.network_facts import INET
 
 NOT_LEARNED: Final = ("not learned",)
-"""Replaces the extra attributes of a route or rule: 0.2.0 and older did not read them."""
+"""Replaces the extra attributes of a route or rule in a baseline that lacks them."""
 OWN_PODS: Final = "to this node's own pods"
 """The destination of a route whose addresses change with each start of the CNI."""
 _NOT: Final = "not"
@@ -230,7 +230,7 @@ class PodRules(_PerFamilyItem):
     carried: int
     way: str = ""
     """`to` if the rules lead to the pods, `from` if there are only rules that lead away from them.
-    Empty if rules of either kind were counted, as 0.2.0 and older did."""
+    Empty if rules of either kind were counted together."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

@@ -44,11 +44,9 @@ class WorkingAgent:
 class Application:
     """The pods of one revision of a Deployment, StatefulSet or other owner on this node."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_task", "is_steady", "has_just_crashed"})
-
     name: str
     revisions: tuple[str, ...]
-    """One at most. Releases up to 0.6.0 stored several, without saying which of them worked."""
+    """One at most. If a record has several, it is not known which of them worked."""
     works: bool
     """One of its pods is ready, and does not keep restarting."""
     has_volumes: bool
@@ -73,13 +71,10 @@ class Application:
 class UsualApplicationHealth:
     """What a node ran while it was in service.
 
-    Releases up to 0.8.0 stored a node's agents among its applications.
+    A record may have a node's agents among its applications.
     """
 
     STORED_AS: ClassVar[str] = "UsualWork"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"remembered", "agents", "left_failing", "failures_changed_at"}
-    )
 
     at: Timestamp
     """When the applications were seen."""
@@ -101,9 +96,6 @@ class KnownWorkloads:
     """What the verifications have seen of this node's pods."""
 
     STORED_AS: ClassVar[str] = "KnownWork"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"agents_awaited_until", "worked", "last_start", "worked_under_boot_set", "good_starts"}
-    )
 
     fingerprint: Fingerprint | None = None
     """The last boot set that was in service."""

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, Final
+from typing import Final
 
 from trialboot.core.basic_host_facts import Package
 from trialboot.core.grouping import group_by
@@ -15,10 +15,8 @@ from trialboot.core.packages.vital_packages import is_c_library, is_vital_packag
 class PackageChange:
     """One difference of the package database. An empty version means that it is not installed.
 
-    Releases up to 0.8.0 recorded no source.
+    A stored one may lack its source.
     """
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"source", "source_before", "source_after"})
 
     name: str
     architecture: str

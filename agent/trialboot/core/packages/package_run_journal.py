@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import count
 from typing import Final
 
-from trialboot.core.basic_host_facts import BootId, Package, Unknown, empty_if_unknown
+from trialboot.core.basic_host_facts import BootId, Unknown, empty_if_unknown
 from trialboot.core.moment import Moment
 from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.hook_note import (
@@ -326,33 +326,6 @@ def add_finished_run(journal: Journal, run: Transaction) -> Journal:
     """Add a run that neither notes nor the package database show, and give it its key."""
     key = _make_unique_transaction_key(journal, run.boot, run.opened_at, 0)
     return _trim_package_journal((*journal, replace(run, key=key)))
-
-
-def add_missing_sources(journal: Journal, installed: Iterable[Package]) -> Journal | None:
-    """Name the sources that an older record lacks, as the package list has them.
-
-    Returns None if none is missing, because sources do not count when journals are compared.
-    """
-    known = {(each.name, each.architecture): each for each in installed}
-
-    def complete(row: PackageChange) -> PackageChange:
-        now = known.get((row.name, row.architecture))
-        if now is None or row.source or row.source_after:
-            return row
-        version = now.source_version if now.version == row.after else ""
-        return (
-            replace(row, source=now.source, source_after=version) if now.source or version else row
-        )
-
-    rows = (row for run in journal if not isinstance(run.changes, Unknown) for row in run.changes)
-    if all(complete(row) is row for row in rows):
-        return None
-    return tuple(
-        run
-        if isinstance(run.changes, Unknown)
-        else replace(run, changes=tuple(map(complete, run.changes)))
-        for run in journal
-    )
 
 
 def _with_merged_package_changes(

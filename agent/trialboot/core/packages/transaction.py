@@ -74,8 +74,6 @@ WHOLE: Final = PackageDatabaseState()
 class Transaction:
     """One run of a package manager with all its cycles, or a change without notes."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"with_settings", "services", "in_initrd"})
-
     key: str
     """Unique in the journal, and never used again."""
     manager: str

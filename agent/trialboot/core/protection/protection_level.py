@@ -1,7 +1,7 @@
 """Defines which failures of a trial a host undoes by itself."""
 
 from dataclasses import dataclass
-from typing import ClassVar, Final
+from typing import Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.status_enums import ProtectionLevel
@@ -19,8 +19,6 @@ def is_below_minimum_protection(level: ProtectionLevel, least: ProtectionLevel) 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Protection:
     """Which failures of a trial this host undoes by itself."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"this_boot_only"})
 
     level: ProtectionLevel
     reasons: tuple[str, ...] = ()

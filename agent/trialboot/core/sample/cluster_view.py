@@ -34,8 +34,6 @@ class Service:
 class PodContainer:
     """One container of a pod, as the kubelet reports it and as this host shows it."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cpu_seconds"})
-
     name: str
     identity: str = ""
     """The runtime's id of its last run; empty if it has had none."""
@@ -76,10 +74,6 @@ class ContainerCrash:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodePod:
     """One pod that is bound to this node, and is neither complete nor being deleted."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"release", "restarted_at", "is_dns", "has_sandbox", "is_shut_down", "crash", "ran_until"}
-    ) | {"started_at", "awaits_mounts", "may_break_its_sandbox", "address", "host_ports"}
 
     uid: str
     """The kubelet's UID: for a static pod the hash of its file."""
@@ -140,7 +134,7 @@ class JobWait:
     application: str
     since: Timestamp
     precedes_first_poll: bool = False
-    """It began before anything was known of Jobs, as under an older release."""
+    """It began before anything was known of Jobs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -163,18 +157,6 @@ class JobPods:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterView:
     """The result of one poll of the API server."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {
-            "left_to_soak",
-            "tasks",
-            "agents",
-            "hides_sandboxes",
-            "versions",
-            "is_excluded",
-            "exposed",
-        }
-    )
 
     is_of_this_boot: bool
     """The kubelet has reported in this boot. Until then the rest is empty, except `unready`."""

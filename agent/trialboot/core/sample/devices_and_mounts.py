@@ -1,7 +1,6 @@
 """Defines what a verdict sees of the host itself: devices, mounts, RAIDs and the kernel."""
 
 from dataclasses import dataclass
-from typing import ClassVar
 
 from trialboot.core.basic_host_facts import Unknown
 
@@ -60,8 +59,6 @@ class RaidArray:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostState:
     """The host at one moment. In a container only the mounts are its own; the rest is empty."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_up_for_a_day"})
 
     devices: tuple[BusDevice, ...] | Unknown = ()
     mounts: tuple[MountedFileSystem, ...] | Unknown = ()

@@ -184,8 +184,6 @@ class ProcessCount:
 class Network:
     """The network in one sample. Each part that could not be read is Unknown."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"unanswered_links"})
-
     links: tuple[Link, ...] | Unknown
     addresses: tuple[Address, ...] | Unknown
     routes: tuple[Route, ...] | Unknown
@@ -231,9 +229,6 @@ class CniAgent:
     """One process of a CNI, or kube-proxy, as this host shows it."""
 
     STORED_AS: ClassVar[str] = "Agent"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"streaks", "unit", "error", "is_restarted_inside"}
-    )
 
     name: str
     """The usual name of its process (/proc/PID/comm)."""
@@ -290,7 +285,6 @@ class NodeSample:
     """One sample of a verification."""
 
     STORED_AS: ClassVar[str] = "Observation"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"enforcers"})
 
     network: Network
     cni: Cni

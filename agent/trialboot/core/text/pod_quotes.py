@@ -4,8 +4,8 @@ No pattern finds every password in a program's last words. So a sentence carries
 marks, and each output drops them, except the screens. Those show a quote only if they were built
 from a record that only root can read.
 
-Releases up to 0.11.0 wrote no marks. Their quotes, in records, on the board and on Nodes, are
-recognised by the words that introduce them.
+Records, the board and Nodes may still have quotes without marks. Those are recognised by the words
+that introduce them.
 """
 
 import re

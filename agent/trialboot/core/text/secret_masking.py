@@ -89,7 +89,7 @@ _VALUE: Final = rf"""(?:\\"[^"]*"?|"(?:\\.|[^"\\])*"?|'[^']*'?|\[[^\]]*\]?|{_WOR
 _NEXT: Final = r"""(?: |["'], ?(?=["']))"""
 """What separates two arguments of a command: in a shell, or in a list."""
 _PLACES: Final = (
-    # The user of a URL may be a token too. Without «@», an older release has cut the URL short.
+    # The user of a URL may be a token too. Without «@», the URL was cut short.
     r"(://)[^\s/]+(?=@(?!sha256:))",
     r"(://)[^\s/:@\[]*:(?!\d+/)(?:(?!://)[^\s@])+(?=@(?!sha256:))",
     r"(://)[^\s/:@\[]+:(?!\d{1,5}\b|PORT\b)[^\s/@]+$",

@@ -39,7 +39,6 @@ class DesiredNodeState:
     """Cordon, condition `BootProven` and Events that fit the trial's phase."""
 
     STORED_AS: ClassVar[str] = "Wish"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"needs_room"})
 
     cordoned: bool
     reason: str
@@ -94,5 +93,5 @@ def _deduplicate_events(
 
 
 def cordon_start_time(desired: DesiredNodeState) -> Timestamp:
-    """Return when the cordon was first desired. Records of older releases lack `since`."""
+    """Return when the cordon was first desired. A record may lack `since`."""
     return desired.since or desired.at

@@ -75,8 +75,6 @@ class SnapshotTaken:
 class Judgement:
     """The verdict on a boot, as the verify worker stores it."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"packages", "had_turn"})
-
     boot: BootId
     at: Timestamp
     """When the worker reached the verdict."""

@@ -10,7 +10,7 @@ it has failed on that very node.
 
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import ClassVar, Final
+from typing import Final
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.trial.blame import list_content_hashes_of_suspects, list_suspects
@@ -32,8 +32,6 @@ THIS_NODE: Final = "this node"
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FirmwareFailure:
     """The firmware and microcode among the suspects of a failure, here or on the board."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"contents", "works_with", "recall"})
 
     parts: tuple[str, ...]
     is_proven: bool

@@ -26,22 +26,6 @@ class NextBoot:
 
     STORED_AS: ClassVar[str] = "Outlook"
     STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {
-            "abandoned",
-            "boot_shortfall",
-            "baseline_wait",
-            "provisional",
-            "kept_boots",
-            "silent_seconds",
-            "good_entry",
-            "substitution",
-            "failed_firmware",
-            "firmware_command",
-            "held_firmware",
-            "cni",
-        }
-    )
 
     taken_at: Timestamp
     boot: BootId

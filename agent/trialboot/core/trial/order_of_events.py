@@ -19,7 +19,7 @@ class DatedPermission(Protocol):
 
     @property
     def follows(self) -> tuple[Timestamp, ...]:
-        """What `list_past_events` has returned then. Releases up to 0.11.0 leave it empty."""
+        """What `list_past_events` has returned then. An entry may lack it."""
 
 
 def list_past_events(trial: Trial) -> tuple[Timestamp, ...]:

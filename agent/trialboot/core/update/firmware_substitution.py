@@ -12,7 +12,6 @@ class FirmwareSubstitution:
     """How to make a candidate of the host's own entry and other firmware than that would load."""
 
     STORED_AS: ClassVar[str] = "Substitution"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"from_initrd"})
 
     entry: EntryId
     source: BootSet

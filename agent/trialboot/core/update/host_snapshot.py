@@ -46,14 +46,11 @@ class Snapshot:
 class BootSetDetails:
     """A boot set with the facts that are compared in detail.
 
-    Releases up to 0.3.0 recorded the settings from /run too, and did not read some folders that
+    A stored one may have the settings from /run too, and may lack some folders that
     `compare_boots.py` lists.
     """
 
     STORED_AS: ClassVar[str] = "BootDetail"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"microcode_revision", "unpacked", "has_kept_initrd"}
-    )
 
     boot_set: BootSet
     firmware: HashedFileTree
@@ -114,7 +111,6 @@ class BootedSet:
     """What one boot loaded. It is read once, at its start: files on disk may change later."""
 
     STORED_AS: ClassVar[str] = "Ran"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"provisional"})
 
     boot: BootId
     entry: EntryId

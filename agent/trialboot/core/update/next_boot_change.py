@@ -2,7 +2,7 @@
 
 from collections import Counter
 from dataclasses import dataclass, replace
-from typing import ClassVar, Final
+from typing import Final
 
 from trialboot.core.python_compat import TextEnum
 from trialboot.core.status_enums import ChangeArea, ChangeRisk
@@ -80,7 +80,7 @@ class ChangeKind(TextEnum):
     REHEARSAL_LOST = "rehearsal.lost"
     """The next kernel cannot do something else that this node's network does now."""
     NOT_RECORDED = "not_recorded"
-    """The change is from a record of version 0.1.0, which had no kinds."""
+    """The change is from a record that has no kinds."""
 
     @property
     def area(self) -> ChangeArea:
@@ -91,8 +91,6 @@ class ChangeKind(TextEnum):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Change:
     """One difference between two boots."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"is_out_of_tree", "unlisted"})
 
     area: ChangeArea
     subject: str

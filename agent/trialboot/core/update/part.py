@@ -112,7 +112,7 @@ def mask_command_line(line: str) -> str:
 
 
 def as_named_by_this_release(text: str) -> str:
-    """Return a part in today's words: an older release may have masked less of an argument."""
+    """Return a part in today's words: a stored argument may be masked less."""
     kind = _find_kind(text)
     is_argument = kind in {PartKind.ARGUMENT, PartKind.NO_ARGUMENT}
     return f"{kind} {mask_argument(text[len(kind) + 1 :])}" if is_argument else text

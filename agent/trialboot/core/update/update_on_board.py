@@ -11,14 +11,12 @@ _MAX_STORED: Final = 1000
 class BoardUpdate:
     """A changed boot set, named by values that are equal on all nodes with the same packages.
 
-    Nodes of older releases must get the same values. Up to 0.2.0 no node group has an
-    architecture, so x86-64 still has none. Up to 0.5.0 new microcode is only a new initrd, so it
-    still has that part too.
+    The values are a format, because the board stores them: a node group names every architecture
+    but x86-64, and new microcode also has the part of its new initrd.
     """
 
     STORED_AS: ClassVar[str] = "Candidate"
     STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cni", "unmerged", "loads_firmware"})
 
     parts: tuple[str, ...]
     """What it changes on this node, sorted: `kernel 6.12.1 #1 SMP ...`, `firmware PATH HASH`."""
@@ -26,14 +24,14 @@ class BoardUpdate:
     """The node group: nodes with the same value have the same hardware, CNI and operator's label.
 
     Empty for a node that does not know its node group yet. The id of processor, disk controllers
-    and GPUs follows after a dot; releases up to 0.5.0 have none.
+    and GPUs follows after a dot, but an entry may lack it.
     """
     cni: tuple[str, ...] = field(default=(), compare=False)
     """The images of the asking node's CNI, as in `Rejected.depends_on`."""
     unmerged: tuple[str, ...] = field(default=(), compare=False)
     """What its merged parts stand for. Only the node itself knows that."""
     loads_firmware: bool = field(default=False, compare=False)
-    """Its trial loads the firmware files that it names. Up to 0.7.0 a stale copy could pass."""
+    """Its trial loads the firmware files that it names. Otherwise a stale copy may pass."""
 
     def to_stored_form(self) -> "BoardUpdate":
         """Return it without `cni`, which each snapshot reads anew."""

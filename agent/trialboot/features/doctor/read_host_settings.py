@@ -47,7 +47,7 @@ _SETS_DEFAULT: Final = re.compile(
     r"^[ \t]*(?:export[ \t]+)?(?:GRUB_DEFAULT=|GRUB_SAVEDEFAULT=[\"']?true\b)", re.MULTILINE
 )
 _KEPT_BY_APT: Final = re.compile(r'"(?:\^linux-\.\*)?-(\S+?)(?:\(-\(un\)\?signed\)\?)?\$"')
-"""The pattern for the packages of a release, also as releases before 0.2.0 wrote it."""
+"""The pattern for the packages of a release, in both forms that the file may have."""
 
 
 def read_grub_files(host: Host) -> GrubConfigFacts | Unknown:

@@ -6,9 +6,8 @@ from typing import Final
 
 from trialboot.cluster.api import ApiClient
 from trialboot.core.daemon_paths import RUN
-from trialboot.core.errors import ClusterError, HostError, RefusedError, StoreError
+from trialboot.core.errors import ClusterError, HostError, StoreError
 from trialboot.core.rollout.board import Board
-from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.board_client import (
     LARGE,
     parse_cached_board,
@@ -16,12 +15,10 @@ from trialboot.features.fleet.board_client import (
     read_board_version,
     remove_entries,
 )
-from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
 from trialboot.host.files import write_durably
 from trialboot.host.host import Host
-from trialboot.host.output import print_error
-from trialboot.records.fleet_records import CLUSTER_SIZE, PRUNING_REFUSED
+from trialboot.records.fleet_records import CLUSTER_SIZE
 
 BOARD_COPY: Final = f"{RUN}/board-copy"
 """The API server's last answer for a large board."""
@@ -52,19 +49,9 @@ def remember_cluster_size(host: Host, board: Board) -> int:
     return count or (stored if isinstance(stored, int) else len(board.entries))
 
 
-def prune_board(host: Host, api: ApiClient, board: Board) -> Board:
+def prune_board(api: ApiClient, board: Board) -> Board:
     """Remove obsolete entries, and return the board. A failure is left to the next node's poll."""
-    names, refused = find_obsolete_entries(board, api.server_time()), PRUNING_REFUSED.load(host)
-    if not names or (
-        isinstance(refused, str) and seconds_between(Timestamp(refused), host.timestamp()) < DAY
-    ):
-        return board
-    with suppress(ClusterError, StoreError):
-        try:
+    if names := find_obsolete_entries(board, api.server_time()):
+        with suppress(ClusterError):
             return replace(remove_entries(api, board, names), nodes=board.nodes)
-        except RefusedError as error:
-            print_error(
-                f"entries of deleted Nodes stay until fleet.yaml or the chart is upgraded: {error}"
-            )
-            PRUNING_REFUSED.save(host, host.timestamp())
     return board

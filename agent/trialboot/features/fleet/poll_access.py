@@ -13,7 +13,6 @@ from trialboot.core.daemon_paths import RUN
 from trialboot.core.errors import StoreError
 from trialboot.core.rollout.board import Board, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.rollout.packages.package_results import PackageWatch
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.board_client import update_entry_with_retries
@@ -26,6 +25,7 @@ from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.soak import judge_packages, judge_soak
 from trialboot.host.host import Host
 from trialboot.host.records import Record
+from trialboot.package_rollout.failures.package_results import PackageWatch
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.writers import reboot_required_file
 
@@ -100,7 +100,7 @@ class HostPollAccess:
         """Read the other Nodes, and remove the obsolete entries of deleted ones."""
         api, before = self._api, self._api.received
         board = replace(board, nodes=read_node_facts(api, board, this))
-        board = prune_board(self._host, api, board)
+        board = prune_board(api, board)
         self._received += api.received - before
         return board
 

@@ -10,7 +10,6 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.daemon_paths import STATE
 from trialboot.core.errors import ClusterError, ConfigError
 from trialboot.core.rollout.board import LastBoardAnswer
-from trialboot.core.rollout.packages.package_results import PackageWatch
 from trialboot.core.sample.cluster_view import ClusterView
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.desired_node_state import NodeEvent
@@ -24,6 +23,7 @@ from trialboot.features.fleet.rules.soaks.soak_checks import (
 from trialboot.host.host import Host
 from trialboot.host.output import print_error
 from trialboot.host.records import Record
+from trialboot.package_rollout.failures.package_results import PackageWatch
 from trialboot.records.workload_records import load_known_workloads
 from trialboot.verification.baseline_amendments import read_baseline_amendments
 from trialboot.verification.baseline_store import load_newest_baseline

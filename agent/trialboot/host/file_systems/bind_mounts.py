@@ -1,7 +1,7 @@
 """Names the packages' firmware and module folders, and reads whether kept trees covered them.
 
-On a known-good boot the second initrd (packaging/initramfs) mounts the kept trees over those that
-differ. trialboot-uncover.service has unmounted them before the daemon starts.
+On a known-good boot the second initrd (packaging/node/initramfs) mounts the kept trees over those
+that differ. trialboot-uncover.service has unmounted them before the daemon starts.
 """
 
 from typing import Final

@@ -1,7 +1,8 @@
 """Implements what all carriers with our own environment block, `trial.env`, have in common.
 
 GRUB reads the entry there, clears it, checks that it is cleared, and only then boots it
-(packaging/grub/09_trialboot). The block of a kexec trial is used by the shutdown, and not by GRUB.
+(packaging/node/grub/09_trialboot). The block of a kexec trial is used by the shutdown, and not by
+GRUB.
 """
 
 from abc import ABC, abstractmethod

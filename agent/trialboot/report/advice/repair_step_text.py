@@ -5,9 +5,12 @@ from typing import Final
 
 from trialboot.core.packages.node_versions import is_node_change
 from trialboot.core.packages.package_changes import SourceChange
-from trialboot.core.packages.package_commands import build_hold_command, build_source_hold_command
-from trialboot.core.packages.repair_progress import RepairProgress
-from trialboot.core.packages.repair_step import (
+from trialboot.package_rollout.repair.package_commands import (
+    build_hold_command,
+    build_source_hold_command,
+)
+from trialboot.package_rollout.repair.repair_progress import RepairProgress
+from trialboot.package_rollout.repair.repair_step import (
     AddSnapshot,
     AwaitVerdict,
     Downgrade,
@@ -19,8 +22,8 @@ from trialboot.core.packages.repair_step import (
     RepairStep,
     Skipped,
 )
-from trialboot.core.packages.snapshot_archive import REMOVE_SNAPSHOTS, UPDATE_LISTS
-from trialboot.core.packages.suspect_packages import ChangedPackages
+from trialboot.package_rollout.repair.snapshot_archive import REMOVE_SNAPSHOTS, UPDATE_LISTS
+from trialboot.package_rollout.suspect_packages import ChangedPackages
 from trialboot.report.advice.failing_work_advice import find_end_of_wait_for_recovery
 from trialboot.report.advice.repair_advice import RepairAdvice
 from trialboot.report.advice.status_with_advice import REBOOT_IN_TURN, WATCH, WHY

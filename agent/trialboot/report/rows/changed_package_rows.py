@@ -59,7 +59,8 @@ def changed_package_rows(
 def _describe_changes(
     others: OtherPackagesJson, remark: str, *, verbose: bool, is_beside_update: bool
 ) -> Iterator[str]:
-    other, shown = " other" * is_beside_update, others["sources"]
+    other = " other" if is_beside_update else ""
+    shown = others["sources"]
     if others["count"] is None:
         yield f"which{other} packages changed is not known: {others['unknown']}"
         return

@@ -48,7 +48,7 @@ def suspect_rows(state: StateJson, *, verbose: bool) -> Iterator[Row]:
         if verbose or not is_old:
             shown = each["suspects"][: None if verbose else _MAX_IN_STATUS]
             more = each["suspect_count"] - len(shown)
-            names = [*map(_describe_source, shown), *[f"and {more} more"] * bool(more)]
+            names = [*map(_describe_source, shown), *([f"and {more} more"] if more else [])]
             yield "suspects", ", ".join(names) or "none"
             if each["applications"] or not each["lasts"]:
                 yield "", cell_with_max_lines(_describe_failure(state, each), 2 * (not verbose))

@@ -1,37 +1,28 @@
 """Turns a node's suspects, and the packages that it has changed, into plain JSON values."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import Final
 
 from trialboot.core.moment import Moment
-from trialboot.core.packages.node_versions import is_node_change
-from trialboot.core.packages.package_commands import (
-    build_hold_command,
-    build_undo_command,
-    why_no_undo_command,
-)
-from trialboot.core.packages.run_order import find_end_of_period, find_start_of_period
-from trialboot.core.packages.suspect_packages import ChangedPackages, list_changed_packages
 from trialboot.core.packages.transaction import Journal
-from trialboot.core.rollout.packages.package_failure_suspects import (
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.state import Trial
+from trialboot.core.update.foreseen_settings import select_settings_named_by_verdict
+from trialboot.core.update.next_boot_change import Change
+from trialboot.package_rollout.failures.explain_fault import find_packages_behind_fault
+from trialboot.package_rollout.failures.package_failure_suspects import (
     find_start_of_failures,
     is_failure_superseded,
     list_lasting_failures,
     list_suspects,
-    would_suspects_be_recorded,
 )
-from trialboot.core.rollout.packages.package_results import (
+from trialboot.package_rollout.failures.package_results import (
     PackageFailure,
     find_end_of_wait_for_applications,
     get_source,
 )
-from trialboot.core.rollout.packages.waiting_packages import WaitingPackages
-from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.checks_of_this_boot import find_latest_time_of_suspect_packages
-from trialboot.core.trial.state import Trial
-from trialboot.core.update.foreseen_settings import select_settings_named_by_verdict
-from trialboot.core.update.next_boot_change import Change
+from trialboot.package_rollout.stops.waiting_packages import WaitingPackages
+from trialboot.package_rollout.suspect_packages import ChangedPackages
 from trialboot.report.state.state_json_types import (
     OtherPackagesJson,
     PackageFailureJson,
@@ -90,31 +81,12 @@ def changed_packages_to_json(
     failures: Sequence[PackageFailure],
 ) -> OtherPackagesJson | None:
     """Return the packages that may have caused a fault, if no update explains it."""
-    until = find_latest_time_of_suspect_packages(trial, now)
-    if not until:
+    found = find_packages_behind_fault(trial, runs, failures, since=since, now=now)
+    if found is None:
         return None
-    # After a rollback the fault may be over, and with it the failure that the known-good has had.
-    ended = [] if until == now else [each for each in failures if each.at >= until]
-    named = list_lasting_failures(failures, trial.outcome) or ended
-    are_suspects = bool(named) or (until == now and would_suspects_be_recorded(trial))
-    if are_suspects:
-        changed = list_suspects(runs, named, since, trial.judged)
-        start = find_start_of_failures(runs, named, since)
-        # Only «why» asks apt whether the suspects can be parted from the other changes.
-        is_all = start is None or {*list_changed_packages(runs, None, start).rows} == {
-            *changed.rows
-        }
-        obstacle = "" if is_all else "other packages have changed too"
-    else:
-        end = len(runs) if until == now else find_end_of_period(runs, until)
-        start = find_start_of_period(runs[:end], since) if since else None
-        changed = list_changed_packages(runs, trial.judged, start, end)
-        obstacle = "" if end == len(runs) else "a package run came later"
-    rows, by_hand = changed.rows, [x.name for x in changed.sources if is_node_change(x)]
-    obstacle = f"no package has installed {by_hand[0]}" if by_hand else obstacle
-    holdable = tuple(source for source in changed.likely if source.name not in by_hand)
+    changed, rows = found.changed, found.changed.rows
     return {
-        "are_suspects": are_suspects,
+        "are_suspects": found.are_suspects,
         "count": len(rows) if rows or not changed.why_incomplete else None,
         "changes": [
             {"name": x.name, "architecture": x.architecture, "before": x.before, "after": x.after}
@@ -124,9 +96,9 @@ def changed_packages_to_json(
         "sources": _sources_to_json(changed),
         "restarted": list(trial.judged.restarted if trial.judged else ()),
         "unknown": changed.why_incomplete,
-        "undo": "" if obstacle else build_undo_command(changed),
-        "why_no_undo": obstacle or why_no_undo_command(changed),
-        "hold": build_hold_command(replace(changed, likely=holdable)),
+        "undo": found.undo,
+        "why_no_undo": found.why_no_undo,
+        "hold": found.hold,
         "settings": [
             {"subject": x.subject, "before": x.before, "after": x.after}
             for x in select_settings_named_by_verdict(foreseen, trial.judged)

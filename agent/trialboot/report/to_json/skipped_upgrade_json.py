@@ -1,6 +1,6 @@
 """Gives a skipped upgrade its form in the state."""
 
-from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
+from trialboot.package_rollout.stops.skipped_upgrade import SkippedUpgrade
 from trialboot.report.state.state_json_types import SkippedUpgradeJson
 
 

@@ -26,9 +26,6 @@ from trialboot.core.rollout.may_reboot import (
     current_half_installed_packages,
     list_reboot_holds,
 )
-from trialboot.core.rollout.packages.package_results import PackageFailure
-from trialboot.core.rollout.packages.skipped_upgrade import SkippedUpgrade
-from trialboot.core.rollout.packages.waiting_packages import NOTHING_WAITS, WaitingPackages
 from trialboot.core.rollout.reboot_holds import classify_reasons_against_reboot, find_hold
 from trialboot.core.status_enums import KnownGoodComparison, Phase
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -74,6 +71,9 @@ from trialboot.core.verdict import (
     had_nothing_to_check,
     list_known_losses,
 )
+from trialboot.package_rollout.failures.package_results import PackageFailure
+from trialboot.package_rollout.stops.skipped_upgrade import SkippedUpgrade
+from trialboot.package_rollout.stops.waiting_packages import NOTHING_WAITS, WaitingPackages
 from trialboot.records.node_object_records import DeliveredNodeState
 from trialboot.report.state.state_json_types import (
     BoardNewsJson,

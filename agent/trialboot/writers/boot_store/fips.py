@@ -44,7 +44,7 @@ def write_hmac_file(
 
 
 def why_fips_boot_would_halt(host: Host, kept: KeptBootSet) -> str:
-    """Return why a boot set that an earlier release kept would halt; empty if it would not."""
+    """Return why a boot set kept without its `.hmac` would halt; empty if it would not."""
     boot_set = kept.boot_set
     if kept.hmac or not is_fips_enabled(boot_set.command_line):
         return ""

@@ -1,6 +1,6 @@
 """Keeps the modules that the links in a module tree point to (`host.kernel.module_symlinks`).
 
-Earlier releases kept the links as they were, and their text was part of the boot set's identity.
+A boot set may have been kept with the links as they were, and with their text in its identity.
 Such a boot set keeps its name. Its modules are added to it, and the manifest has their identity.
 """
 

@@ -36,11 +36,11 @@ _OWN: Final = "kernel"
 _BUILD_LINKS: Final = frozenset({"build", "source"})
 _RESTORED: Final = "modules-restored"
 """Marks a kept boot set whose installed module tree may have been restored by us.
-packaging/dpkg/package-hook sets this mark too."""
+packaging/node/dpkg/package-hook sets this mark too."""
 _PACKAGE_LISTS: Final = "/var/lib/dpkg/info"
 """One list of files for each package. A host without dpkg has none."""
 _HOOK_DRAFT: Final = ".package-hook"
-"""The suffix of the drafts that packaging/dpkg/package-hook creates in /lib/modules."""
+"""The suffix of the drafts that packaging/node/dpkg/package-hook creates in /lib/modules."""
 _DEPMOD_SECONDS: Final = 120.0
 
 

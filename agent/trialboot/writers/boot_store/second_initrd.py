@@ -24,7 +24,7 @@ from trialboot.writers.boot_store.file_layout import kept_initrd_names
 from trialboot.writers.boot_store.kept_parts import SECOND, kept_boot_files_folder, read_manifest
 
 INITRAMFS: Final = "/usr/lib/trialboot/initramfs"
-"""The files of the second initrd (packaging/initramfs)."""
+"""The files of the second initrd (packaging/node/initramfs)."""
 _DRACUT_HOOKS: Final = ("usr/lib/dracut/hooks/", "var/lib/dracut/hooks/")
 """Where dracut looks for hooks: up to release 101 in the first folder, from 110 on in the second.
 In between one is a link to the other. Later releases run a hook only once if it is in both."""

@@ -159,7 +159,7 @@ def test_static_route_is_no_route_to_a_peer(node, destination, gateway, is_stati
 @pytest.mark.parametrize("name", ALL)
 def test_no_route_of_a_cni_is_taken_for_static(name: str) -> None:
     stored = to_json_value(learned_from(ALL[name]))
-    assert stored.keys().isdisjoint({"static_routes", "virtual_functions", "services"})
+    assert not any(stored[key] for key in ("static_routes", "virtual_functions", "services"))
 
 
 @pytest.mark.parametrize("more", [(), NOT_LEARNED])

@@ -77,7 +77,7 @@ def test_menu_without_known_good_entry_reports_no_foreign_commands():
 
 def test_entry_generated_by_09_trialboot_has_no_foreign_commands():
     """The entry of 09_trialboot, with the variables of its shell as plain words."""
-    script = (ROOT / "packaging/grub/09_trialboot").read_text()
+    script = (ROOT / "packaging/node/grub/09_trialboot").read_text()
     head = re.search(r"(?s)\nmenuentry .*?(?=\nEND)", script)[0]
     body = re.search(r"(?s)\$\(begin_entry trialboot-known-good[^\n]*(.*?)\nEND", script)[1]
     entry = head.replace("'$1'", "'trialboot-known-good'") + body

@@ -4,15 +4,15 @@ from functools import partial
 
 from tests.unit.call_counts import assert_work_grows_linearly
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
-from trialboot.core.packages.repair_progress import (
+from trialboot.core.packages.transaction import Transaction
+from trialboot.core.timestamp import add_seconds
+from trialboot.package_rollout.failures.package_failure_suspects import list_suspects
+from trialboot.package_rollout.failures.package_results import PackageFailure
+from trialboot.package_rollout.repair.repair_progress import (
     find_start_of_repair,
     list_downgrades_before_last,
 )
-from trialboot.core.packages.suspect_packages import list_changed_packages
-from trialboot.core.packages.transaction import Transaction
-from trialboot.core.rollout.packages.package_failure_suspects import list_suspects
-from trialboot.core.rollout.packages.package_results import PackageFailure
-from trialboot.core.timestamp import add_seconds
+from trialboot.package_rollout.suspect_packages import list_changed_packages
 
 START, END = "2027-01-05T06:00:00Z", "2027-01-06T06:00:00Z"
 

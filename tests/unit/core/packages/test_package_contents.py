@@ -14,8 +14,8 @@ from trialboot.core.packages.package_contents import (
     parse_package_contents,
 )
 from trialboot.core.packages.package_run_journal import ROWS, merge_database_diff_into_journal
-from trialboot.core.packages.suspect_packages import keep_vital_changes, list_changed_packages
 from trialboot.core.packages.transaction import WHOLE
+from trialboot.package_rollout.suspect_packages import keep_vital_changes, list_changed_packages
 
 NOW = Moment(boot="b", uptime=9.0, at="2026-01-01T00:00:00Z")
 

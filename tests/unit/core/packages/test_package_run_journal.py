@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from trialboot.core.basic_host_facts import BootId, Package, Unknown
+from trialboot.core.migrations.package_sources import add_missing_sources
 from trialboot.core.moment import Moment
 from trialboot.core.packages.hook_note import NOBODY, HookNote, PackageManagerProcess
 from trialboot.core.packages.package_changes import PackageChange, group_by_source
@@ -19,7 +20,6 @@ from trialboot.core.packages.package_run_journal import (
     QUIET,
     ROWS,
     SILENT,
-    add_missing_sources,
     apply_notes_to_package_journal,
     list_pids_to_check_for_exit,
     merge_database_diff_into_journal,

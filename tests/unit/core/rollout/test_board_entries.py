@@ -46,5 +46,4 @@ REPORTS = (
 def test_report_keeps_its_kind_on_disk(report):
     stored = to_json_value(report)
     assert stored["is"] == "Entry"
-    assert stored.keys().isdisjoint({"doubted", "unwell", "relapsed"})
     assert parse_record(Entry, stored) == report

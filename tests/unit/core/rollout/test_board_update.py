@@ -30,4 +30,4 @@ def test_record_keeps_those_files_unless_there_are_thousands():
     few = named(MERGED, KERNEL)
     stored = parse_record(BoardUpdate, to_json_value(few))
     assert (stored.unmerged, stored.loads_firmware) == (few.unmerged, True)
-    assert "unmerged" not in to_json_value(replace(few, unmerged=(NIC,) * 1001))
+    assert to_json_value(replace(few, unmerged=(NIC,) * 1001))["unmerged"] == []

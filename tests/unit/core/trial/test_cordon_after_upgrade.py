@@ -16,6 +16,7 @@ from tests.unit.core.trial.samples import (
     booted,
     judged,
 )
+from trialboot.core.migrations.steps import migrate
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.trial.execution.broken_node_cordon import (
     build_cordon_notice,
@@ -33,7 +34,7 @@ CORDON = BROKEN.todo[0].desired
 def upgraded(trial: Trial) -> Trial:
     stored = to_json_value(trial)
     del stored["is_left_in_service"]
-    return parse_record(Trial, stored)
+    return parse_record(Trial, migrate(stored))
 
 
 def after(trial, *events):

@@ -54,7 +54,6 @@ from tests.unit.core.trial.samples import (
 from trialboot.core.basic_host_facts import BootId, Unknown
 from trialboot.core.boot_set import BootSet
 from trialboot.core.menus.menu import KNOWN_GOOD
-from trialboot.core.python_compat import assert_never
 from trialboot.core.record_codec import convert_dataclass
 from trialboot.core.status_enums import Outcome, Phase
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -909,11 +908,6 @@ def test_transition_table_covers_all_phases_without_self_loops() -> None:
 
 def test_persisted_phase_names_are_stable() -> None:
     assert " ".join(Phase) == "steady armed trial condemned recovered stranded"
-
-
-def test_error_raised_by_assert_never_includes_unhandled_value() -> None:
-    with pytest.raises(AssertionError, match="no case for 'x'"):
-        assert_never("x")  # type: ignore[arg-type]
 
 
 CHOICES = st.sampled_from([GOOD, NEW, OTHER])

@@ -127,6 +127,8 @@ def test_each_kind_is_in_one_row_of_the_holds(kind):
 
 @pytest.mark.parametrize("hold", REBOOT_HOLDS, ids=lambda hold: hold.name)
 def test_each_hold_says_what_ends_it_and_names_an_alert_that_exists(hold):
-    rules = (Path(__file__).parents[4] / "packaging/prometheus/trialboot.rules.yml").read_text()
+    rules = (
+        Path(__file__).parents[4] / "packaging/cluster/prometheus/trialboot.rules.yml"
+    ).read_text()
     assert all((hold.meaning, hold.ends_with, hold.overruled_by))
     assert all(f"- alert: {name}\n" in rules for name in hold.alert.split(", "))

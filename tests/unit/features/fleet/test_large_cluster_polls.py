@@ -61,11 +61,10 @@ def test_polls_remove_the_successes_of_deleted_nodes(tmp_path, keys, server):
     assert server.board.keys() - {"node.node-a"} == {"node.sound-0", "node.worse-0"}
 
 
-def test_older_policy_is_asked_once_and_fails_no_poll(tmp_path, keys, server):
+def test_refused_removal_fails_no_poll(tmp_path, keys, server):
     host = armed_host(tmp_path, keys, server)
     server.change_board(old_entries(1, days=2))
     server.fail_next(422, method="PATCH")
-    fleet.work(host)
     fleet.work(host)
     assert "node.sound-0" in server.board
     assert read_last_fleet_answer(host).permission.is_granted

@@ -18,13 +18,14 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.config import Config, FleetConfig, NodeConfig
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.rollout.board import BoardMembership, LastBoardAnswer, Permission, Recall
-from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.trial.state import Decision
 from trialboot.daemon.board_polling import FleetPollScheduler
+from trialboot.features.fleet.rules.polls.poll_orders import PollOrders
 from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.rules.polls.poll_times import RARELY, SOON
 from trialboot.features.fleet.stored_board_answers import POLL_STATE
+from trialboot.features.fleet.stored_poll_orders import ORDERS
 from trialboot.host import records
 from trialboot.records import fleet_records
 from trialboot.writers import reboot_required_file
@@ -74,7 +75,7 @@ class FleetDesk(Desk):
         records.save(
             self.host, POLL_STATE, PollState(boot=trials.HERE, requests_reboot=self.calls)
         )
-        fleet_records.ORDERS.save(self.host, self.orders)
+        ORDERS.save(self.host, self.orders)
         before = fleet_records.load_fleet_membership(self.host)
         self.remembers(replace(before, seen=self.seen, polled_at=now))
 

@@ -14,7 +14,6 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.features.fleet.format_board_reports import format_update_part
 from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
-from trialboot.report.state.older_state_files import add_missing_state_keys
 
 FIRST = "worker-1 tries it first"
 BOTH = BoardUpdate(parts=(KERNEL, FIRMWARE), node_group="ice")
@@ -79,12 +78,6 @@ def test_screen_of_large_fleet_lists_failures_first_and_summarizes_the_rest() ->
 )
 def test_headline_explains_a_missing_or_stale_fleet_answer(view: Any, said: str) -> None:
     assert lines(**view)[0] == said
-
-
-def test_headline_says_there_is_no_board_if_state_file_lacks_fleet_key() -> None:
-    made = state(trial(Phase.STEADY))
-    del made["fleet"]
-    assert render_fleet_screen(add_missing_state_keys(made), "")[0].state == "NO BOARD"
 
 
 def test_idle_screen_shows_last_tried_candidate() -> None:

@@ -33,11 +33,11 @@ from trialboot.features.fleet.poll_access import HostPollAccess
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.turns.etcd_quorum import new_control_plane_turn
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer, read_reservation
+from trialboot.features.fleet.stored_poll_orders import load_poll_orders
 from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records import fleet_records, next_and_past_boot_records, trial_records
 from trialboot.records.baseline_records import BASELINES
-from trialboot.records.fleet_records import load_poll_orders
 from trialboot.records.request_records import REBOOT_INTENT
 from trialboot.verification.remember_pods import remember_workloads
 from trialboot.workers import ask_fleet as ask_worker

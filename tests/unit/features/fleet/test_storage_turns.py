@@ -21,7 +21,8 @@ from trialboot.daemon.package_results import PackageResultTracker
 from trialboot.features.fleet.rules.board.board_format import serialize_entry
 from trialboot.features.fleet.rules.polls.storage_reads import HOLD_LASTS
 from trialboot.features.fleet.stored_board_answers import read_last_fleet_answer
-from trialboot.records.fleet_records import MEMBERSHIP, load_fleet_membership, load_poll_orders
+from trialboot.features.fleet.stored_poll_orders import load_poll_orders
+from trialboot.records.fleet_records import MEMBERSHIP, load_fleet_membership
 from trialboot.workers import fleet as poll_worker
 
 HEALTHY = replace(STEADY, judged=SOUND)
@@ -61,7 +62,7 @@ class Node(Screen):
         )
 
     def poll(self):
-        tracker = PackageResultTracker(self.host, SimpleNamespace(journal=()), None, lambda: None)
+        tracker = PackageResultTracker(self.host, SimpleNamespace(journal=()), None)
         tracker.follow_journal()
         poll_worker.work(self.host)
         tracker.follow_poll(load_poll_orders(self.host))

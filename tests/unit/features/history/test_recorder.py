@@ -23,7 +23,6 @@ from trialboot.core import daemon_paths
 from trialboot.core.errors import HostError
 from trialboot.core.packages.package_changes import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.rollout.packages.package_results import PackageFailure
 from trialboot.core.trial.queries.downtime import Downtime
 from trialboot.core.trial.state import Decision, Trial
 from trialboot.core.trial.state_machine.transitions import step
@@ -33,6 +32,7 @@ from trialboot.features.history.history_file import HISTORY, read_history
 from trialboot.features.history.rules.boots import BootResult
 from trialboot.host import records
 from trialboot.host.host import Host
+from trialboot.package_rollout.failures.package_results import PackageFailure
 from trialboot.records import duration_and_counter_records
 
 LATE = "2030-01-01T00:00:00Z"

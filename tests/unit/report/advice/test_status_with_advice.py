@@ -11,7 +11,6 @@ from tests.unit.report.states import (
     WHOSE,
     WISH,
     WORSE,
-    awaiting_baseline,
     next_boot,
     state,
     trial,
@@ -25,7 +24,6 @@ from trialboot.report.advice.headline_and_advice import choose_most_urgent_statu
 from trialboot.report.advice.status_with_advice import NothingToDo
 from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
 from trialboot.report.rows.common_screen_rows import describe_cordon
-from trialboot.report.state.older_state_files import add_missing_state_keys
 
 
 @pytest.mark.parametrize(
@@ -83,22 +81,16 @@ def test_control_plane_node_is_told_to_ask_before_it_reboots() -> None:
 def test_inconclusive_failure_of_another_node_needs_nobody() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), is_member=True, no_permission="n1 retries")
     inconclusive = [
-        {"node": name, "says": "worse", "shared": True, "in_doubt": True} for name in "ab"
+        {"node": name, "says": "worse", "shared": True, "in_doubt": True}
+        | dict.fromkeys(("idle", "silent", "soaking"), False)
+        for name in "ab"
     ]
     waiting["fleet"] |= {"answer": "wait", "entries": inconclusive}
-    assert choose_most_urgent_status(add_missing_state_keys(waiting))[:4] == (
+    assert choose_most_urgent_status(waiting)[:4] == (
         "WAITING",
         "6.1-new waits for a second trial on another node",
         NothingToDo("a later reboot tries it if that passes"),
         "trialboot fleet",
-    )
-
-
-def test_wait_for_a_baseline_is_recognised_in_an_older_state():
-    older = awaiting_baseline()
-    del older["next"]["baseline_wait"]
-    assert choose_most_urgent_status(add_missing_state_keys(older)) == choose_most_urgent_status(
-        awaiting_baseline()
     )
 
 

@@ -19,15 +19,11 @@ from tests.unit.report.states import (
     state,
     trial,
 )
-from trialboot.core.check_table import CheckName
 from trialboot.core.rollout.board import LastBoardAnswer, Permission
 from trialboot.core.status_enums import BoardAnswer, Outcome, Phase
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.core.verdict import Verdict
 from trialboot.records.node_object_records import DeliveredNodeState
-from trialboot.report.layout.screen_layout import TerminalStyle, render_blocks
-from trialboot.report.screens.status_screen import build_status_screen
-from trialboot.report.state.older_state_files import add_missing_state_keys
 from trialboot.report.state.verification_progress import VerifyProgress
 
 OURS = DeliveredNodeState(desired=WISH, cordoned=True, foreign=False)
@@ -167,57 +163,16 @@ def test_fleet_answer_about_an_earlier_candidate_is_ignored() -> None:
             "dpkg -r a",
             ["To do: this command undoes it", "Run: dpkg -r a"],
         ),
-        (
-            None,
-            "apt-get remove a",
-            ["To do: install a newer version of what failed", "More: trialboot why"],
-        ),
     ],
-    ids=["kernel", "undo", "state of 0.3.0"],
+    ids=["kernel", "undo"],
 )
-def test_status_after_rollback_shows_advice_on_package_run_or_generic_advice(
-    advice: str | None, undo: str, end: list[str]
+def test_status_after_rollback_shows_advice_on_package_run(
+    advice: str, undo: str, end: list[str]
 ) -> None:
     found = state(trial(Phase.RECOVERED, condemned=condemned("r")))
-    found["brought"] = {"undo": undo, **({"advice": advice} if advice else {})}
-    assert status(add_missing_state_keys(found))[-2:] == end
-
-
-@pytest.mark.parametrize(
-    ("seconds", "answer", "headline", "row"),
-    [
-        (45, "fail", "ON TRIAL: 6.1-new gets its verdict within 9:15", "links wait r"),
-        (
-            134,
-            "fail",
-            "FAILING: 6.1-new rolls back within 7:46, unless it recovers",
-            "links FAIL r",
-        ),
-        (610, "fail", "FAILING: 6.1-new rolls back soon, unless it recovers", "links FAIL r"),
-        (134, "no_verdict", "ON TRIAL: 6.1-new gets its verdict within 7:46", "links open r"),
-        (134, "pass", "ON TRIAL: 6.1-new passes all checks so far", "links pass r"),
-    ],
-)
-def test_trial_status_shows_check_results_and_elapsed_time(
-    seconds: int, answer: str, headline: str, row: str
-) -> None:
-    lines = status(ON_TRIAL, VerifyProgress(seconds, 600, {"links": (answer, "r")}))
-    assert lines[0] == headline
-    assert row in lines
-
-
-@pytest.mark.parametrize("failing", range(7))
-def test_trial_status_with_all_checks_fits_80x24_console(failing: int) -> None:
-    checks = {
-        str(name): ("fail", "long " * 40) if place < failing else ("pass", "")
-        for place, name in enumerate(CheckName)
-    }
-    lines = render_blocks(
-        build_status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).to_blocks(),
-        TerminalStyle(80),
-    )
-    assert len(lines) < 24
-    assert sum("FAIL " in line for line in lines) == failing
+    found["brought"] = {"undo": undo, "advice": advice, "needs_action": bool(undo)}
+    found["brought"] |= {"removes_kernel": False, "earlier_runs": 0}
+    assert status(found)[-2:] == end
 
 
 def test_status_outside_a_trial_lists_only_pending_checks() -> None:

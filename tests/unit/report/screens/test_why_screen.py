@@ -16,7 +16,6 @@ from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
 from trialboot.core.update.next_boot_change import Change
 from trialboot.records.node_object_records import DeliveredNodeState
-from trialboot.report.state.older_state_files import add_missing_state_keys
 
 
 def test_why_screen_reports_that_no_trial_has_run_yet() -> None:
@@ -41,17 +40,6 @@ def test_cause_is_shown_for_failure_recorded_by_older_trialboot() -> None:
     story = told("trial: 6.1-new has booted", "condemned: verdict worse: r")
     lines = why(state(trial(Phase.RECOVERED, condemned=condemned("r"), story=story)))
     assert (lines[1], lines[-1]) == ("cause r", "01-01 00:00Z failed r")
-
-
-def test_undo_command_is_hidden_if_state_was_written_by_older_trialboot() -> None:
-    found = state(trial(Phase.RECOVERED, condemned=condemned("r"), story=told("failed: worse")))
-    run = {"time": "2026-01-01T10:00:00Z", "manager": "apt", "command": "", "user": ""}
-    found["brought"] = {**run, "undo": "apt-get remove a", "hold": ""}
-    add_missing_state_keys(found)
-    assert "came with apt, 01-01 10:00 UTC" in why(found)
-    assert not any("apt-get" in line for line in why(found, verbose=True))
-    found["brought"]["advice"] = "nothing: wait"
-    assert "undo 'apt-get remove a'" in why(found, verbose=True)
 
 
 def test_manual_bless_is_not_shown_as_passed_trial() -> None:

@@ -41,7 +41,6 @@ class ProofResult:
     """The result of trying all targets."""
 
     STORED_AS: ClassVar[str] = "Proof"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"why_no_knocks"})
     pods: tuple[str, ...]
     """The kinds of the pods that were tried: `lxc*`, or the link of the health endpoint.
 

@@ -213,4 +213,5 @@ def _name_answer(entrance: Entrance, result: KnockResult) -> list[str]:
     here = {one.address for one in entrance.backends if one.is_here}
     is_relayed = _may_be_relayed(entrance) and not (here and here.issuperset(result.backends))
     is_direct = not (is_relayed and here.isdisjoint(result.backends))
-    return [entrance.name] * is_direct + [entrance.name + _RELAYED] * is_relayed
+    wanted = {entrance.name: is_direct, entrance.name + _RELAYED: is_relayed}
+    return [name for name, is_wanted in wanted.items() if is_wanted]

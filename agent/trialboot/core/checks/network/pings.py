@@ -10,7 +10,7 @@ known ones did before.
 import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import ClassVar, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.python_compat import TextEnum
@@ -114,10 +114,6 @@ _MAX_ABSENT: Final = 32
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ping:
     """One member of a group that was pinged, and whether it has answered."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"do_backends_answer", "has_lost_route", "path"}
-    )
 
     group: PingGroup
     family: str

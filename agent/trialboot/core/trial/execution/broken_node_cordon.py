@@ -6,8 +6,9 @@ from trialboot.core.trial.state_machine.node_object_updates import NODE_STATES
 
 
 def _is_cordoned_outside_trial(desired: DesiredNodeState) -> bool:
-    is_for_trial, *_ = NODE_STATES.get(desired.reason, (True,))
-    return desired.cordoned and not is_for_trial
+    """Return whether a node is cordoned although its reason alone would not do that."""
+    usual = NODE_STATES.get(desired.reason)
+    return desired.cordoned and usual is not None and not usual.is_cordoned
 
 
 def may_person_overrule_cordon(trial: Trial, desired: DesiredNodeState) -> bool:

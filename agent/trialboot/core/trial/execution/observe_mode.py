@@ -37,7 +37,6 @@ class ObservedBoot:
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"target": "choice"}
     SKIPS_UNKNOWN: ClassVar[bool] = True
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"good_since"})
 
     boot: BootId
     """Empty if it crashed before trialboot ran in it."""

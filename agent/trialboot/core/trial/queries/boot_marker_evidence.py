@@ -60,7 +60,7 @@ class PredictedBoot:
 
 
 def parse_boot_marker(text: str, boot: BootId, at: Timestamp) -> BootMarker | Unknown:
-    """Parse a mark written by packaging/boot/leave-mark. Without its last line it is invalid."""
+    """Parse a mark of packaging/node/boot/leave-mark. Without its last line it is invalid."""
     lines = text.split("\n")
     if lines[-2:] != ["end", ""]:
         return Unknown("the mark was cut short")

@@ -92,7 +92,7 @@ def without_timeline_of_last_failure(trial: Trial) -> Trial:
 def assign_blame_where_missing(
     trial: Trial, updates: Mapping[Fingerprint, Update | None]
 ) -> Trial:
-    """Assign the blame for failures whose update was not known, such as an older release's."""
+    """Assign the blame for failures whose update was not known when they were stored."""
     condemned = tuple(
         replace(each, blame=blame.assign_blame(each, update))
         if each.blame is None and (update := updates.get(each.fingerprint))

@@ -2,36 +2,47 @@
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import Final
+from typing import Final, NamedTuple
 
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import UpdateNode
 from trialboot.core.trial.desired_node_state import DesiredNodeState, NodeEvent
 from trialboot.core.trial.state import Trial
 
-NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(
+
+class NodeState(NamedTuple):
+    """What a reason does to the Node object."""
+
+    is_cordoned: bool
+    status: str
+    """Of the condition `BootProven`."""
+    event: str
+    """The type of its Event; empty for none."""
+
+
+NODE_STATES: Final[Mapping[str, NodeState]] = MappingProxyType(
     {
-        "Observing": (False, "Unknown", ""),
-        "TrialAhead": (True, "Unknown", ""),
-        "Booted": (False, "Unknown", ""),
-        "TrialRunning": (True, "Unknown", "Normal"),
-        "Drilled": (True, "Unknown", "Normal"),
-        "Crashed": (False, "Unknown", "Warning"),
-        "Recalled": (False, "Unknown", "Warning"),
-        "TrialUnsure": (True, "Unknown", "Warning"),
-        "TrialFailed": (True, "False", "Warning"),
-        "KnownGoodDamaged": (True, "False", "Warning"),
-        "Stranded": (True, "False", "Warning"),
-        "Recovered": (False, "True", "Warning"),
-        "RecoveredUnsure": (False, "Unknown", "Warning"),
-        "FaultElsewhere": (False, "False", "Warning"),
-        "BootProven": (False, "True", ""),
-        "BootUnkept": (False, "True", ""),
-        "NextBootUnknown": (False, "True", "Warning"),
-        "NetworkWorse": (False, "False", "Warning"),
+        "Observing": NodeState(is_cordoned=False, status="Unknown", event=""),
+        "TrialAhead": NodeState(is_cordoned=True, status="Unknown", event=""),
+        "Booted": NodeState(is_cordoned=False, status="Unknown", event=""),
+        "TrialRunning": NodeState(is_cordoned=True, status="Unknown", event="Normal"),
+        "Drilled": NodeState(is_cordoned=True, status="Unknown", event="Normal"),
+        "Crashed": NodeState(is_cordoned=False, status="Unknown", event="Warning"),
+        "Recalled": NodeState(is_cordoned=False, status="Unknown", event="Warning"),
+        "TrialUnsure": NodeState(is_cordoned=True, status="Unknown", event="Warning"),
+        "TrialFailed": NodeState(is_cordoned=True, status="False", event="Warning"),
+        "KnownGoodDamaged": NodeState(is_cordoned=True, status="False", event="Warning"),
+        "Stranded": NodeState(is_cordoned=True, status="False", event="Warning"),
+        "Recovered": NodeState(is_cordoned=False, status="True", event="Warning"),
+        "RecoveredUnsure": NodeState(is_cordoned=False, status="Unknown", event="Warning"),
+        "FaultElsewhere": NodeState(is_cordoned=False, status="False", event="Warning"),
+        "BootProven": NodeState(is_cordoned=False, status="True", event=""),
+        "BootUnkept": NodeState(is_cordoned=False, status="True", event=""),
+        "NextBootUnknown": NodeState(is_cordoned=False, status="True", event="Warning"),
+        "NetworkWorse": NodeState(is_cordoned=False, status="False", event="Warning"),
     }
 )
-"""The Node object's state for each reason: (cordoned, status of `BootProven`, Event type).
+"""The Node object's state for each reason.
 
 An empty type means that no Event is created.
 """

@@ -112,8 +112,8 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
     summary = standing.node.summary
     if summary is None:
         raise TrialbootError(
-            f"{name} has no entry on the rollout board, and is not armed or has trialboot 0.3.0 "
-            "or older: run «trialboot retry» there"
+            f"{name} has no entry on the rollout board, and is not armed: "
+            "run «trialboot retry» there"
         )
     reports = board.reports_by(name) if board else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
@@ -132,8 +132,7 @@ def _explain_removal_of_entry(name: str, node: ParsedNodeObject | None) -> str:
     what = "Its entry, with any failure, will be removed."
     if node is None:
         return f"{name} is not in the cluster. {what}"
-    older = " If it has trialboot 0.3.0 or older, also run «trialboot retry» there."
-    return f"{name} does not report as an armed node. {what}{older if node.reason else ''}"
+    return f"{name} does not report as an armed node. {what}"
 
 
 def recall_update(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:

@@ -28,7 +28,7 @@ def advise_on_harmless_losses(found: Iterable[NodeRolloutStatus]) -> Iterator[Bl
         if node.summary and node.summary.losses:
             groups.setdefault(node.summary.losses, []).append(node.name)
     for losses, names in sorted(groups.items(), key=lambda x: -len(x[1]))[:_MAX_GROUPS]:
-        more = " and more" * (len(losses) > 1)
+        more = " and more" if len(losses) > 1 else ""
         text = f"«{losses[0]}»{more} on {format_node_names(names)}, while all work goes on"
         yield from ("", Table([("lost", text)]))
         if len(losses) < MAX_LOSSES and all(map(_PLAIN_LINE.fullmatch, losses)):

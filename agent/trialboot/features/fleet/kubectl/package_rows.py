@@ -9,8 +9,6 @@ from trialboot.core.grouping import group_by
 from trialboot.core.packages.node_versions import is_node_suspect
 from trialboot.core.rollout.board import Board
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
-from trialboot.core.rollout.packages.package_results import get_source
-from trialboot.core.rollout.packages.waiting_packages import choose_step
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.overview.rollout_overview import (
@@ -24,6 +22,8 @@ from trialboot.features.fleet.rules.packages.package_reports import (
     list_package_failures,
 )
 from trialboot.features.fleet.rules.packages.package_soak import list_new_versions
+from trialboot.package_rollout.failures.package_results import get_source
+from trialboot.package_rollout.stops.waiting_packages import choose_step
 from trialboot.report.layout.screen_layout import (
     Block,
     Headline,

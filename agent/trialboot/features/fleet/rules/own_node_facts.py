@@ -8,8 +8,6 @@ from trialboot.core.kubernetes.replicated_volumes import ReplicatedVolume
 from trialboot.core.moment import Moment
 from trialboot.core.rollout.board import Board, BoardUpdate, LastTakenTurn
 from trialboot.core.rollout.board_entries import Entry, PackagesFailed
-from trialboot.core.rollout.packages.forgotten_failures import ForgottenFailures
-from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.how_boots_ended import BootEnd
 from trialboot.core.trial.state import Trial
@@ -19,6 +17,8 @@ from trialboot.features.fleet.rules.soaks.soak import (
     find_resumed_success,
 )
 from trialboot.features.fleet.rules.turns.storage import Replicas, is_reboot_a_repair
+from trialboot.package_rollout.failures.forgotten_failures import ForgottenFailures
+from trialboot.package_rollout.failures.package_results import PackageFacts
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -42,7 +42,7 @@ _INITRAMFS_TOOLS: Final = "/etc/initramfs-tools"
 _BASH: Final = "/usr/local/share/bash-completion/completions"
 _FISH: Final = "/usr/local/share/fish/vendor_completions.d"
 _ZSH: Final = "/usr/local/share/zsh/site-functions"
-_WATCHDOG: Final = "packaging/watchdog"
+_WATCHDOG: Final = "packaging/node/watchdog"
 
 PLACES: Final = (
     # Before the services, so that none of them is ever installed without it.
@@ -61,38 +61,45 @@ PLACES: Final = (
     FileDestination(".", "SECURITY.md", DOCUMENTS),
     FileDestination(".", "CHANGELOG.md", DOCUMENTS),
     FileDestination("docs/man", "*.md", DOCUMENTS),
+    FileDestination("packaging/ansible", "**/*", f"{DOCUMENTS}/ansible"),
     FileDestination("packaging/examples", "**/*", DOCUMENTS),
-    FileDestination("packaging/grafana", "*", DOCUMENTS),
-    FileDestination("packaging/kubernetes", "*", DOCUMENTS),
-    FileDestination("packaging/prometheus", "*", DOCUMENTS),
-    FileDestination("packaging", "trialboot.toml", "/etc/trialboot"),
-    FileDestination("packaging/dbus", "*", "/etc/dbus-1/system.d"),
-    FileDestination("packaging/boot", "*", _OURS),
-    FileDestination("packaging/dpkg", "package-*", _OURS),
-    FileDestination("packaging/local", "*", _OURS),
-    FileDestination("packaging/initramfs", "**/*", f"{_OURS}/initramfs"),
-    FileDestination("packaging/generators", "*", "/etc/systemd/system-generators"),
-    FileDestination("packaging/kexec", "*", "/usr/lib/systemd/system-shutdown"),
-    FileDestination("packaging/apt", "*", _APT, needs=_APT),
-    FileDestination("packaging/dpkg", "trialboot", _DPKG, needs=_DPKG),
+    FileDestination("packaging/cluster/grafana", "*", DOCUMENTS),
+    FileDestination("packaging/cluster/kubernetes", "*", DOCUMENTS),
+    FileDestination("packaging/cluster/prometheus", "*", DOCUMENTS),
+    FileDestination("packaging/node", "trialboot.toml", "/etc/trialboot"),
+    FileDestination("packaging/node/dbus", "*", "/etc/dbus-1/system.d"),
+    FileDestination("packaging/node/boot", "*", _OURS),
+    FileDestination("packaging/node/dpkg", "package-*", _OURS),
+    FileDestination("packaging/node/local", "*", _OURS),
+    FileDestination("packaging/node/initramfs", "**/*", f"{_OURS}/initramfs"),
+    FileDestination("packaging/node/generators", "*", "/etc/systemd/system-generators"),
+    FileDestination("packaging/node/kexec", "*", "/usr/lib/systemd/system-shutdown"),
+    FileDestination("packaging/node/apt", "*", _APT, needs=_APT),
+    FileDestination("packaging/node/dpkg", "trialboot", _DPKG, needs=_DPKG),
     FileDestination(
-        "packaging/dpkg", "zzz-trialboot", "/etc/initramfs/post-update.d", needs=_DPKG
+        "packaging/node/dpkg", "zzz-trialboot", "/etc/initramfs/post-update.d", needs=_DPKG
     ),
-    FileDestination("packaging/dpkg", "zzz-trialboot", "/etc/kernel/postinst.d", needs=_DPKG),
-    FileDestination("packaging/dpkg", "zzz-trialboot", "/etc/kernel/postrm.d", needs=_DPKG),
+    FileDestination("packaging/node/dpkg", "zzz-trialboot", "/etc/kernel/postinst.d", needs=_DPKG),
+    FileDestination("packaging/node/dpkg", "zzz-trialboot", "/etc/kernel/postrm.d", needs=_DPKG),
     FileDestination(
-        "packaging/kernel-install", "*", "/etc/kernel/install.d", needs="/usr/lib/kernel"
+        "packaging/node/kernel-install", "*", "/etc/kernel/install.d", needs="/usr/lib/kernel"
     ),
-    FileDestination("packaging/dnf", "trialboot.py", "/usr/lib/python3*/*-packages/dnf-plugins"),
-    FileDestination("packaging/dnf", "dnf5-hook", _OURS, needs=_DNF5),
-    FileDestination("packaging/dnf", "trialboot.actions", _DNF5, needs=_DNF5),
-    FileDestination("packaging/grub", "09_trialboot", "/etc/grub.d", needs="/etc/grub.d"),
-    FileDestination("packaging/grub", "trialboot.cfg", "/etc/default/grub.d", needs="/etc/grub.d"),
-    FileDestination("packaging/motd", "*", "/etc/update-motd.d", needs="/etc/update-motd.d"),
-    FileDestination("packaging/needrestart", "*", _NEEDRESTART, needs=_NEEDRESTART),
-    FileDestination("packaging/completion/bash", "*", _BASH, needs="/usr/share/bash-completion"),
-    FileDestination("packaging/completion/fish", "*", _FISH, needs="/usr/share/fish"),
-    FileDestination("packaging/completion/zsh", "*", _ZSH, needs="/usr/share/zsh"),
+    FileDestination(
+        "packaging/node/dnf", "trialboot.py", "/usr/lib/python3*/*-packages/dnf-plugins"
+    ),
+    FileDestination("packaging/node/dnf", "dnf5-hook", _OURS, needs=_DNF5),
+    FileDestination("packaging/node/dnf", "trialboot.actions", _DNF5, needs=_DNF5),
+    FileDestination("packaging/node/grub", "09_trialboot", "/etc/grub.d", needs="/etc/grub.d"),
+    FileDestination(
+        "packaging/node/grub", "trialboot.cfg", "/etc/default/grub.d", needs="/etc/grub.d"
+    ),
+    FileDestination("packaging/node/motd", "*", "/etc/update-motd.d", needs="/etc/update-motd.d"),
+    FileDestination("packaging/node/needrestart", "*", _NEEDRESTART, needs=_NEEDRESTART),
+    FileDestination(
+        "packaging/node/completion/bash", "*", _BASH, needs="/usr/share/bash-completion"
+    ),
+    FileDestination("packaging/node/completion/fish", "*", _FISH, needs="/usr/share/fish"),
+    FileDestination("packaging/node/completion/zsh", "*", _ZSH, needs="/usr/share/zsh"),
     FileDestination(_WATCHDOG, "trialboot-watchdog", f"{_OURS}/watchdog"),
     FileDestination(
         f"{_WATCHDOG}/90trialboot-watchdog",
@@ -171,7 +178,7 @@ _FOLDER: Final = "folder"
 
 
 def format_installed_files_list(files: Digests, folders: Iterable[str]) -> str:
-    """Return the text of a list, which packaging/local/remove-local-files reads as well.
+    """Return the text of a list, which packaging/node/local/remove-local-files reads as well.
 
     `folders` are the folders that we created. They come last, the deepest first, for `rmdir`.
     """

@@ -5,7 +5,7 @@ from collections.abc import Container
 from typing import Final
 
 _RELATIVE_LINK: Final = re.compile(r"\[([^\[\]]+)\]\((?:\.\./)*([\w./-]+)(#[\w-]+)?\)")
-_MERGED_FOLDERS: Final = re.compile(r"^(?:docs/|operations/|dev/|man/|packaging/)+")
+_MERGED_FOLDERS: Final = re.compile(r"^(?:docs/|operations/|dev/|man/|packaging/|cluster/)+")
 
 
 def relink_page(page: str, installed: Container[str]) -> str:
@@ -14,7 +14,8 @@ def relink_page(page: str, installed: Container[str]) -> str:
     def relink(link: re.Match[str]) -> str:
         text, target, anchor = link.groups("")
         path = _MERGED_FOLDERS.sub("", target)
-        for name in (path, path.removeprefix("examples/")):  # only packages have that folder
+        # Only packages have the folder of examples, and the plays are in it.
+        for name in (path, path.removeprefix("examples/"), f"examples/{path}"):
             if name in installed:
                 return f"[{text}]({name}{anchor})"
         return f"{text} (`{target}` in the source)"

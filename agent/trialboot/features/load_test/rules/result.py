@@ -98,7 +98,6 @@ class KeptObjectsManifest:
     """All objects that are kept, and the kernel that they were tried on."""
 
     STORED_AS: ClassVar[str] = "Manifest"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"cnis_without_objects"})
 
     boot: BootId
     release: str

@@ -65,7 +65,6 @@ class StateBehindNotifications:
     """The state from which events are derived: the trial, and any damage to the known-good."""
 
     STORED_AS: ClassVar[str] = "Known"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"observed"})
 
     trial: Trial
     damage: tuple[str, ...] = ()

@@ -28,7 +28,6 @@ from trialboot.core.basic_host_facts import CrashRecorders, Unknown
 from trialboot.core.checks.wait_for_baseline import WhyUpdateAwaitsBaseline
 from trialboot.core.menus.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.menus.other_boot_menus import BootOrder, OtherGrubMenu
-from trialboot.core.packages.automatic_upgrades import AutomaticReboot
 from trialboot.core.protection.doctor_setting import DEFAULT_SETTINGS
 from trialboot.core.protection.protection_assessment import (
     ProtectionFacts,
@@ -52,6 +51,7 @@ from trialboot.features.doctor.rules.recoverable_failures import (
     SUBJECTS,
     assess_recovery_per_failure,
 )
+from trialboot.package_rollout.plan.automatic_upgrades import AutomaticReboot
 
 UNREAD: Final = {"unread_running": "no kernel", "unread_wanted": "no kernel"}
 

@@ -62,7 +62,7 @@ def test_recall_added_concurrently_during_confirmation_is_kept() -> None:
         ("gone", "retry w1", "nothing was done"),
         ("failed", "retry w2 --yes", "nothing has failed on w2"),
         ("failed", "retry w9 --yes", "has no node 'w9'"),
-        ("older_releases", "retry w1", "0.3.0 or older"),
+        ("without_summaries", "retry w1", "does not report as an armed node"),
         ("not_armed", "retry w1 --yes", "has no entry"),
         ("steady", f"recall {NEW}", "nothing was done"),
         ("steady", "recall linux-image --yes", "is not one update"),

@@ -34,7 +34,7 @@ MORE = {
     "stranded": ["why w1"],
     "steady": [f"recall {NEW} --yes", f"recall --cancel {NEW}", "recall 6.99 --yes"],
     "first_trial": ["pause", "resume"],
-    "older_releases": ["why w1", "retry w1"],
+    "without_summaries": ["why w1", "retry w1"],
 }
 
 

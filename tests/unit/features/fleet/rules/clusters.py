@@ -15,7 +15,6 @@ from trialboot.core.rollout.board_entries import (
     Rebooting,
     Upgrading,
 )
-from trialboot.core.rollout.packages.waiting_packages import WaitCause, WaitingPackage
 from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.board.board_format import entry_key, serialize_entry
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
@@ -26,6 +25,7 @@ from trialboot.features.fleet.rules.overview.node_summary import (
     digest_version,
     format_summary_annotation,
 )
+from trialboot.package_rollout.stops.waiting_packages import WaitCause, WaitingPackage
 
 OLD, NEW = "6.1.0-56-amd64", "6.12.9-amd64"
 PART = f"kernel {NEW} #1 SMP"
@@ -70,7 +70,7 @@ def node(
     cordoned: bool = False,
     role: str = "",
 ) -> dict[str, Any]:
-    """Return a Node object. Releases up to 0.3.0 write no summary."""
+    """Return a Node object."""
     kernel = kernel or (summary.known_good if summary else OLD)
     ours = {"type": "BootProven", "reason": reason}
     ours["message"] = message or f"{kernel} has proven its network"
@@ -233,7 +233,7 @@ SAMPLES = {
             recall=NEW,
         ),
     ),
-    "older_releases": Sample(
+    "without_summaries": Sample(
         [node("w1", reason="Recovered"), node("w2", ARMED), node("w3", kernel="6.1.0-58-amd64")],
         {"node.w1": BY_0_2_0, "node.w3": BY_0_3_0},
     ),

@@ -17,18 +17,18 @@ from trialboot.core.rollout.board_entries import (
     PackagesFailed,
     Upgrading,
 )
-from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
-    PackageFailure,
-    PackageResults,
-    UpgradeRequest,
-)
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_orders
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.packages.package_reports import digest_failure, digest_version
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
 )
+from trialboot.package_rollout.failures.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    UpgradeRequest,
+)
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn, with_orders
 
 NOW, TWO = at(20), BoardSettings(budget=Budget(2))
 HEALTHY = replace(STEADY, judged=SOUND)

@@ -15,14 +15,6 @@ from tests.unit.features.fleet.rules.package_polls import (
 from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.checks.application_health import learn_usual_application_health
 from trialboot.core.rollout.board_entries import PackagesFailed
-from trialboot.core.rollout.packages.package_failures import with_finding
-from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
-    PackageResults,
-    PackageWatch,
-)
-from trialboot.core.rollout.packages.turn_states import TurnState
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_orders
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
 from trialboot.features.fleet.rules.packages.package_soak import (
     list_new_versions,
@@ -31,6 +23,14 @@ from trialboot.features.fleet.rules.soaks.soak_checks import (
     SoakBaseline,
     check_workloads_during_soak,
 )
+from trialboot.package_rollout.failures.follow_polls import with_finding
+from trialboot.package_rollout.failures.package_results import (
+    PackageFacts,
+    PackageResults,
+    PackageWatch,
+)
+from trialboot.package_rollout.turn.turn_states import TurnState
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn, with_orders
 
 WORKED, FAILING = (
     learn_usual_application_health(view(*x), at(50)) for x in (apps("d"), broken("d"))

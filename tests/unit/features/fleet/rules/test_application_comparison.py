@@ -20,7 +20,6 @@ from trialboot.core.rollout.board_entries import (
     Stalled,
     Trying,
 )
-from trialboot.core.rollout.packages.package_results import MAX_FAILING
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.events import Recalled
 from trialboot.core.trial.state_machine.transitions import step
@@ -48,6 +47,7 @@ from trialboot.features.fleet.rules.soaks.soak_checks import check_workloads_dur
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turns.at_risk import AtRiskReason
 from trialboot.features.fleet.rules.turns.budget import find_nodes_at_risk
+from trialboot.package_rollout.failures.package_results import MAX_FAILING
 
 NOW = at(100)
 WORKED, BROKEN = (
@@ -127,7 +127,7 @@ def test_answer_is_given_once_and_only_for_its_update():
     assert not canary(ASKING, control("a", WORKED, replace(ASKING, update=NEXT))).blamed
 
 
-def test_answer_stays_through_a_reboot_and_hides_no_trial_from_older_releases():
+def test_answer_stays_through_a_reboot_and_hides_no_trial_from_without_summaries():
     _, entry = decide_shutdown(shipped(ASKING, YES), waiting_node("a"), replace(CLAIM, at=NOW))
     assert (entry.is_under_way, entry.earlier) == (True, (YES,))
 

@@ -21,12 +21,6 @@ from trialboot.core.checks.application_health import learn_usual_application_hea
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import ENOUGH
 from trialboot.core.rollout.board_entries import PackagesFailed, list_reports
-from trialboot.core.rollout.packages.package_results import (
-    MAX_FAILING,
-    PackageFacts,
-    PackageResults,
-    UpgradeRequest,
-)
 from trialboot.features.fleet.rules.board.board_format import (
     MAX_ENTRY_BYTES,
     parse_board,
@@ -39,6 +33,12 @@ from trialboot.features.fleet.rules.packages.package_reports import (
 )
 from trialboot.features.fleet.rules.packages.package_soak import list_new_versions
 from trialboot.features.fleet.rules.packages.package_turns import find_upgrade_stops
+from trialboot.package_rollout.failures.package_results import (
+    MAX_FAILING,
+    PackageFacts,
+    PackageResults,
+    UpgradeRequest,
+)
 
 
 def versions(count, name="some-source-package"):
@@ -65,6 +65,14 @@ def test_further_failures_are_reported_and_free_no_older_stop(last):
     assert len(on.reports_by("a")) == MAX_REPORTED_FAILURES
     assert all(is_stopped(on, version) for version in versions(9))
     assert not is_stopped(on, "vim@2")
+
+
+def test_joined_report_is_incomplete_if_one_of_its_failures_is():
+    """apt could otherwise install the suspect that has no name."""
+    first, *others = (replace(FAILURE, suspects=(x,), is_complete=True) for x in versions(9))
+    assert all(each.complete for each in report(first, *others).reports_by("a"))
+    on = report(replace(first, is_complete=False), *others)
+    assert [each.complete for each in on.reports_by("a")].count(False) == 1
 
 
 def test_inconclusive_failures_that_share_a_report_count_once():

@@ -8,12 +8,12 @@ from tests.unit.features.fleet.rules.package_polls import this
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, ROOMY, at, board
 from trialboot.core.rollout.board import NodeObjectFacts
 from trialboot.core.rollout.board_entries import Failed, Proven, Trying
-from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
 from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
 from trialboot.features.fleet.rules.soaks.bad_soak import find_idle_node_about_to_roll_back
 from trialboot.features.fleet.rules.trials.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
+from trialboot.package_rollout.failures.package_results import PackageFacts
 
 WITH_FIRMWARE = replace(NEW, parts=(FIRMWARE, KERNEL))
 

@@ -22,7 +22,6 @@ from tests.unit.features.fleet.rules.soaking_node import (
 from trialboot.core.rollout.board import BoardMembership, Gate
 from trialboot.core.rollout.board_entries import Rebooting, Trying, list_reports
 from trialboot.core.rollout.may_reboot import is_reboot_due_for_new_pods
-from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.trial.state_types import Hold
 from trialboot.features.fleet.rules.packages.package_soak import (
     list_new_versions,
@@ -32,6 +31,7 @@ from trialboot.features.fleet.rules.polls.poll_times import (
     LocalFleetState,
     seconds_until_next_poll,
 )
+from trialboot.package_rollout.failures.package_results import PackageFacts
 
 SOAKS = PackageFacts(results=replace(RESULTS, watch=VITAL), turn=TURN)
 EMPTY = replace(PROOF, idle=True)

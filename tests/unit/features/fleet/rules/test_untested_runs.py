@@ -15,13 +15,6 @@ from trialboot.core.checks.application_health import update_known_workloads
 from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.rollout.board_entries import PackagesFailed, Passed, list_reports
-from trialboot.core.rollout.packages.package_failures import with_finding
-from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
-    PackageFailure,
-    PackageResults,
-    list_past_runs,
-)
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
 from trialboot.features.fleet.rules.board.board_format import boot_id_on_board
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import decide_poll
@@ -30,6 +23,13 @@ from trialboot.features.fleet.rules.polls.poll_times import (
     seconds_until_next_poll,
 )
 from trialboot.features.fleet.rules.soaks.soak_checks import check_workloads_during_soak
+from trialboot.package_rollout.failures.follow_polls import with_finding
+from trialboot.package_rollout.failures.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    list_past_runs,
+)
 
 NOW, CAME = at(200), at(180)
 PASSED = replace(SOUND, boot=boot_id_on_board(BLESSED))

@@ -8,7 +8,6 @@ from tests.unit.core.trial.incident import incident
 from tests.unit.features.history.rules.stories import STORIES, played
 from tests.unit.report.states import observed
 from trialboot.core.basic_host_facts import BootId
-from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.execution.observe_mode import OutcomeIfArmed
@@ -178,18 +177,3 @@ def test_boot_without_recorded_changes_differs_by_its_kernel() -> None:
     )
     (change,) = PastTrial(boot=boot).differences.changes
     assert (change.before, change.after) == ("6.1", "6.12")
-
-
-@pytest.mark.parametrize(
-    ("why", "facts"),
-    [
-        ("rolled back by the operator: slow", (True, False)),
-        ("the known-good had the same fault: no DNS", (False, True)),
-        ("it never came up", (False, False)),
-    ],
-)
-def test_older_boot_gets_its_facts_from_its_reason(why: str, facts: tuple[bool, bool]) -> None:
-    stored = to_json_value(failed(why=why))
-    del stored["by_operator"], stored["is_shared"]
-    boot = parse_record(PastBoot, stored)
-    assert (boot.by_operator, boot.is_shared) == facts

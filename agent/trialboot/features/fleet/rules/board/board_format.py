@@ -51,7 +51,7 @@ _LONGEST_WHY: Final = 300
 _LONGEST_WORD: Final = 40
 _MAX_UNREAD: Final = 20
 _DROPPED_QUOTE: Final = quote_for_root("")
-"""Stands for what an older release has quoted from a pod, so that its author writes anew."""
+"""Stands for what an entry has quoted from a pod, so that its author writes anew."""
 
 
 def entry_key(node: str) -> str:
@@ -168,7 +168,7 @@ def _parse_time(found: Mapping[str, Any], key: str) -> Timestamp:
 
 
 def _parse_optional_list(found: Mapping[str, Any], key: str) -> tuple[str, ...]:
-    """Return a sorted list of strings. An unreadable one is empty, as for an older release."""
+    """Return a sorted list of strings. An unreadable one is empty."""
     values = _parse_update_parts(found, key) if key in found else ()
     return () if isinstance(values, Unknown) else values
 
@@ -235,7 +235,7 @@ def is_same_on_board(entry: Entry | None, stored: Entry | None) -> bool:
 
 def _entry_to_dict(report: Entry) -> dict[str, Any]:
     entry = report.to_stored_form()
-    # Two keys, so that releases up to 0.5.0 still heed the trouble of nodes like them.
+    # Two keys, because an entry may have only the first.
     node_group, _, hardware = _truncate_and_sanitize(entry.update.node_group).partition(".")
     row = {
         "is": BoardReportKind.TRYING if entry.soaking else entry.kind,

@@ -112,7 +112,7 @@ def awaits_rollback_for_applications(board: Board, report: Entry) -> bool:
 def list_tested_parts(report: Entry, update: BoardUpdate) -> tuple[str, ...]:
     """Return the parts for which a success counts: firmware files only if it has loaded them.
 
-    For an update of an older release, which may not load them either, all parts count.
+    If a report does not say that its trial loads them, all parts count.
     """
     parts = report.update.parts
     if report.update.loads_firmware or not update.loads_firmware:

@@ -18,13 +18,6 @@ from trialboot.core.kubernetes.drain_blockers import DrainBlocker, parse_blocker
 from trialboot.core.record_codec import field_names_by_stored_key
 from trialboot.core.rollout.board import LastBoardAnswer
 from trialboot.core.rollout.may_reboot import RebootFacts, list_reboot_holds
-from trialboot.core.rollout.packages.package_results import PackageFacts
-from trialboot.core.rollout.packages.waiting_packages import (
-    NOTHING_WAITS,
-    WaitingPackage,
-    WaitingPackages,
-    parse_waiting_packages,
-)
 from trialboot.core.status_enums import Phase, phase_display_name, short_fingerprint
 from trialboot.core.text.pod_quotes import drop_quotes_from_json
 from trialboot.core.text.safe_text import shorten_sentence
@@ -40,6 +33,13 @@ from trialboot.core.trial.state_types import AT_REST, BootSetWithEntry
 from trialboot.core.update.update_on_board import BoardUpdate
 from trialboot.core.verdict import list_harmless_losses
 from trialboot.features.fleet.rules.packages.package_reports import digest_version
+from trialboot.package_rollout.failures.package_results import PackageFacts
+from trialboot.package_rollout.stops.waiting_packages import (
+    NOTHING_WAITS,
+    WaitingPackage,
+    WaitingPackages,
+    parse_waiting_packages,
+)
 
 PHASE_LABEL: Final = "trialboot.io/phase"
 KNOWN_GOOD_LABEL: Final = "trialboot.io/known-good"
@@ -59,10 +59,7 @@ _LONGEST_REASON: Final = 300
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSummary:
-    """What a node runs, and what it wants to boot. Its fields are the keys of the annotation.
-
-    Releases up to 0.3.0 publish none.
-    """
+    """What a node runs, and what it wants to boot. Its fields are the keys of the annotation."""
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"node_group": "like"}
 

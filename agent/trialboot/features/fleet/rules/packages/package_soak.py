@@ -21,21 +21,6 @@ from trialboot.core.rollout.board_entries import (
     Upgrading,
     list_reports,
 )
-from trialboot.core.rollout.packages.failure_states import (
-    APPLICATIONS_FAIL,
-)
-from trialboot.core.rollout.packages.package_failures import with_finding
-from trialboot.core.rollout.packages.package_results import (
-    ASKER_WAITS,
-    UNKNOWN_VERSIONS,
-    PackageFacts,
-    UpgradeRequest,
-)
-from trialboot.core.rollout.packages.turn_states import (
-    UPGRADED,
-    TurnState,
-)
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn, with_soak
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.features.fleet.rules.application_comparison import (
     compare_with_nodes_without_update,
@@ -59,6 +44,21 @@ from trialboot.features.fleet.rules.soaks.failing_volumes import (
 )
 from trialboot.features.fleet.rules.soaks.soak import SoakObservation, advance_soak
 from trialboot.features.fleet.rules.trials.turn_decision import is_named_as_canary
+from trialboot.package_rollout.failures.failure_states import (
+    APPLICATIONS_FAIL,
+)
+from trialboot.package_rollout.failures.follow_polls import with_finding
+from trialboot.package_rollout.failures.package_results import (
+    ASKER_WAITS,
+    UNKNOWN_VERSIONS,
+    PackageFacts,
+    UpgradeRequest,
+)
+from trialboot.package_rollout.turn.turn_states import (
+    UPGRADED,
+    TurnState,
+)
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn, with_soak
 
 HOUR: Final = 3600.0
 LONGEST_SOAK: Final = 3 * HOUR
@@ -291,7 +291,7 @@ def _advance_soak(
     if isinstance(after, Proven) and not has_passed:
         after = report
     # It begins when the reboot is allowed. Whether one is due shows once the versions are known.
-    is_installing = results.first_verdict == NEVER and not {*turn.new} <= {*results.recent}
+    is_installing = results.awaits_first_verdict and not {*turn.new} <= {*results.recent}
     has_begun = has_passed or report.boot
     if (may_reboot or is_installing) and not has_begun:
         after = replace(after, boot="")

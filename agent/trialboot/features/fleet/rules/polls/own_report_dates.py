@@ -20,12 +20,12 @@ from trialboot.core.rollout.board_entries import (
     Rejected,
     list_reports,
 )
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.status_enums import short_fingerprint
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.clock_trust import JUMP
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,13 +9,6 @@ from trialboot.core.rollout.armed_update import find_armed_update
 from trialboot.core.rollout.board import Board, LastBoardAnswer, LastTakenTurn, Permission, Recall
 from trialboot.core.rollout.board_entries import Entry, PackageReport, Passed, Soaking
 from trialboot.core.rollout.may_reboot import list_cluster_holds
-from trialboot.core.rollout.packages.failure_states import APPLICATIONS_FAIL
-from trialboot.core.rollout.packages.forgotten_failures import (
-    find_unknown_reports,
-    keep_forgotten_failures,
-)
-from trialboot.core.rollout.packages.upgrade_turn import SoakProgress, UpgradeTurn, with_orders
-from trialboot.core.rollout.poll_orders import PollOrders
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.order_of_events import has_come_after
@@ -48,6 +41,7 @@ from trialboot.features.fleet.rules.polls.board_poll import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )
+from trialboot.features.fleet.rules.polls.poll_orders import PollOrders
 from trialboot.features.fleet.rules.polls.poll_state import PollState
 from trialboot.features.fleet.rules.polls.poll_times import LocalFleetState
 from trialboot.features.fleet.rules.soaks.bad_soak import (
@@ -68,6 +62,12 @@ from trialboot.features.fleet.rules.turns.turn_reservation import (
     update_reservation,
     why_stop_requesting_reboots,
 )
+from trialboot.package_rollout.failures.failure_states import APPLICATIONS_FAIL
+from trialboot.package_rollout.failures.forgotten_failures import (
+    find_unknown_reports,
+    keep_forgotten_failures,
+)
+from trialboot.package_rollout.turn.upgrade_turn import SoakProgress, UpgradeTurn, with_orders
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,11 +9,11 @@ from typing import ClassVar, Final
 from trialboot.core.basic_host_facts import BootId
 from trialboot.core.rollout.board import Board, BoardSettings
 from trialboot.core.rollout.board_entries import Entry
-from trialboot.core.rollout.packages.forgotten_failures import ForgottenFailures
 from trialboot.core.timestamp import Timestamp
 from trialboot.features.fleet.rules.board.board_memory import BoardMemory
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
+from trialboot.package_rollout.failures.forgotten_failures import ForgottenFailures
 
 CONTROL_PLANE_ROLE: Final = "control plane"
 WORKER_ROLE: Final = "worker"
@@ -25,9 +25,6 @@ class PollState:
 
     STORED_AS: ClassVar[str] = "Looked"
     STORED_KEYS: ClassVar[dict[str, str]] = {"requests_reboot": "calls"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
-        {"role", "has_quorum_turn", "awaits_new_pods", "forgotten"}
-    )
 
     boot: BootId
     entry: Entry | None = None

@@ -32,14 +32,6 @@ from trialboot.core.rollout.board_entries import (
     list_reports,
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
-from trialboot.core.rollout.packages.failure_states import FailureState
-from trialboot.core.rollout.packages.package_results import (
-    APPLICATIONS_RECOVER_WITHIN,
-    PackageFacts,
-    PackageResults,
-    find_end_of_wait_for_applications,
-)
-from trialboot.core.rollout.packages.turn_states import UPGRADED
 from trialboot.core.status_enums import (
     BoardAnswer,
     KnownGoodComparison,
@@ -68,6 +60,14 @@ from trialboot.features.fleet.rules.turns.turn_reservation import (
     TurnReservation,
     reservation_time_if_still_valid,
 )
+from trialboot.package_rollout.failures.failure_states import FailureState
+from trialboot.package_rollout.failures.package_results import (
+    APPLICATIONS_RECOVER_WITHIN,
+    PackageFacts,
+    PackageResults,
+    find_end_of_wait_for_applications,
+)
+from trialboot.package_rollout.turn.turn_states import UPGRADED
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while an update waits; `RARELY` once it has failed somewhere."""

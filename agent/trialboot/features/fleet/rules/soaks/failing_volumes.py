@@ -16,7 +16,6 @@ from trialboot.core.rollout.board_entries import (
     Passed,
     Trying,
 )
-from trialboot.core.rollout.packages.package_results import MAX_FAILING
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.features.fleet.rules.board.evidence_on_update import (
     DAY,
@@ -24,6 +23,7 @@ from trialboot.features.fleet.rules.board.evidence_on_update import (
     list_reports_on_parts,
 )
 from trialboot.features.fleet.rules.soaks.soak import FailingApplication
+from trialboot.package_rollout.failures.package_results import MAX_FAILING
 
 
 def with_unmounted_applications(

@@ -5,7 +5,7 @@ It relies on the kubelet's reports alone: at the end of a soak they are those of
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import ClassVar, Final
+from typing import Final
 
 from trialboot.core.baseline.baseline import item_matches_any_pattern
 from trialboot.core.baseline.cluster_items import BaselineWorkload, ExtendedResource
@@ -41,8 +41,6 @@ _MAX_PASSED: Final = 512
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SoakBaseline:
     """What the baseline held when the soak began. Later baselines forget what is lost."""
-
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"passed", "passed_agents"})
 
     fingerprint: Fingerprint | None = None
     workloads: tuple[BaselineWorkload, ...] = ()

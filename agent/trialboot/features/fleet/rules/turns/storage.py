@@ -21,9 +21,9 @@ from trialboot.core.rollout.board_entries import (
     Trying,
     Upgrading,
 )
-from trialboot.core.rollout.packages.upgrade_turn import UNUSED_UPGRADE_TURN_LASTS
 from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.state import Trial
+from trialboot.package_rollout.turn.upgrade_turn import UNUSED_UPGRADE_TURN_LASTS
 
 UPGRADE_LASTS: Final = UNUSED_UPGRADE_TURN_LASTS + 3600.0
 """Seconds from a turn after which Longhorn shows any harm that the upgrade has done."""

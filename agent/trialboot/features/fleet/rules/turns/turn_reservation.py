@@ -42,7 +42,6 @@ class TurnReservation:
     """A node's turn for an update."""
 
     STORED_AS: ClassVar[str] = "Reservation"
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"follows"})
 
     fingerprint: Fingerprint
     boot: BootId

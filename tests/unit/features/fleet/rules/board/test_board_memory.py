@@ -20,7 +20,6 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.moment import Moment
 from trialboot.core.rollout.board import BoardMembership, Gate, LastTakenTurn
 from trialboot.core.rollout.board_entries import Failed, Proven
-from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.status_enums import BoardAnswer
 from trialboot.features.fleet.rules.board.board_format import parse_board
 from trialboot.features.fleet.rules.board.board_memory import (
@@ -45,6 +44,7 @@ from trialboot.features.fleet.rules.polls.poll_times import (
     seconds_until_next_poll,
 )
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
+from trialboot.package_rollout.failures.package_results import PackageFacts
 
 KERNEL_FAILED = Failed(node="c", at=at(5), update=NEW, why="it panics", boot_set="abc")
 OWN = Proven(node="x", at=at(0), update=replace(NEW, parts=("kernel 1",)))

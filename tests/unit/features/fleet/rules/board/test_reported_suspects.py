@@ -83,7 +83,7 @@ def test_failure_of_a_deleted_node_ends_with_the_cni_of_the_asking_one():
     upgraded = replace(ALONE, cni=("cni cilium 2",))
     assert answer(gone, "b") is answer(found, "b", upgraded) is BoardAnswer.FAILED
     assert answer(gone, "b", upgraded) is BoardAnswer.GO
-    assert "cni" not in to_json_value(upgraded)
+    assert to_json_value(upgraded)["cni"] == []
 
 
 def test_failure_without_known_suspects_is_reported_whole():

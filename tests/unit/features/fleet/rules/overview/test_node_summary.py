@@ -18,7 +18,6 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, RECALLED, RE
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import PackageWait
-from trialboot.core.rollout.packages.waiting_packages import WaitingPackages
 from trialboot.core.status_enums import Phase
 from trialboot.core.trial.next_boot_summary import NextBoot
 from trialboot.core.trial.state import Trial
@@ -30,6 +29,7 @@ from trialboot.features.fleet.rules.overview.node_summary import (
     kernel_release_to_label_value,
     parse_summary,
 )
+from trialboot.package_rollout.stops.waiting_packages import WaitingPackages
 
 CHANGED = replace(NEXT_BOOT, parts=NEW.parts, node_group=NEW.node_group)
 LABEL_VALUE = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")

@@ -79,7 +79,7 @@ def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> NodeRol
         "checks_fail_so_far": "being checked, cleared",
         "paused": "soaking, waiting, waiting",
         "recalled": "recalled, blocked, recalled, steady",
-        "older_releases": "failed, blocked, soaking",
+        "without_summaries": "failed, blocked, soaking",
     }.items(),
 )
 def test_each_sample_rollout_gives_expected_node_stages(name: str, stages: str) -> None:

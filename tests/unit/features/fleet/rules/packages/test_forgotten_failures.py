@@ -18,9 +18,9 @@ from tests.unit.features.fleet.rules.package_polls import (
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.rollout.board import LastTakenTurn
 from trialboot.core.rollout.board_entries import PackagesFailed, list_reports
-from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.features.fleet.rules.entries.board_entry import build_entry_for_permitted_trial
 from trialboot.features.fleet.rules.polls.poll_state import has_own_entry_changed
+from trialboot.package_rollout.failures.package_results import PackageFacts
 
 NOTHING = PackageFacts()
 NODE = this(NOTHING).node

@@ -41,13 +41,6 @@ from trialboot.core.kubernetes.remembered_pods import KnownWorkloads
 from trialboot.core.moment import Moment
 from trialboot.core.rollout.board import BoardMembership
 from trialboot.core.rollout.board_entries import PackagesFailed, Upgrading
-from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
-    PackageFailure,
-    PackageResults,
-    UpgradeRequest,
-    continue_wait,
-)
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.application_comparison import build_comparison_report
@@ -67,6 +60,13 @@ from trialboot.features.fleet.rules.soaks.soak import SoakObservation
 from trialboot.features.fleet.rules.soaks.soak_checks import (
     SoakBaseline,
     check_workloads_during_soak,
+)
+from trialboot.package_rollout.failures.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    UpgradeRequest,
+    continue_wait,
 )
 
 HOUR = 3600

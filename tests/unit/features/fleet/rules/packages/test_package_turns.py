@@ -43,13 +43,6 @@ from trialboot.core.rollout.board_entries import (
     Rebooting,
     Soaking,
 )
-from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
-    PackageResults,
-    UpgradeRequest,
-)
-from trialboot.core.rollout.packages.upgrade_stops import UpgradeStops
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
 from trialboot.core.verdict import Check, CheckAnswer
@@ -79,6 +72,13 @@ from trialboot.features.fleet.rules.polls.poll_times import (
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turns.etcd_quorum import new_control_plane_turn
 from trialboot.features.fleet.rules.turns.free_turn import ask_for_turn
+from trialboot.package_rollout.failures.package_results import (
+    PackageFacts,
+    PackageResults,
+    UpgradeRequest,
+)
+from trialboot.package_rollout.stops.upgrade_stops import UpgradeStops
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 
 REPLACED = replace(FAILURE, suspects=("systemd@1", "tzdata@2"))
 BOTH_WAYS = pytest.mark.parametrize("facts", [ASKS, HAS], ids=["upgrade", "reboot"])

@@ -17,8 +17,6 @@ from trialboot.core.rollout.board_entries import (
     Proven,
     Soaking,
 )
-from trialboot.core.rollout.packages.package_results import PackageFacts
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.status_enums import short_fingerprint
 from trialboot.core.timestamp import add_seconds, seconds_between
 from trialboot.core.trial.how_boots_ended import BootEnd, BootEndKind
@@ -29,6 +27,8 @@ from trialboot.features.fleet.rules.polls.own_report_dates import (
     remember_dates,
     with_true_dates,
 )
+from trialboot.package_rollout.failures.package_results import PackageFacts
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 
 BOOTED, HOUR, YEAR = "2026-01-01T12:00:00Z", 3600, 365 * 86400
 WRITTEN = add_seconds(BOOTED, 1000)

@@ -14,8 +14,6 @@ from tests.unit.features.fleet.rules.package_polls import FAILURE, fleet, poll, 
 from tests.unit.features.fleet.rules.samples import NEW, at, says
 from trialboot.core.rollout.board import BoardMembership, LastTakenTurn, Permission
 from trialboot.core.rollout.board_entries import Entry, Failed, Soaking
-from trialboot.core.rollout.packages.failure_states import FailureState
-from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind, Phase
 from trialboot.core.timestamp import add_seconds
 from trialboot.core.trial.state import Trial
@@ -35,6 +33,8 @@ from trialboot.features.fleet.rules.polls.poll_times import (
     why_keep_fleetlock_slot,
 )
 from trialboot.features.fleet.rules.turns.turn_reservation import TurnReservation
+from trialboot.package_rollout.failures.failure_states import FailureState
+from trialboot.package_rollout.failures.package_results import PackageFacts
 
 SEEN = BoardMembership(seen=True, polled_at=at(60))
 IDLE = LocalFleetState(

@@ -12,11 +12,6 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.kubernetes.replicated_volumes import Replica, ReplicaState, ReplicatedVolume
 from trialboot.core.rollout.board import BoardSettings, Budget, Gate
 from trialboot.core.rollout.board_entries import UPGRADE, Soaking, Upgrading
-from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
-    UpgradeRequest,
-)
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.polls.storage_reads import (
@@ -28,6 +23,11 @@ from trialboot.features.fleet.rules.polls.storage_reads import (
     with_reading,
 )
 from trialboot.features.fleet.rules.soaks.soak import WATCH_LASTS
+from trialboot.package_rollout.failures.package_results import (
+    PackageFacts,
+    UpgradeRequest,
+)
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 
 NOW = at(60)
 FREE = replace(board(), rules=BoardSettings(budget=Budget(2)))

@@ -13,13 +13,13 @@ from tests.unit.features.fleet.rules.samples import NEW, at
 from tests.unit.features.fleet.rules.soaking_node import DB, WORKED, Node, fresh
 from trialboot.core.rollout.board import ENOUGH
 from trialboot.core.rollout.board_entries import Failed, Proven, RebootRequested
-from trialboot.core.rollout.packages.package_results import PackageFacts
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.application_comparison import compare_with_nodes_without_update
 from trialboot.features.fleet.rules.soaks.soak_checks import (
     SoakBaseline,
     check_workloads_during_soak,
 )
+from trialboot.package_rollout.failures.package_results import PackageFacts
 
 STUCK = tuple(map(pulling, apps("d", has_volumes=True, bound_at=at(60))))
 TOLD = replace(PROOF, node="a", proven=(), unmounted=(DB,), unmounted_at=at(60))

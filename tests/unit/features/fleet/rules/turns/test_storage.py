@@ -21,13 +21,6 @@ from trialboot.core.rollout.board_entries import (
     Upgrading,
 )
 from trialboot.core.rollout.may_reboot import list_cluster_holds
-from trialboot.core.rollout.packages.package_results import (
-    PackageFacts,
-    PackageFailure,
-    PackageResults,
-    UpgradeRequest,
-)
-from trialboot.core.rollout.packages.upgrade_turn import UpgradeTurn
 from trialboot.core.timestamp import add_seconds
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.packages.package_reports import build_package_reports
@@ -37,6 +30,13 @@ from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
 )
 from trialboot.features.fleet.rules.polls.reboot_reservations import must_reserve_turn
 from trialboot.features.fleet.rules.turns.storage import UPGRADE_LASTS
+from trialboot.package_rollout.failures.package_results import (
+    PackageFacts,
+    PackageFailure,
+    PackageResults,
+    UpgradeRequest,
+)
+from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 
 EMPTY = replace(board(), rules=BoardSettings(budget=Budget(2)))
 HEALTHY = replace(STEADY, judged=SOUND)

@@ -1,1 +1,0 @@
-"""What a node knows of its own package runs: their failures, and its turn for an upgrade."""

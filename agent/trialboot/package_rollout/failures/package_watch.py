@@ -1,0 +1,71 @@
+"""Decides which versions failing applications count against, and what they are compared with."""
+
+from dataclasses import replace
+
+from trialboot.core.kubernetes.remembered_pods import (
+    UsualApplicationHealth,
+    list_application_results,
+    list_recent_failures,
+)
+from trialboot.core.moment import Moment
+from trialboot.core.packages.transaction import Journal
+from trialboot.package_rollout.failures.package_results import (
+    RUN_STAYS_SUSPECT,
+    PackageResults,
+    PackageWatch,
+    list_versions,
+)
+from trialboot.package_rollout.failures.suspect_runs import find_start_of_last_runs
+from trialboot.package_rollout.suspect_packages import keep_vital_changes, list_changed_packages
+
+
+def update_watch(
+    results: PackageResults,
+    journal: Journal,
+    *,
+    work: UsualApplicationHealth | None,
+    now: Moment,
+) -> PackageWatch | None:
+    """Return the watch after the journal's latest runs, or in the first boot after them."""
+    watch, has_own_run = results.watch, any(run.boot == now.boot for run in journal)
+    if results.unbooted and not has_own_run:
+        watch = _begin_at_boot(results, work, now)
+    elif has_own_run and journal[-1].time != results.last_run:
+        watch = _begin_at_run(watch, work, journal[-1].began)
+    if not (watch and journal):
+        return watch
+    start = find_start_of_last_runs(journal)
+    if has_own_run:
+        changed = list_changed_packages(journal, None, start)
+        versions = tuple(dict.fromkeys((*list_versions(changed.rows), *watch.booted)))
+        watch = replace(watch, versions=versions, is_complete=not changed.why_incomplete)
+    runs = tuple(map(keep_vital_changes, journal[start:]))
+    vital = list_versions(list_changed_packages(runs).rows)
+    return replace(watch, vital=tuple(each for each in vital if each in watch.versions))
+
+
+def _begin_at_boot(
+    results: PackageResults, work: UsualApplicationHealth | None, now: Moment
+) -> PackageWatch:
+    """Return the watch of a first boot. What is cleared stays so until it has worked again."""
+    booted, is_good = results.unbooted, list_application_results(work)
+    released = (x for x in (results.watch.released if results.watch else ()) if not is_good.get(x))
+    return PackageWatch(
+        since=now.at,
+        boot=now.boot,
+        uptime=now.uptime,
+        versions=booted,
+        booted=booted,
+        before=work,
+        released=tuple(released),
+    )
+
+
+def _begin_at_run(
+    watch: PackageWatch | None, work: UsualApplicationHealth | None, began: Moment
+) -> PackageWatch:
+    """Return the watch of a run. One that closely follows another, or a boot, continues theirs."""
+    if not (watch and abs(began.seconds_since(watch.began)) < RUN_STAYS_SUSPECT):
+        failing = tuple(sorted(list_recent_failures(work, began.at)))
+        watch = PackageWatch(since=began.at, versions=(), before=work, released=failing)
+    return replace(watch, since=began.at, boot=began.boot, uptime=began.uptime)

@@ -1,0 +1,1 @@
+"""What apt and dnf would install, and whether that needs a reboot."""
