@@ -69,14 +69,16 @@ def test_version_that_was_downgraded_leaves_the_soak():
     ("state", "boot", "undone"),
     [
         (TurnState.GRANTED, "next", {"systemd@2"}),
+        (TurnState.VERIFYING, "next", {"systemd@2"}),
         (TurnState.GRANTED, "first", set()),
         (TurnState.SOAKING, "next", set()),
     ],
 )
-def test_turn_that_was_unused_at_a_reboot_proves_only_what_its_runs_bring(state, boot, undone):
+def test_turn_that_a_reboot_has_cut_short_proves_only_what_its_runs_bring(state, boot, undone):
     turn = replace(GRANTED, state=state, boot="first", new=("sed@2", "systemd@2", "unknown"))
     results = PackageResults(recent=("sed@2",))
-    assert collect_perhaps_undone_versions(turn, results, boot) == undone
+    assert collect_perhaps_undone_versions(turn, results, (), boot) == undone
+    assert collect_perhaps_undone_versions(turn, results, (run(),), boot) == set(), "not settled"
 
 
 def test_end_of_a_soak_leaves_a_turn_that_still_needs_its_verdicts():

@@ -22,7 +22,7 @@ from trialboot.package_rollout.failures.failure_states import (
     find_next_failure_state,
 )
 from trialboot.package_rollout.repair.repair_progress import list_source_changes
-from trialboot.package_rollout.turn.turn_states import TurnEvent, TurnState
+from trialboot.package_rollout.turn.turn_states import UNJUDGED, TurnEvent, TurnState
 from trialboot.package_rollout.turn.upgrade_turn import UpgradeTurn
 
 ASKER_WAITS: Final = 120.0
@@ -279,14 +279,16 @@ def collect_replaced_versions(journal: Journal) -> set[str]:
 
 
 def collect_perhaps_undone_versions(
-    turn: UpgradeTurn | None, results: PackageResults, boot: str
+    turn: UpgradeTurn | None, results: PackageResults, journal: Journal, boot: str
 ) -> set[str]:
-    """Return the versions that no run has brought, if a turn was still unused at a reboot.
+    """Return the versions that no run has brought, if a turn had not passed before a reboot.
 
     They may not have been kept back, but installed and downgraded again: a reboot erases the
-    runs that a full disk has not stored.
+    runs that a full disk has not stored. What a run has brought is known once it is settled.
     """
-    if turn is None or turn.state is not TurnState.GRANTED or turn.boot == boot:
+    if turn is None or turn.state not in UNJUDGED or turn.boot == boot:
+        return set()
+    if not all(run.settled for run in journal[-1:]):
         return set()
     return {*turn.new} - {*results.recent, UNKNOWN_VERSIONS}
 
