@@ -142,7 +142,6 @@ put 755 /usr/lib/kernel/install.d packaging/node/kernel-install/*.install
 /usr/share/bash-completion/completions/trialboot
 /usr/share/dbus-1/system.d/org.trialboot1.conf
 /usr/share/fish/vendor_completions.d/trialboot.fish
-/usr/share/trialboot
 /usr/share/zsh/site-functions/_trialboot
 %dir %{_sysconfdir}/trialboot
 %dir %{_sysconfdir}/trialboot/checks.d

@@ -71,7 +71,7 @@ SUBJECTS: Final = (
     _subject("features/load_test host/kernel/bpf.py", "", "ebpf rehearsals"),
     _subject("features/rehearsal", "", "rehearsals"),
     _subject(
-        "features/fleet core/rollout cluster",
+        "features/fleet core/rollout package_rollout cluster",
         "",
         "cluster-rollouts cluster-innocent cluster-quiet-nights volume rules",
     ),

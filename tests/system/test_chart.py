@@ -16,7 +16,7 @@ from tests.system.helm import CHART
 from tests.system.kubeserver import MANIFEST, KubeServer, kube_server
 from trialboot import __version__
 
-ROOT: Final = CHART.parents[2]
+ROOT: Final = CHART.parents[3]
 BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 STATE: Final = {"node.n1": '{"is":"worse"}', "gate": "closed", "recall": "kernel 6.1.2"}
 """What nodes and people have written on the board."""

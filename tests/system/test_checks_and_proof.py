@@ -90,6 +90,7 @@ def test_active_proof_connects_from_pod_regardless_of_its_user(
         "reaches": [],
         "pings": [],
         "untried": "",
+        "why_no_knocks": "",
     }
     told = ("--setenv=KUBERNETES_SERVICE_HOST=10.1.0.1", "--setenv=KUBERNETES_SERVICE_PORT=77")
     start_pod(machine, *told, route=True)

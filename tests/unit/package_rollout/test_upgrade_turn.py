@@ -106,3 +106,9 @@ def test_turn_of_an_older_release_gets_its_state(new, progress, state):
     assert (turn and turn.state) is state
     if turn:
         assert (turn.last_run, complete_older_turn(turn, older)) == (older.last_run, turn)
+
+
+def test_copy_that_an_older_release_left_of_a_deleted_turn_is_no_turn():
+    left, older = replace(GRANTED, takers=()), OlderTurnProgress(passed_turn=GRANTED.last_run)
+    assert complete_older_turn(left, older, is_from_copy=True) is None
+    assert complete_older_turn(left, older) == left
