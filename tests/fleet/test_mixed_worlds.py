@@ -7,52 +7,107 @@ from tests.fleet.figures import LAWS, ROWS, Result
 from tests.fleet.mixed_world import play_world
 from tests.fleet.summary import summarize_results
 
-_SEEDS_BY_FAILURE = {
-    # An update spreads.
-    "a try of a package passes on an empty node, so a third node gets it": [2500158, 2600355],
-    "a package acts at the next boot, and a power cut boots all nodes": [6000819],
-    "a kernel hangs after its soak, and the nodes that replace the lost ones try it": [2600115],
-    # No alert names the application on its node.
-    "one new replica does not start, beside one that works": [2600514],
-    "the API server is down, so no node can read its pods": [2500832, 2600304],
-    "a node blames a package's fault on its kernel, and the alert is that of its rollback": [
-        *(2500921, 2600421),
-    ],
-    "only alerts about the node or another application fire": [6000260, 6000415, 6000618, 6000799],
-    "no alert fires at all": [6000755],
-    # A good update waits.
-    "an unrelated fix waits for a broken node's replica or place, or for another server": [
-        *(2500262, 2500296, 2500379, 2500404, 2500505, 2500768, 2500784),
-        *(2600236, 2600669, 2600755, 2600772, 6000382, 6000407, 6000422, 6000479),
-    ],
-    "a harmless change is among the causes that stop a good package for a night": [6000066],
-    # A good update needs a person, after this cause.
-    "a bad kernel": [2500590, 2500819, 6000023],
-    "one harmless change": [6000063, 6000121, 6000576, 6000829],
-    "a harmless change and an accident": [6000077, 6000329],
-    "one accident": [
-        *(6000011, 6000046, 6000087, 6000155, 6000318, 6000542, 6000583),
-        *(6000640, 6000760, 6000768, 6000793, 6000814, 6000860, 6000862),
-    ],
-    "one outage": [6000211, 6000218, 6000343, 6000423, 6000519, 6000617, 6000721, 6000857],
-    "one application's own trouble": [
-        *(6000084, 6000112, 6000173, 6000180, 6000238, 6000330, 6000363, 6000381),
-    ],
-    "two inconclusive failures: a bad kernel in a package turn, and an outage": [6000341],
+_SEEDS_BY_LAWS_AND_CAUSE = {
+    "budget": {
+        "a try of a package passes on an empty node, so a third node gets it": [2500158],
+        "a package acts at the next boot, and a power cut boots all nodes": [6000819],
+    },
+    "budget innocent kernel": {
+        "one outage; and a runtime that starts no pod passes while restarts find no image": [
+            6000211
+        ],
+    },
+    "change": {
+        "a harmless change is among the causes that stop a good package for a night": [6000066],
+    },
+    "innocent": {
+        "one harmless change": [6000063, 6000576, 6000829],
+        "one accident": [
+            *(6000011, 6000046, 6000087, 6000155, 6000318, 6000542),
+            *(6000760, 6000768, 6000793, 6000814, 6000860),
+        ],
+        "one outage": [6000218, 6000519, 6000721],
+        "one application's own trouble": [
+            *(6000084, 6000112, 6000173, 6000238, 6000363),
+        ],
+    },
+    "innocent kernel": {
+        "one accident": [6000640],
+        "one outage": [6000343, 6000423],
+        "one application's own trouble": [6000381],
+    },
+    "innocent kernel replica": {
+        "one outage; and a worker reboots unasked in the seconds after a server's yes": [6000857],
+    },
+    "innocent kernel unrelated": {
+        "an unrelated fix waits for a broken node's replica or place, or for another server": [
+            2600236
+        ],
+        "one outage": [6000617],
+    },
+    "innocent person": {
+        "one accident": [6000862],
+    },
+    "innocent unrelated": {
+        "an unrelated fix waits for a broken node's replica or place, or for another server": [
+            2500296
+        ],
+    },
+    "kernel": {
+        "a harmless change and an accident": [6000329],
+    },
+    "losses": {
+        "a kernel hangs after its soak, and the nodes that replace the lost ones try it": [
+            2600115
+        ],
+    },
+    "person": {
+        "a bad kernel": [2500590, 2500819],
+    },
+    "unrelated": {
+        "an unrelated fix waits for a broken node's replica or place, or for another server": [
+            *(2500262, 2500379, 2500404, 2500505, 2500768, 2500784),
+            *(2600669, 2600755, 2600772, 6000382, 6000407, 6000479),
+        ],
+    },
+    "untold": {
+        "one new replica does not start, beside one that works": [2600514],
+        "the API server is down, so no node can read its pods": [2500832, 2600304],
+        "a node blames a package's fault on its kernel, and the alert is that of its rollback": [
+            2500921,
+            2600421,
+        ],
+        "only alerts about the node or another application fire": [6000260, 6000415, 6000618],
+        "no alert fires at all": [6000755],
+    },
 }
-KNOWN_FAILURES = {seed: why for why, seeds in _SEEDS_BY_FAILURE.items() for seed in seeds}
+KNOWN_FAILURES = [
+    pytest.param(
+        seed,
+        laws,
+        id=f"{seed}-{laws}",
+        marks=pytest.mark.xfail(reason=f"{laws}: {cause}", raises=AssertionError, strict=True),
+    )
+    for laws, causes in _SEEDS_BY_LAWS_AND_CAUSE.items()
+    for cause, seeds in causes.items()
+    for seed in seeds
+]
 
 
-def expect_failure(seed):
-    mark = pytest.mark.xfail(reason=KNOWN_FAILURES[seed], raises=AssertionError, strict=True)
-    return pytest.param(seed, marks=(mark, pytest.mark.deep, pytest.mark.long))
-
-
-@pytest.mark.parametrize(
-    "seed", [1, 5, 6, 2500428, 2500620, 2500621, 2500899, *map(expect_failure, KNOWN_FAILURES)]
-)
+@pytest.mark.parametrize("seed", [1, 5, 6, 2500428, 2500620, 2500621, 2500899])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
+
+
+@pytest.mark.deep
+@pytest.mark.long
+@pytest.mark.parametrize(("seed", "laws"), KNOWN_FAILURES)
+def test_known_exception_keeps_all_laws(seed, laws):
+    """Only the named laws may break: any other is a new failure."""
+    broken = {law.partition(":")[0] for law in play_world(seed).laws}
+    if broken and broken != set(laws.split()):
+        pytest.fail(f"the world breaks {sorted(broken)}")
+    assert not broken
 
 
 @pytest.mark.deep

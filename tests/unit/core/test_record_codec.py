@@ -12,6 +12,7 @@ from tests.unit.core.checks.samples import NETWORK, baseline, boot_set
 from trialboot.core.baseline.baseline import Baseline
 from trialboot.core.basic_host_facts import BootId, EntryId, Unknown
 from trialboot.core.checks.verdict_from_samples import VerdictTimeLimits
+from trialboot.core.kubernetes.remembered_pods import Application
 from trialboot.core.record_codec import parse_record, to_json_value
 from trialboot.core.sample.network_facts import Network, Unit
 from trialboot.core.status_enums import Outcome, Phase
@@ -256,3 +257,11 @@ def test_set_is_read_from_a_list() -> None:
 
 def test_whole_number_is_read_as_an_optional_float() -> None:
     assert parse_record(tuple[float | None, ...], [3, None]) == (3.0, None)
+
+
+def test_application_that_is_known_to_crash_is_not_stored_as_unknown() -> None:
+    """A package run would otherwise be blamed for crashes that are older."""
+    crashing = Application(
+        name="a/b", revisions=(), works=True, has_volumes=False, is_steady=False
+    )
+    assert parse_record(Application, to_json_value(crashing)) == crashing
