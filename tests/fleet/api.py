@@ -17,7 +17,7 @@ from trialboot.features.fleet.rules.board.board_format import (
 )
 from trialboot.features.fleet.rules.entries.deleted_node_entries import find_obsolete_entries
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     derive_node_facts,
     must_list_nodes,
 )

@@ -27,7 +27,9 @@ from trialboot.core.trial.events import Event, SnapshotTaken
 from trialboot.core.trial.state import Decision
 from trialboot.core.trial.state_types import BootSetWithEntry
 from trialboot.daemon.unstored_records import TRY_AGAIN
-from trialboot.features.fleet.rules.polls.board_poll import without_stale_running_boot_set
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
+    without_stale_running_boot_set,
+)
 from trialboot.features.fleet.rules.polls.poll_times import LocalFleetState
 from trialboot.features.history.history_file import HISTORY
 from trialboot.host.records import store_unstored

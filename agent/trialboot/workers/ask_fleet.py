@@ -45,7 +45,7 @@ from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
 from trialboot.features.fleet.read_other_nodes import read_node_facts
 from trialboot.features.fleet.rules.board.evidence_on_update import list_reports_on_parts
-from trialboot.features.fleet.rules.polls.board_poll import build_entry_for_plain_reboot
+from trialboot.features.fleet.rules.polls.entry_and_permission import build_entry_for_plain_reboot
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     apply_go_alone,
     collect_own_node_facts,

@@ -34,7 +34,7 @@ def begin(rig: Rig) -> None:
 def end(rig: Rig, verdict: Verdict, kubelet: str) -> bool:
     """End a verification, and return whether its verdict has counted."""
     versions, passed = name_node_versions(kubelet, ""), []
-    rig.judging.add_suspects = lambda judgement: passed.append(judgement) or judgement
+    rig.judging.follow_packages = lambda judgement: passed.append(judgement) or judgement
     SIGHTING.save(
         rig.host, VersionSighting(versions=versions, earliest=AT, latest=AT, confirmed_at=AT)
     )

@@ -293,7 +293,7 @@ def test_interrupted_run_keeps_its_turn_only_while_a_package_is_half_installed(
     turn = UpgradeTurn(at=now, plan=("sed@2",), takers=("timer",), sound_for=0)
     daemon._packages.follow_poll(PollOrders(grant=turn))
     for _ in range(2):
-        daemon._judging.add_suspects(Judgement(boot=BOOT, at=now, verdict=SOUND))
+        daemon._judging.follow_packages(Judgement(boot=BOOT, at=now, verdict=SOUND))
     assert (TURN.load(host) is None) is has_passed
 
 

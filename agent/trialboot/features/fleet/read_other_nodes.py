@@ -17,7 +17,10 @@ from trialboot.core.trial.desired_node_state import (
 )
 from trialboot.features.fleet.rules.overview.parse_node_objects import parse_node, parse_node_table
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.polls.board_poll import derive_node_facts, must_list_nodes
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
+    derive_node_facts,
+    must_list_nodes,
+)
 from trialboot.features.fleet.rules.turns.etcd_quorum import is_control_plane_turn
 
 

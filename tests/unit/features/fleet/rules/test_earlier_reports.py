@@ -20,7 +20,7 @@ from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.status_enums import BoardReportKind, Phase
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.entries.merge_reports import merge_reports_into_entry
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     build_state_for_next_poll,
     decide_entry_and_permission,
     without_stale_running_boot_set,

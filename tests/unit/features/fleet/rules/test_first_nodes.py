@@ -10,7 +10,7 @@ from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )

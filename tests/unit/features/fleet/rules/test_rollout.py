@@ -22,7 +22,7 @@ from trialboot.core.status_enums import BoardReportKind
 from trialboot.features.fleet.rules.board import evidence_on_update
 from trialboot.features.fleet.rules.entries import board_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )

@@ -19,7 +19,7 @@ from tests.unit.features.fleet.rules.samples import (
 from trialboot.core.rollout.board import BoardSettings
 from trialboot.core.rollout.board_entries import Trying
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
-from trialboot.features.fleet.rules.polls.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.polls.entry_and_permission import decide_entry_and_permission
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turns.etcd_quorum import new_control_plane_turn
 

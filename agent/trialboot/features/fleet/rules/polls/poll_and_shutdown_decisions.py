@@ -37,7 +37,7 @@ from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts, find_wat
 from trialboot.features.fleet.rules.packages.package_reports import build_package_reports
 from trialboot.features.fleet.rules.packages.package_soak import follow_packages
 from trialboot.features.fleet.rules.packages.package_turns import decide_upgrade
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )

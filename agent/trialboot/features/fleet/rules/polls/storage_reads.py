@@ -16,7 +16,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.features.fleet.rules.board.evidence_on_update import DAY
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
 from trialboot.features.fleet.rules.packages.package_turns import decide_upgrade
-from trialboot.features.fleet.rules.polls.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.polls.entry_and_permission import decide_entry_and_permission
 from trialboot.features.fleet.rules.soaks.soak import WATCH_LASTS
 from trialboot.features.fleet.rules.turns.storage import is_reboot_a_repair, why_storage_holds
 

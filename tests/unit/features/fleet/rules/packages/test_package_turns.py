@@ -58,7 +58,7 @@ from trialboot.features.fleet.rules.packages.package_turns import (
     find_upgrade_stops,
     must_reserve_for_packages,
 )
-from trialboot.features.fleet.rules.polls.board_poll import must_list_nodes
+from trialboot.features.fleet.rules.polls.entry_and_permission import must_list_nodes
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import (
     decide_poll,
     decide_shutdown,

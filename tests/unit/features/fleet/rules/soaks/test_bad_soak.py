@@ -16,7 +16,7 @@ from trialboot.core.trial.state import without_previous_known_good
 from trialboot.core.trial.state_machine.transitions import step
 from trialboot.features.fleet.rules.board.board_format import boot_id_on_board, parse_board
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
-from trialboot.features.fleet.rules.polls.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.polls.entry_and_permission import decide_entry_and_permission
 from trialboot.features.fleet.rules.polls.poll_and_shutdown_decisions import decide_poll
 from trialboot.features.fleet.rules.soaks.bad_soak import why_bad_soak_rolls_back
 from trialboot.features.fleet.rules.soaks.soak import SoakObservation

@@ -30,7 +30,7 @@ from trialboot.features.fleet.rules.board.update_identity import (
 )
 from trialboot.features.fleet.rules.entries.board_entry import build_own_entry
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.polls.board_poll import must_list_nodes
+from trialboot.features.fleet.rules.polls.entry_and_permission import must_list_nodes
 from trialboot.features.fleet.rules.trials.failed_firmware import list_firmware_failures
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 

@@ -21,7 +21,7 @@ from trialboot.core.rollout.board import (
 from trialboot.core.rollout.board_entries import Entry
 from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     PollDecision,
     decide_entry_and_permission,
 )

@@ -34,7 +34,7 @@ from trialboot.features.fleet.rules.overview.parse_node_objects import (
 from trialboot.features.fleet.rules.overview.rollout_overview import derive_node_statuses
 from trialboot.features.fleet.rules.overview.update_progress import summarize_updates
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     build_entry_for_plain_reboot,
     decide_entry_and_permission,
     must_list_nodes,

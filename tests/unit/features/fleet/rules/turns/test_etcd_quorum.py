@@ -26,7 +26,7 @@ from trialboot.core.verdict import Check, CheckAnswer
 from trialboot.features.fleet.rules.board.board_format import parse_board, serialize_entry
 from trialboot.features.fleet.rules.entries.board_entry import build_entry_for_permitted_trial
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     build_state_for_next_poll,
     decide_entry_and_permission,
 )

@@ -11,7 +11,7 @@ from trialboot.core.rollout.board import BoardSettings, Gate
 from trialboot.core.status_enums import IN_VAIN, BoardReportKind, Phase
 from trialboot.core.trial.state import with_timeline_entry
 from trialboot.core.trial.timeline_tags import TimelineTag
-from trialboot.features.fleet.rules.polls.board_poll import decide_entry_and_permission
+from trialboot.features.fleet.rules.polls.entry_and_permission import decide_entry_and_permission
 from trialboot.features.fleet.rules.trials.turn_decision import decide_permission
 from trialboot.features.fleet.rules.turns.turn_reservation import (
     count_shutdown_without_board_answer,

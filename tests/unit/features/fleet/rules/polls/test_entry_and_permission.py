@@ -26,7 +26,7 @@ from trialboot.core.status_enums import BoardAnswer, BoardReportKind
 from trialboot.core.trial.state import Trial
 from trialboot.features.fleet.rules.board.evidence_on_update import NEXT_LASTS
 from trialboot.features.fleet.rules.own_node_facts import OwnNodeFacts
-from trialboot.features.fleet.rules.polls.board_poll import (
+from trialboot.features.fleet.rules.polls.entry_and_permission import (
     PollDecision,
     build_state_for_next_poll,
     decide_entry_and_permission,
