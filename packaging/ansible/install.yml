@@ -2,8 +2,51 @@
 # Sets a cluster up: the rollout board, the monitoring and the kubectl plugin, unless they are there,
 # and trialboot on each node, with apt or dnf. It arms the nodes in turn, and reboots nothing.
 # Run it again for new nodes, new settings and a new release.
-# The variables are listed in /usr/share/doc/trialboot/board.md.
 # The steps are in the folder 'collections', which has to stay beside this file.
+# These are its variables, with their defaults:
+#
+# The inventory's group, or a pattern such as "server:agent". Without a group nodes, the default is
+# k3s-ansible's k3s_cluster.
+#nodes: nodes
+#
+# With false, each node's mode stays as it is, so new nodes only observe.
+#arm: true
+#
+# With false, the play leaves out the board, the monitoring and the plugin, and needs neither kubectl
+# nor Helm. Otherwise it upgrades the chart too, unless somebody else has managed that release.
+#set_up_cluster: true
+#
+# The command on your machine, such as "kubectl --context prod". Helm goes to the same cluster.
+#kubectl: kubectl
+#
+# The package to install, in place of the one beside the play.
+#package:
+#
+# The package trialboot-libs, for rpm hosts that lack the Python libraries.
+#libraries:
+#
+# A file with settings for all nodes.
+#settings:
+#
+# Whether to arm a node with a key that is sealed to a TPM, too small a /boot, or panic=0.
+#accept_risks: false
+#
+# Further names for 'trialboot doctor --set'.
+#protection: []
+#
+# With true, everybody may read the metrics, and with false only the node itself. Otherwise a new
+# node serves its cluster.
+#metrics:
+#
+# Whether automatic upgrades wait for their turn. On an armed node they do, unless this is false.
+#upgrades_take_turns:
+#
+# How many nodes are set up at a time.
+#at_once: 1
+#
+# How long the play waits for a node or for dpkg's lock, in steps of ten seconds.
+#patience: 90
+
 - name: Check the inventory
   ansible.builtin.import_playbook: collections/ansible_collections/trialboot/nodes/playbooks/check_inventory.yml
 

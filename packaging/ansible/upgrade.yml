@@ -2,8 +2,52 @@
 # Upgrades nodes one by one, the workers first, and stops at the first node that fails.
 # The first node with new versions installs them under its running pods, and is watched before it
 # is drained and rebooted. Each later node is drained first. After an interruption, run it again.
-# The variables are listed in /usr/share/doc/trialboot/board.md.
 # The steps are in the folder 'collections', which has to stay beside this file.
+# These are its variables, with their defaults:
+#
+# The inventory's group, or a pattern such as "server:agent". Without a group nodes, the default is
+# k3s-ansible's k3s_cluster.
+#nodes: nodes
+#
+# With false, the play needs no kubectl and watches no applications. Nodes install under their running
+# pods, and reboot only if their next boot changes, so a package that breaks the boot can reach all.
+#drain: true
+#
+# The command on your machine, such as "kubectl --context prod". The play finds each Node by its boot
+# ID, so the inventory's names need not match.
+#kubectl: kubectl
+#
+# Further options for 'kubectl drain', such as "--delete-emptydir-data", or "--force" for pods without
+# a controller.
+#drain_options:
+#
+# How long a drain may take.
+#drain_timeout: 30m
+#
+# A URL for each node, which must answer after the upgrade if it did before. Each status below 500
+# counts. The play uses no proxy, follows no redirect, and does not verify the certificate.
+#url:
+#
+# Whether to wait until all servers may reboot, in place of ending.
+#wait_for_servers: false
+#
+# How long a node waits for its turn before the play stops, in minutes.
+#turn_minutes: 1560
+#
+# The length of the shorter waits and of the first node's watch, in steps of ten seconds. An
+# application may fail for twice as long.
+#patience: 30
+#
+# Ansible's serial for the workers, as a number or a list. The board's budget still applies. Without a
+# board, all nodes of a batch go at once.
+#batches: 1
+#
+# Whether a host is a server. Otherwise the play goes by its files and by its Node's label.
+#control_plane:
+#
+# The command that reboots.
+#reboot_command: shutdown -r now
+
 - name: Check the inventory
   ansible.builtin.import_playbook: collections/ansible_collections/trialboot/nodes/playbooks/check_inventory.yml
 
@@ -24,7 +68,7 @@
           drain_options: "{{ drain_options | default('') }}"
           drain_timeout: "{{ drain_timeout | default('30m') }}"
           url: "{{ url | default('') }}"
-          turn_minutes: "{{ turn_minutes | default(26 * 60) }}"
+          turn_minutes: "{{ turn_minutes | default(1560) }}"
           patience: "{{ patience | default(30) }}"
           short_pause: "{{ short_pause | default(10) }}"
           long_pause: "{{ long_pause | default(60) }}"

@@ -1,6 +1,22 @@
 # Pauses kured while a node cannot be reached from outside the cluster, as behind a broken switch
-# port. It needs a job 'node-traffic' for the blackbox exporter, whose targets have the label 'node'.
-# Load it beside trialboot's reboot gate. See /usr/share/doc/trialboot/reboots.md.
+# port. The node stays in service, and automatic upgrades go on.
+#
+# It needs a blackbox exporter outside the cluster. Give Prometheus this job, with your exporter's
+# address, and a port that also answers on a drained node:
+#
+#   - job_name: node-traffic
+#     scrape_interval: 15s
+#     metrics_path: /probe
+#     params: {module: [http_2xx]}
+#     kubernetes_sd_configs: [{role: node}]
+#     relabel_configs:
+#       - {source_labels: [__meta_kubernetes_node_name], target_label: node}
+#       - source_labels: [__meta_kubernetes_node_address_InternalIP]
+#         replacement: http://$1:30080/
+#         target_label: __param_target
+#       - {target_label: __address__, replacement: "blackbox.example.org:9115"}
+#
+# Check that probe_success is 1 for all nodes, and then load this file beside trialboot's reboot gate.
 
 groups:
   - name: reboot-gate-traffic

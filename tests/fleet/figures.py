@@ -1,4 +1,17 @@
-"""What drawn worlds are measured by: the laws that they may break, and the rows of figures."""
+"""What drawn worlds are measured by: the laws that they may break, and the rows of figures.
+
+What counts:
+
+- A person is told only if a shipped alert about that kind of update fires within six hours. The
+  operator repairs a node after an alert, or else after a day.
+- A rollout is the good kernel, or the good versions of one night. It needs a person if updates
+  have stood still for four days, or for nine with a weekly window. The person then runs `accept`
+  and `retry` on all nodes, twice if need be. If that does not help, the next kernel comes out.
+- A failure's cause is what the world has done to the node, and not what the product blames.
+- Hardware is counted apart, because a lost card is meant to stop a kernel.
+- A fault of new pods, or of a single application, is not one that the checks can see.
+- An unrelated fix counts only with apt, while the budget has room and the API server answers.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence

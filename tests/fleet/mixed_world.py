@@ -1,6 +1,17 @@
 """The drawn world: kernels, packages, applications, volumes, changes and outages at once.
 
 Nobody accepts a loss, or runs another command of trialboot, until updates stand still for days.
+
+What the worlds lack:
+
+- A package run takes no time and never fails. It kills no service, and restarts none.
+- The culprit's next version always fixes it, and the operator knows the culprit.
+- A node that has lost its baseline stands for one that has accepted its losses.
+- A node pings at most four others. Routine verifications are played only after a change, and idle
+  polls are skipped.
+- No clock steps within a verification, and the timers of apt and kured go by true time.
+- Nodes never run out of room for evicted pods.
+- The play checks no URL, sees an application fail at once, and gives no unused turn back.
 """
 
 import random

@@ -3,8 +3,6 @@
 from pathlib import Path
 from typing import Final
 
-import pytest
-
 from tests.fleet.agenda import DAY, HOUR, MINUTE
 from tests.fleet.faults import Fault
 from tests.fleet.hosts import Host, Update
@@ -65,19 +63,17 @@ def test_good_kernel_reaches_two_servers_a_day_after_the_others() -> None:
     assert {hours.pop("server-2"), hours.pop("server-3")} <= {24, 25, 26, 27}
     assert max(hours.values()) == 2
     compare_chart("good", rows, 0, 4)
-    compare_chart("next-day", rows, 24, 28)
 
 
-@pytest.mark.parametrize(
-    ("name", "fault", "trials"),
-    [("conclusive", Fault.LOST_DRIVER, 1), ("inconclusive", Fault.BACKEND_DOWN, 2)],
-)
-def test_kernel_that_fails_its_trial_stops_at_the_canary(
-    name: str, fault: Fault, trials: int
-) -> None:
-    rows = roll_out(fault)
-    assert (list_rebooted(rows), rows["worker-1"].count("#.")) == (["worker-1"], trials)
-    compare_chart(name, rows, 0, 4)
+def test_kernel_that_loses_a_driver_stops_at_the_canary() -> None:
+    rows = roll_out(Fault.LOST_DRIVER)
+    assert (list_rebooted(rows), rows["worker-1"].count("#.")) == (["worker-1"], 1)
+    compare_chart("conclusive", rows, 0, 4)
+
+
+def test_kernel_that_fails_inconclusively_stops_after_the_canarys_second_trial() -> None:
+    rows = roll_out(Fault.BACKEND_DOWN)
+    assert (list_rebooted(rows), rows["worker-1"].count("#.")) == (["worker-1"], 2)
 
 
 def test_kernel_that_breaks_applications_fails_twice_and_reaches_two_nodes() -> None:

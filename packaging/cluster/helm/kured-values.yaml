@@ -1,5 +1,5 @@
 # Values for kured's own Helm chart: kured reboots a node when trialboot says so, and the node
-# stays cordoned until its boot has passed. Every node needs trialboot 0.5.0 or newer.
+# stays cordoned until its boot has passed. Every node needs trialboot.
 # Some values repeat the chart's defaults, so that they hold over a kured that was set up otherwise.
 # See /usr/share/doc/trialboot/reboots.md.
 
@@ -36,6 +36,7 @@ updateStrategy: RollingUpdate
 maxUnavailable: 100%
 
 # kured uncordons its node soon after it starts, so it must not start before the boot's verdict.
+# If kured's postRebootNodeLabels must be set before the uncordon, remove --uncordon.
 initContainers:
   - name: trial
     image: busybox:1.37.0

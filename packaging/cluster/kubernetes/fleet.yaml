@@ -21,15 +21,29 @@ metadata:
 # There are no settings in this file, so that applying it again changes none. To change one:
 #   kubectl -n trialboot-system patch configmap trialboot-fleet --type=merge -p '{"data":{"gate":"open"}}'
 #
-#   gate      asks    nodes try a change one after the other (the default)
-#             open    all nodes may try it at once: for an urgent fix
-#             closed  no node may try it
-#   budget    10%     how many nodes may be at risk at once: 3, or 10%; 0 starts no trial
-#   servers_wait  1d  how long a change must have run before most control plane nodes get it
-#   soak      30m     how long a node runs a change in service before others may follow
-#   failures  1       how many failures stop an update that has passed on 16 nodes; until then, one
-#   first             names or patterns of the nodes that try a change first: "worker-1, canary-*"
-#   recall            changes that all nodes give up: "kernel 6.12.117-amd64"
+# How many nodes may be at risk at once: a number, or a share of all Nodes. 0 starts no trial.
+#budget: 10%
+#
+# How long an update must have run on some node before most servers get it.
+#servers_wait: 1d
+#
+# How long a node runs an update or a new package in service before its success counts, such as 90s,
+# 1h30m or 2d. 0 skips the soak.
+#soak: 30m
+#
+# With asks, nodes take turns. With closed, the rollout is paused. With open, all nodes may try an
+# update at once, for an urgent fix.
+#gate: asks
+#
+# How many failed nodes stop an update that has succeeded on 16 nodes of a node group. Set 3 above
+# 100 nodes, where hardware fails now and then.
+#failures: 1
+#
+# The nodes that try an update or a package first, as names or patterns, such as "worker-1, canary-*".
+#first:
+#
+# The updates that all nodes give up, which 'kubectl trialboot recall' writes.
+#recall:
 apiVersion: v1
 kind: ConfigMap
 metadata:

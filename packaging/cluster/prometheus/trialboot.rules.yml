@@ -369,7 +369,7 @@ groups:
           summary: "trialbootd is not running on {{ $labels.instance }}"
           description: >-
             {{ $labels.instance }} still serves an old metrics page (kernel {{ $labels.running }}). All
-            other metrics of this node are stale. Its network is not judged, and a trial cannot end.
+            other metrics of this node are stale. It is not judged, and a trial does not pass.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootdaemondead
 
       # A package run that waits at a prompt is no error, but the node can never reboot.

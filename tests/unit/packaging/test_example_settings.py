@@ -14,9 +14,3 @@ def test_no_example_sets_or_mentions_the_setting_for_networkd() -> None:
     assert [
         name for name, text in texts.items() if re.search("networkd|ManageForeign", text)
     ] == []
-
-
-def test_manual_of_the_plays_variables_does_not_suggest_it() -> None:
-    page = (ROOT / "docs/operations/board.md").read_text()
-    (row,) = re.findall(r"(?m)^\| `protection` \|.*", page)
-    assert "networkd" not in row

@@ -168,9 +168,9 @@ def test_gate_fires_exactly_while_a_reboot_would_harm(
     promtool("test", "rules", str(tmp_path / "test.yml"))
 
 
-def test_prometheus_accepts_the_manuals_job_for_the_blackbox_exporter(tmp_path: Path) -> None:
-    page = (ROOT / "docs/operations/reboots.md").read_text()
-    (jobs,) = re.findall(r"(?s)```yaml\n(- job_name: node-traffic\n.*?)```", page)
+def test_prometheus_accepts_the_examples_job_for_the_blackbox_exporter(tmp_path: Path) -> None:
+    jobs = "".join(re.findall(r"(?m)^#   (.*\n)", EXAMPLE.read_text()))
+    assert jobs.startswith("- job_name: node-traffic\n")
     # Debian builds Prometheus without that discovery.
     jobs = jobs.replace("kubernetes_sd_configs: [{role: node}]", "static_configs: [targets: [n1]]")
     (tmp_path / "prometheus.yml").write_text(f"scrape_configs:\n{jobs}")

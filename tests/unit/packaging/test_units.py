@@ -118,35 +118,6 @@ def test_every_service_has_the_shared_settings(name: str) -> None:
     assert _section(DROP_IN).items() <= _options(name).items()
 
 
-def _manual_rows() -> dict[str, list[str]]:
-    """Return the cells of each row of the table in trialbootd(8), by the unit's full name."""
-    page = (SYSTEMD.parent / "docs/man/trialbootd.8.md").read_text()
-    table = page.partition("\n# UNITS\n")[2].partition("\n# ")[0]
-    rows = re.findall(r"^\| \*(\S+)\* \| (.*) \|$", table, re.MULTILINE)
-    assert len(dict(rows)) == len(rows)
-    return {_full_name(name): cells.split(" | ") for name, cells in rows}
-
-
-def _full_name(short: str) -> str:
-    name = short if short == "trialbootd" else f"trialboot-{short}"
-    return name if "." in name else f"{name}.service"
-
-
-def test_man_page_has_one_row_for_each_unit() -> None:
-    assert sorted(_manual_rows()) == [path.name for path in UNITS]
-
-
-@pytest.mark.parametrize("name", SERVICES)
-def test_man_page_lists_the_privileges_of_each_service(name: str) -> None:
-    options = _options(name)
-    capabilities = " ".join(options["CapabilityBoundingSet"]).lower().split()
-    privileges = {capability.removeprefix("cap_") for capability in capabilities}
-    if "AF_INET" in options["RestrictAddressFamilies"][0] and "IPAddressDeny" not in options:
-        privileges.add("network")
-    _, listed, _ = _manual_rows()[name]
-    assert set(listed.split(", ")) == (privileges or {"none"})
-
-
 @needs_systemd
 @pytest.mark.parametrize("name", SERVICES)
 def test_systemd_analyze_security_scores_service_within_its_maximum(name: str) -> None:

@@ -1,4 +1,4 @@
-"""Outages of docs/incidents.md that are stopped before or after the verdict, as data."""
+"""Outages of tests/incidents.md that are stopped before or after the verdict, as data."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The incidents of docs/incidents.md: what the node would have shown, and what is said of it.
+"""The incidents of tests/incidents.md: what the node would have shown, and what is said of it.
 
 Incident 15 is a panic: no verdict is ever asked for, and the machine's answer stands at the end.
 """

@@ -1,4 +1,4 @@
-"""Public outages in which the network looked whole, as data: docs/incidents.md has their rows."""
+"""Public outages in which the network looked whole, as data: see tests/incidents.md."""
 
 from dataclasses import replace
 

@@ -68,7 +68,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "TPM": boot_loader.check_sealed_keys,
     "rpm host": boot_loader.warn_if_rpm_or_bls_host,
 }
-"""The function that judges each subject. docs/operations/doctor.md lists the same subjects."""
+"""The function that judges each subject."""
 _WITHOUT_TRIALS: Final = frozenset({
     "this boot",
     "boot loader",

@@ -9,7 +9,7 @@ from .kubectl import Kubectl
 
 @dataclass(frozen=True)
 class Settings:
-    """The operator's choices. upgrade.yml has their defaults, and board.md explains them."""
+    """The operator's choices. upgrade.yml has their defaults, and explains them."""
 
     drain: bool
     kubectl: str
