@@ -38,9 +38,21 @@ def read_settings(file: str, keys: re.Pattern[str] = ANY_KEY) -> Iterator[Settin
 
 
 def make_table(file: str, keys: re.Pattern[str] = ANY_KEY) -> str:
-    """Return a file's settings as a table. The dashes give a man page its columns' widths."""
-    rows = [f"| name | default | meaning |\n|{'-' * 39}|{'-' * 20}|{'-' * 41}|\n"]
-    for key, default, meaning in read_settings(file, keys):
-        text = re.sub(r"""(?<!\w)(?:'([^']+)'|("[^"]+"))""", r"`\1\2`", meaning)
-        rows.append(f"| `{key}` | {default and f'`{default}`'} | {text} |\n")
-    return "".join(rows)
+    """Return a file's settings as a table."""
+    return "| name | default | meaning |\n|---|---|---|\n" + "".join(
+        f"| `{key}` | {default and f'`{default}`'} | {_mark_literals(meaning)} |\n"
+        for key, default, meaning in read_settings(file, keys)
+    )
+
+
+def make_definitions(file: str) -> str:
+    """Return a file's settings as a list, because a table would not fit into a terminal."""
+    entries = (
+        f"`{key} = {default}`\n:   {_mark_literals(meaning)}\n\n"
+        for key, default, meaning in read_settings(file)
+    )
+    return "\n" + "".join(entries)
+
+
+def _mark_literals(text: str) -> str:
+    return re.sub(r"""(?<!\w)(?:'([^']+)'|("[^"]+"))""", r"`\1\2`", text)
