@@ -83,9 +83,11 @@ class Desk:
             self.end(self.result())
 
     def later(self, seconds: float) -> int:
-        """Let time pass, second by second, and return how often the worker was started."""
+        """Let time pass as the daemon does, and return how often the worker was started."""
         before, end = len(self.starts), self.clock.seconds + seconds
         while self.clock.seconds < end:
             self.clock.sleep(1)
             self.turn()
+            left = end - self.clock.seconds
+            self.clock.sleep(max(0, int(min(self.scheduler.seconds_until_due(), left)) - 1))
         return len(self.starts) - before
