@@ -12,6 +12,7 @@ from tests.host.cluster_network import Cluster, broken
 from tests.host.conftest import Inside, sh
 from tests.host.entrances import HERE, OWN, SECOND_VIP, THERE, VIP, Entrances
 from tests.host.net_processes import within
+from tests.host.proofs import prove
 from trialboot.config import Config, ProveConfig
 from trialboot.core.checks.network.active_proof import (
     ProofResult,
@@ -23,7 +24,6 @@ from trialboot.core.checks.network.pings import baseline_lines_for_pings
 from trialboot.host.host import Host
 from trialboot.records.cluster_view_records import REACHED
 from trialboot.records.ping_records import PING_ORDER
-from trialboot.verification.proof import run_active_proof
 
 pytestmark = pytest.mark.host
 
@@ -32,7 +32,7 @@ Change: TypeAlias = Callable[[Entrances], object]
 
 def verify(node: Entrances, ignore: tuple[str, ...] = ()) -> ProofResult:
     PING_ORDER.save(Host(), build_ping_request(node.view(), ignore))
-    return run_active_proof(Host(), Config(prove=ProveConfig(seconds=1.0)))
+    return prove(Config(prove=ProveConfig(seconds=1.0)))
 
 
 def compare(inside: Inside, *steps: Change) -> tuple[tuple[str, ...], ProofResult]:
@@ -193,7 +193,7 @@ def test_pod_that_a_policy_blocks_leaves_the_pings_to_the_next(inside: Inside) -
             order = build_ping_request(replace(node.cluster.view(), dns_service=None), ())
             pods = (("10.244.1.2", "blocked"), ("10.244.1.3", "free"))
             PING_ORDER.save(Host(), replace(order, lasting_pods=pods))
-            pings = run_active_proof(Host(), Config(prove=ProveConfig(seconds=1.0))).pings
+            pings = prove(Config(prove=ProveConfig(seconds=1.0))).pings
             return [(x.names[0], x.answered) for x in pings if x.names[0].endswith("other nodes")]
 
     assert inside(run) == [("blocked to other nodes", False), ("free to other nodes", True)]

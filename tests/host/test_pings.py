@@ -11,6 +11,7 @@ import pytest
 from tests.host.cluster_network import API, DNS, MASQUERADE, OTHERS, Cluster, Routing, broken
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
+from tests.host.proofs import prove
 from trialboot.config import Config, ProveConfig
 from trialboot.core.checks.network.active_proof import (
     ProofResult,
@@ -24,7 +25,6 @@ from trialboot.host import records
 from trialboot.host.host import Host
 from trialboot.records.cluster_view_records import REACHED
 from trialboot.records.ping_records import PING_ORDER
-from trialboot.verification import proof as proving
 
 pytestmark = pytest.mark.host
 
@@ -41,7 +41,7 @@ def send_pings(
 ) -> ProofResult:
     order = replace(build_ping_request(cluster.view(), ignore), last_round=last_round)
     records.save(Host(), PING_ORDER, order)
-    return proving.run_active_proof(Host(), Config(prove=ProveConfig(seconds=SECONDS)))
+    return prove(Config(prove=ProveConfig(seconds=SECONDS)))
 
 
 def nothing(_: Cluster) -> None:

@@ -2,6 +2,8 @@
 
 import os
 import socket
+import subprocess
+import sys
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, field
@@ -12,7 +14,9 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import machine, within
+from tests.host.proofs import prove, read_pods
 from trialboot.config import Config, ProveConfig
+from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
     ProofResult,
     check_active_proof,
@@ -27,11 +31,13 @@ from trialboot.host.network.netns import (
     read_process_network_namespace,
 )
 from trialboot.host.network.netns import enter_namespace as inside_namespace
-from trialboot.readers.pod_networks import read_pod_network_endpoints
-from trialboot.verification.proof import run_active_proof
+from trialboot.readers.links_and_routes import read_network
+from trialboot.records.ping_records import PING_NETWORK, PROOF
+from trialboot.verification.proof import hand_network_over
 
 pytestmark = pytest.mark.host
 
+AGENT = Path(__file__).parents[2] / "agent"
 OTHER = "tcp://10.9.0.2:7000"
 CLOSED = "tcp://10.9.0.2:7001"
 PING = "ping://10.9.0.2"
@@ -118,7 +124,7 @@ SERVICE = {
 
 def tried(*targets: str, seconds: float = 0.4) -> ProofResult:
     asked = ProveConfig(enabled=True, pings=False, targets=targets, seconds=seconds)
-    return run_active_proof(Host(), Config(prove=asked))
+    return prove(Config(prove=asked))
 
 
 def answers(proof: ProofResult) -> dict[str, str]:
@@ -129,8 +135,9 @@ def test_all_targets_are_reached_from_healthy_pod(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[ProofResult, Any, str]:
         made.add_pod("lxc1a2b", environment=SERVICE)
         proof = tried(*TARGETS, CLOSED)
+        PING_NETWORK.remove(Host())
         files = [path.read_text() for path in Path("/run/trialboot").iterdir()]
-        return proof, read_pod_network_endpoints(Host()), "".join(files)
+        return proof, read_pods(), "".join(files)
 
     proof, pods, stored = on_node(look)
     assert answers(proof) == dict.fromkeys(
@@ -146,7 +153,7 @@ def test_all_targets_are_reached_from_healthy_pod(on_node: OnNode) -> None:
 
 def pinged(seconds: float = 0.4) -> dict[str, bool]:
     """Have the node ping what it knows, and tell who answered."""
-    proof = run_active_proof(Host(), Config(prove=ProveConfig(seconds=seconds)))
+    proof = prove(Config(prove=ProveConfig(seconds=seconds)))
     assert proof.reaches == ()
     return {f"{ping.family} {' '.join(ping.names)}": ping.answered for ping in proof.pings}
 
@@ -157,11 +164,11 @@ def test_node_pings_its_pods_over_ipv4_and_ipv6(on_node: OnNode) -> None:
         made.add_pod("lxc2c3d", 1)
         sh("ip addr add fd00::1/64 dev lxc1a2b nodad")
         within(pid, "ip addr add fd00::2/64 dev eth0 nodad")
-        whole = run_active_proof(Host(), Config(prove=ProveConfig(seconds=2)))
+        whole = prove(Config(prove=ProveConfig(seconds=2)))
         # Nothing that netlink shows has changed, and no packet comes through.
         for pod in made.pods.values():
             within(pod, "sh -c 'echo 1 > /proc/sys/net/ipv4/icmp_echo_ignore_all'")
-        return whole, run_active_proof(Host(), Config(prove=ProveConfig(seconds=1)))
+        return whole, prove(Config(prove=ProveConfig(seconds=1)))
 
     before, now = on_node(look)
     assert (before.pods, before.reaches) == (("lxc*", "lxc*"), ())
@@ -322,7 +329,7 @@ def test_pod_of_nested_node_is_ignored_despite_matching_ifindex(on_node: OnNode)
             own = made.stack.enter_context(machine())
             sh(f"ip link add index 60 name lxc1a2b {pair} {own}")
             within(nested, f"ip link add index 60 name lxc9f {pair} {inner}")
-            pods = read_pod_network_endpoints(Host())
+            pods = read_pods()
             assert isinstance(pods, tuple)
             return tuple(pod.namespace.pid == own for pod in pods)
 
@@ -332,7 +339,7 @@ def test_pod_of_nested_node_is_ignored_despite_matching_ifindex(on_node: OnNode)
 def test_proof_skips_namespaces_of_non_pod_interfaces(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Any, ProofResult]:
         made.add_pod("docker7")
-        return read_pod_network_endpoints(Host()), tried("gateway")
+        return read_pods(), tried("gateway")
 
     pods, proof = on_node(look)
     assert pods == ()
@@ -361,10 +368,10 @@ def _refusal(space: Namespace) -> str:
 def test_unprivileged_process_can_list_but_not_enter_pods(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Any, Any, str]:
         made.add_pod("lxc1a2b")
-        before = read_pod_network_endpoints(Host())
+        before = read_pods()
         assert isinstance(before, tuple)
         os.setresuid(-1, 65534, -1)
-        return before, read_pod_network_endpoints(Host()), _refusal(before[0].namespace)
+        return before, read_pods(), _refusal(before[0].namespace)
 
     before, after, refusal = on_node(look)
     assert (after, refusal) == (before, "PermissionError")
@@ -402,9 +409,27 @@ def test_pod_addresses_exclude_other_interfaces_in_pod(on_node: OnNode) -> None:
             ip addr add fd03::2/64 dev eth0 nodad
             """,
         )
-        shown = read_pod_network_endpoints(Host())
+        shown = read_pods()
         within(pid, "ip link set eth0 down")
-        return shown, read_pod_network_endpoints(Host())
+        return shown, read_pods()
 
     shown, down = on_node(look)
     assert [pod.addresses for pod in (*shown, *down)] == [("10.1.3.2", "fd03::2"), ("10.1.3.2",)]
+
+
+def test_service_finds_the_pods_without_importing_pyroute2(on_node: OnNode) -> None:
+    code = (
+        "import sys; from trialboot.host.host import Host;"
+        "from trialboot.verification.proof import run_proof_and_store_result as run;"
+        "run(Host()); sys.exit('pyroute2' in sys.modules)"
+    )
+
+    def look(made: Node) -> tuple[int, ProofResult | Unknown | None]:
+        made.add_pod("lxc1a2b")
+        hand_network_over(Host(), read_network(Host(), ()))
+        done = subprocess.run([sys.executable, "-c", code], cwd=AGENT, check=False)
+        return done.returncode, PROOF.load(Host())
+
+    status, proof = on_node(look)
+    assert isinstance(proof, ProofResult)
+    assert (status, proof.pods, [ping.answered for ping in proof.pings]) == (0, ("lxc*",), [True])

@@ -48,6 +48,19 @@ def stop_verifications(machine: Machine) -> Machine:
     return machine
 
 
+HAND_OVER = """
+from trialboot.host.host import Host
+from trialboot.verification import proof, sample
+proof.hand_network_over(Host(), sample.take_network_sample(Host()))
+"""
+
+
+def prove(machine: Machine) -> Any:
+    """Give *prove* the network as a verification does, and return what it finds."""
+    machine.run(("python3", "-c", HAND_OVER))
+    return record(machine, "prove", "proof")
+
+
 def record(machine: Machine, worker: str, name: str) -> Any:
     """Start a service of ours, and give what it left."""
     start(machine, worker)
@@ -84,7 +97,7 @@ def test_active_proof_connects_from_pod_regardless_of_its_user(
 ) -> None:
     settings = f"enabled = true\nseconds = 1\ntargets = {json.dumps(TARGETS)}"
     debian.write(CONFIGURATION, f"[prove]\n{settings}\n")
-    assert record(machine, "prove", "proof") == {
+    assert prove(machine) == {
         "is": "Proof",
         "pods": [],
         "reaches": [],
@@ -94,7 +107,7 @@ def test_active_proof_connects_from_pod_regardless_of_its_user(
     }
     told = ("--setenv=KUBERNETES_SERVICE_HOST=10.1.0.1", "--setenv=KUBERNETES_SERVICE_PORT=77")
     start_pod(machine, *told, route=True)
-    found = record(machine, "prove", "proof")
+    found = prove(machine)
     assert found["pods"] == ["lxc*"]
     assert {reach["target"]: reach["why"] for reach in found["reaches"]} == {
         "gateway": "",
@@ -107,7 +120,7 @@ def test_active_proof_connects_from_pod_regardless_of_its_user(
 
 def test_active_proof_can_ping_local_pods_from_its_systemd_sandbox(machine: Machine) -> None:
     start_pod(machine)
-    found = record(machine, "prove", "proof")
+    found = prove(machine)
     assert (found["pods"], found["reaches"]) == (["lxc*"], [])
     (ping,) = found["pings"]
     assert (ping["family"], ping["names"], ping["answered"]) == ("IPv4", ["sleep"], True)
@@ -160,7 +173,7 @@ def send_pings(debian: Installed, machine: Machine, order: PingRequest) -> Any:
     for path, value in files.items():
         script = 'mkdir -p "${1%/*}"; echo "$2" >"$1"'
         machine.run(("sh", "-ec", script, "-", path, json.dumps(value)))
-    return record(machine, "prove", "proof")
+    return prove(machine)
 
 
 WEB_PORT = Entrance(group=PingGroup.WEB_PORTS, name="port 443", port=443)

@@ -15,15 +15,15 @@ from typing import Final, TypeAlias
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.sample.cni_profiles import NODE_DEVICES, classify_pod_link
+from trialboot.core.sample.network_facts import Link
 from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
-from trialboot.host.network.netlink import send_and_receive
+from trialboot.host.network.netlink import read_network_namespace_id, send_and_receive
 from trialboot.host.network.netns import (
     Namespace,
     own_network_namespace_inode,
     read_process_network_namespace,
 )
-from trialboot.host.network.rtnetlink import LinkEntry, read_links, read_network_namespace_id
 from trialboot.host.processes import list_pids
 
 HostEnds: TypeAlias = Mapping[int, tuple[str, int]]
@@ -62,10 +62,14 @@ class PodNetworkEndpoint:
     """Names of its processes, except `pause`, which only holds the pod's namespaces."""
 
 
-def read_pod_network_endpoints(host: Host) -> tuple[PodNetworkEndpoint, ...] | Unknown:
+def read_pod_network_endpoints(
+    host: Host, links: Iterable[Link] | Unknown
+) -> tuple[PodNetworkEndpoint, ...] | Unknown:
     """Read the pods; a CNI's own endpoint comes first, because no network policy applies to it."""
+    if isinstance(links, Unknown):
+        return Unknown(f"pods: {links.why}")
+    ends = find_host_ends_of_pod_links(links)
     try:
-        ends = find_host_ends_of_pod_links(read_links(send_and_receive, host.sleep))
         namespaces = _group_processes_by_netns(host) if ends else {}
         readings = (
             _read_pod_network_endpoint(host, processes, ends) for processes in namespaces.values()
@@ -78,13 +82,12 @@ def read_pod_network_endpoints(host: Host) -> tuple[PodNetworkEndpoint, ...] | U
     return tuple(sorted(pods, key=lambda pod: (pod.link not in NODE_DEVICES, pod.link)))
 
 
-def find_host_ends_of_pod_links(links: Iterable[LinkEntry]) -> HostEnds:
+def find_host_ends_of_pod_links(links: Iterable[Link]) -> HostEnds:
     """Return the host's ends of the links whose other end is in the namespace of a pod."""
     return {
-        link.peer_namespace: (link.name, link.peer)
+        link.other_end[0]: (link.name, link.other_end[1])
         for link in links
-        if link.peer_namespace is not None
-        and (link.name in NODE_DEVICES or classify_pod_link(link.name))
+        if link.other_end and (link.name in NODE_DEVICES or classify_pod_link(link.name))
     }
 
 

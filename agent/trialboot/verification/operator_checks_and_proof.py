@@ -33,6 +33,7 @@ from trialboot.core.checks.network.untried_pings import (
 from trialboot.core.checks.operator_checks import combine_operator_checks
 from trialboot.core.checks.preexisting_faults import mark_items_as_not_tested
 from trialboot.core.sample.cluster_view import ClusterView
+from trialboot.core.sample.network_facts import UNREAD_NETWORK, Network
 from trialboot.core.verdict import NOT_TRIED, Check, CheckAnswer, Verdict, names_of_broken_items
 from trialboot.host.host import Host
 from trialboot.verification import operator_checks
@@ -98,6 +99,7 @@ class OperatorChecksAndProof:
         self,
         others: tuple[Check, ...],
         cluster: ClusterView | Unknown | None = None,
+        network: Network = UNREAD_NETWORK,
         *,
         is_starting: bool = False,
     ) -> tuple[Check, ...]:
@@ -120,7 +122,7 @@ class OperatorChecksAndProof:
         self.seconds_lost = 0.0
         if is_all_due or (not (faults and is_starting) and self._is_outdated(faults, cluster)):
             silent, self._faults, began = set(self._silent), faults, self._host.monotonic()
-            self._proof = self._run_proof_check(cluster)
+            self._proof = self._run_proof_check(cluster, network)
             if self._proof.answer is CheckAnswer.FAIL:
                 self.seconds_lost = self._host.monotonic() - began
             if faults:  # a CNI that is still starting loses packets, and that is not remembered
@@ -137,10 +139,10 @@ class OperatorChecksAndProof:
             or build_ping_request(cluster, self._ignore) != self._order
         )
 
-    def _send_packets(self) -> ProofResult | Unknown | None:
+    def _send_packets(self, network: Network) -> ProofResult | Unknown | None:
         has_failed = self._proof is not None and self._proof.answer is CheckAnswer.FAIL
         order = replace(self._order, last_round=self._last_round if has_failed else ())
-        proof = proving.run_proof_via_systemd_service(self._host, self._config, order)
+        proof = proving.run_proof_via_systemd_service(self._host, self._config, order, network)
         if not isinstance(proof, ProofResult):
             return proof
         self._last_round = proof.pings
@@ -155,10 +157,10 @@ class OperatorChecksAndProof:
         answered = () if self._on_trial else proving.load_lines_that_have_answered(self._host)
         return list_owed_lines(before, answered)
 
-    def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
+    def _run_proof_check(self, cluster: ClusterView | Unknown | None, network: Network) -> Check:
         self._order = build_ping_request(cluster, self._ignore)
         self._sent_at = self._host.monotonic() if self._faults else 0.0
-        proof = self._send_packets()
+        proof = self._send_packets(network)
         before = self._load_owed_targets()
         check = _add_note_if_proof_skipped(
             check_active_proof(proof, before), proof, self._config.prove

@@ -4,9 +4,8 @@ import struct
 
 import pytest
 
-from tests.fakes import netlink_messages
+from trialboot.core.sample.network_facts import Link
 from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
-from trialboot.host.network.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
     find_host_ends_of_pod_links,
     parse_api_service_from_environ,
@@ -16,10 +15,9 @@ from trialboot.readers.pod_networks import (
 )
 
 
-def link(name: str, other_end: int | None = 2, namespace: int | None = 0) -> LinkEntry:
-    attributes = {5: other_end, 37: namespace}  # IFLA_LINK, IFLA_LINK_NETNSID
-    found = {kind: value for kind, value in attributes.items() if value is not None}
-    return parse_link(netlink_messages.link(1, name.encode(), {**found}))
+def link(name: str, index: int | None = 2, namespace: int | None = 0) -> Link:
+    end = () if index is None or namespace is None else (namespace, index)
+    return Link(name=name, kind="veth", mac="", mtu=1500, up=True, carrier=True, other_end=end)
 
 
 def test_host_side_veths_of_pods_are_found_by_name_and_peer_netns() -> None:

@@ -1,5 +1,6 @@
 """Active proof around its sockets: asked for, remembered, and not known where it failed."""
 
+from dataclasses import replace
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -7,6 +8,7 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import write
+from tests.unit.core.checks.samples import NETWORK
 from trialboot.config import Config, ProveConfig
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.checks.network.active_proof import (
@@ -95,5 +97,15 @@ def test_proof_runs_with_the_valid_settings_of_a_faulty_configuration(tmp_path: 
     write(tmp_path, "/etc/trialboot/trialboot.toml", 'mode = "ARMED"\n[prove]\npings = false\n')
     (tmp_path / "proc").mkdir()
     host = Host(root=tmp_path)
+    proving.hand_network_over(host, replace(NETWORK, links=()))
     proving.run_proof_and_store_result(host)
     assert ping_records.PROOF.load(host) == ProofResult(pods=())
+
+
+def test_service_gets_the_samples_links_but_not_its_routes(tmp_path: Path) -> None:
+    (tmp_path / "run/systemd/system").mkdir(parents=True)
+    host = Host(root=tmp_path, call=refuse)
+    proving.run_proof_via_systemd_service(host, Config(), PingRequest(), NETWORK)
+    handed = ping_records.PING_NETWORK.load(host)
+    assert NETWORK.routes
+    assert handed == replace(NETWORK, routes=(), rules=(), attachments=(), sysctls=())

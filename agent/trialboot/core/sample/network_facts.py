@@ -43,6 +43,8 @@ class Link:
     """`/sys/class/net/NAME/addr_assign_type` as a word: permanent, random, stolen or set."""
     elsewhere: bool = False
     """The other end is in another network namespace, such as a pod's (IFLA_LINK_NETNSID)."""
+    other_end: tuple[int, ...] = ()
+    """The id that namespace has in ours, and the link's index there; empty if there is none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -196,6 +198,12 @@ class Network:
     unanswered_links: tuple[str, ...] = ()
     """The links to a default gateway on which no neighbour has lately confirmed that it hears
     this host. That is normal for an idle link. It is empty if `gateways` is Unknown."""
+
+
+_UNREAD: Final = Unknown("the network was not read")
+UNREAD_NETWORK: Final = Network(
+    links=_UNREAD, addresses=_UNREAD, routes=_UNREAD, rules=_UNREAD, attachments=_UNREAD
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

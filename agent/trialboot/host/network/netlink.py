@@ -23,6 +23,8 @@ _MAX_ERRNO: Final = 4095  # MAX_ERRNO of the kernel
 _PAUSE: Final = 0.05  # seconds between two tries
 _MESSAGE: Final = struct.Struct("=IHH8x")
 _ATTRIBUTE: Final = struct.Struct("=HH")
+_GET_NSID: Final = 90  # linux/rtnetlink.h
+_NSID, _NSID_PID, _NO_NSID = 1, 2, 0xFFFF_FFFF  # linux/net_namespace.h
 
 
 def send_and_receive(request: bytes, protocol: int = 0) -> Iterator[bytes]:
@@ -63,6 +65,21 @@ def request_with_ack(
     # With NLM_F_ACK the kernel ends the answer as it ends a dump: with an error, or the number 0.
     header = struct.pack("=IHHII", 16 + len(body), kind, 0x5 | flags, 1, 0)
     return parse_dump(netlink(header + body))
+
+
+def list_link_names() -> tuple[tuple[int, str], ...]:
+    """Return the index and the name of each link. Raises `OSError`."""
+    return tuple((x, decode_c_string(os.fsencode(name))) for x, name in socket.if_nameindex())
+
+
+def read_network_namespace_id(netlink: Netlink, pid: int) -> int | None:
+    """Return the id that a process's network namespace has in ours; None if it has none."""
+    request = struct.pack("=4xHHI", 8, _NSID_PID, pid)  # struct rtgenmsg, and one attribute
+    for body in request_with_ack(netlink, _GET_NSID, request):
+        number = decode_u32_attribute(parse_attributes(body, 4), _NSID, _NO_NSID)
+        if number != _NO_NSID:
+            return number
+    return None
 
 
 def parse_attributes(chain: bytes, at: int = 0) -> Attributes:

@@ -21,7 +21,7 @@ _Sleep: TypeAlias = Callable[[float], None]
 _T = TypeVar("_T")
 
 # linux/rtnetlink.h
-_GET_LINK, _GET_ADDRESS, _NEW_NEIGHBOUR, _GET_NEIGHBOUR, _GET_NSID = 18, 22, 28, 30, 90
+_GET_LINK, _GET_ADDRESS, _NEW_NEIGHBOUR, _GET_NEIGHBOUR = 18, 22, 28, 30
 _SKIP_STATS: Final = 0x08  # RTEXT_FILTER_SKIP_STATS: counters are two thirds of a link's message
 _CREATE: Final = 0x400  # NLM_F_CREATE
 _USE: Final = 0x01  # NTF_USE: resolve the neighbour, and change no known entry
@@ -132,18 +132,6 @@ def trigger_neighbour_mac_lookup(exchange: Netlink, link: int, address: str) -> 
         _import_message_classes().neighbour, attributes, family=family, ifindex=link, flags=_USE
     )
     netlink.request_with_ack(exchange, _NEW_NEIGHBOUR, request, flags=_CREATE)
-
-
-def read_network_namespace_id(exchange: Netlink, pid: int) -> int | None:
-    """Return the id that a process's network namespace has in ours; None if it has none."""
-    kind = _import_message_classes().namespace
-    for body in netlink.request_with_ack(
-        exchange, _GET_NSID, _encode_request_body(kind, [("NETNSA_PID", pid)])
-    ):
-        number = _get_attribute(_decode_message(kind, body), "NETNSA_NSID", -1)
-        if 0 <= number < 1 << 31:  # pyroute2 reads the kernel's -1 as unsigned
-            return number
-    return None
 
 
 def parse_link(body: bytes) -> LinkEntry:
@@ -272,7 +260,6 @@ class _Classes(NamedTuple):
     link: _Message
     address: _Message
     neighbour: _Message
-    namespace: _Message
 
 
 @cache
@@ -290,7 +277,6 @@ def _import_message_classes() -> _Classes:
         from pyroute2.netlink.rtnl.ifaddrmsg import ifaddrmsg  # noqa: PLC0415
         from pyroute2.netlink.rtnl.ifinfmsg import ifinfbase  # noqa: PLC0415
         from pyroute2.netlink.rtnl.ndmsg import ndmsg  # noqa: PLC0415
-        from pyroute2.netlink.rtnl.nsidmsg import nsidmsg  # noqa: PLC0415
 
     # Not derived from ifinfmsg or ndmsg: a subclass shares the table that its base has compiled.
     class Link(ifinfbase, nlmsg):  # type: ignore[misc]
@@ -303,4 +289,4 @@ def _import_message_classes() -> _Classes:
         fields = ndmsg.fields
         nla_map = ((1, "NDA_DST", "ipaddr"), (2, "NDA_LLADDR", "hex"))
 
-    return _Classes(link=Link, address=ifaddrmsg, neighbour=Neighbour, namespace=nsidmsg)
+    return _Classes(link=Link, address=ifaddrmsg, neighbour=Neighbour)

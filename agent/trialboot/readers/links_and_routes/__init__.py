@@ -70,9 +70,7 @@ def read_network(
     tunnel_ends = read("forwarding tables", rtnetlink.read_tunnel_endpoints)
     links = read("links", rtnetlink.read_links)
     names = links if isinstance(links, Unknown) else {link.number: link.name for link in links}
-    found = _parse_netlink_dump(
-        "routes", routes, names, partial(parse_route, objects=_make_nexthop_lookup(host, exchange))
-    )
+    found = _parse_routes(host, routes, names, exchange)
     gateways = _parse_netlink_dump("neighbours", neighbours, names, _gateway_from_neighbour_entry)
     unanswered: set[str] = set()
     if isinstance(found, Unknown):
@@ -101,6 +99,26 @@ def read_network(
     )
 
 
+def read_routes(host: Host) -> tuple[Route, ...] | Unknown:
+    """Read only the routes, which needs no pyroute2."""
+    exchange = netlink.send_and_receive
+    routes = _read_or_unknown("routes", lambda: dump_routes(exchange, host.sleep))
+    names = _read_or_unknown("links", netlink.list_link_names)
+    return _parse_routes(
+        host, routes, names if isinstance(names, Unknown) else dict(names), exchange
+    )
+
+
+def _parse_routes(
+    host: Host,
+    routes: tuple[bytes, ...] | Unknown,
+    names: Names | Unknown,
+    exchange: netlink.Netlink,
+) -> tuple[Route, ...] | Unknown:
+    parse = partial(parse_route, objects=_make_nexthop_lookup(host, exchange))
+    return _parse_netlink_dump("routes", routes, names, parse)
+
+
 def _link_from_netlink_entry(
     entry: LinkEntry, names: Names, mac_origin: Callable[[bytes], str]
 ) -> Iterable[Link]:
@@ -116,6 +134,7 @@ def _link_from_netlink_entry(
         bus=entry.bus,
         mac_origin=mac_origin(entry.raw_name),
         elsewhere=entry.peer_namespace is not None,
+        other_end=() if entry.peer_namespace is None else (entry.peer_namespace, entry.peer),
     )
 
 

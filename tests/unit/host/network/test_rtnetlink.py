@@ -12,6 +12,7 @@ import pytest
 import trialboot
 from tests.fakes.netlink_messages import DONE, attribute, device, message, number
 from trialboot.host.network import rtnetlink
+from trialboot.host.network.netlink import read_network_namespace_id
 
 AGENT = Path(trialboot.__file__).parents[1]
 
@@ -52,7 +53,7 @@ def test_resolving_a_neighbour_sets_neither_state_nor_mac(family: int, address: 
 @pytest.mark.parametrize(("answer", "expected"), [(0, 0), (5, 5), (-1, None)])
 def test_namespace_id_is_none_if_unassigned(answer: int, expected: int | None) -> None:
     kernel = Kernel(bytes(4) + attribute(1, struct.pack("=i", answer)))
-    assert rtnetlink.read_network_namespace_id(kernel, 77) == expected
+    assert read_network_namespace_id(kernel, 77) == expected
     assert kernel.requests == [bytes(4) + attribute(2, number(77))]
 
 
