@@ -12,6 +12,7 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.rollout.board import Board, BoardSettings, BoardUpdate, Gate
 from trialboot.core.rollout.board_entries import ANY_UPDATE, Entry
 from trialboot.core.status_enums import BoardReportKind
+from trialboot.core.text.secret_masking import mask_secrets
 from trialboot.features.fleet.rules.board.board_format import (
     MAX_ENTRY_BYTES,
     entry_key,
@@ -191,7 +192,9 @@ def test_arbitrary_board_data_parses_without_losing_entries(data: dict[str, str]
     )
 
 
-WORDS = st.text(st.characters(categories=("L", "N", "P", "S")), min_size=1, max_size=30)
+WORDS = st.text(st.characters(categories=("L", "N", "P", "S")), min_size=1, max_size=30).filter(
+    lambda text: mask_secrets(text) == text  # the board masks what looks like a password
+)
 ENTRIES = st.builds(
     make_entry,
     node=WORDS,
