@@ -26,7 +26,8 @@ def desk(tmp_path: Path) -> WorkerDesk:
 def test_worker_that_must_wait_stays_due_and_lets_the_daemon_sleep(desk) -> None:
     desk.unit.must_wait = lambda: desk.clock.seconds < 100
     assert desk.scheduler.seconds_until_due() > 1000
-    desk.later(200)
+    desk.later(99)
+    desk.later(101)
     assert desk.starts == [100]
 
 

@@ -118,6 +118,7 @@ def test_all_link_attributes_are_parsed() -> None:
         10: 3,
         16: b"\x06",
         18: attribute(1, b"veth\0"),
+        5: 7,
         37: 0,
         54: b"\x02\0\0\0\0\x02",
         56: b"0000:3b:00.0\0",
@@ -135,6 +136,7 @@ def test_all_link_attributes_are_parsed() -> None:
             permanent_mac="02:00:00:00:00:02",
             bus="0000:3b:00.0",
             elsewhere=True,
+            other_end=(0, 7),
         )
     )
 
