@@ -176,7 +176,7 @@ def test_boot_duration_is_time_from_power_on_to_first_verdict(machine: Machine) 
     machine.script(snapshot=[next_boot(GOOD, GOOD)])  # only now it is known what runs
     machine.write("/proc/uptime", "900.00 9.00\n")
     machine.ask("Verify")
-    wait_for("another verdict", lambda: len(machine.starts(VERIFY)) >= 2)
+    wait_for("that verdict, and one on the known boot", lambda: len(machine.starts(VERIFY)) == 3)
     machine.rests()
     assert machine.state()["boot_duration_seconds"] == duration
 

@@ -23,7 +23,7 @@ from trialboot.core.checks.network.pings import DNS_PODS, PingGroup
 from trialboot.core.status_enums import Outcome
 from trialboot.core.verdict import has_boot_broken_node
 from trialboot.features.bundle.replay import replay_bundle
-from trialboot.records.ping_records import PING_ORDER
+from trialboot.records.ping_records import PING_NETWORK, PING_ORDER
 
 NEVER = 9999.0
 _PROXY = replace(PROXY, containers=(replace(PROXY.containers[0], name="kube-proxy"),))
@@ -118,3 +118,8 @@ def test_only_a_failed_round_is_passed_to_the_next(
     order = PING_ORDER.load(node.host)
     assert isinstance(order, PingRequest)
     assert len(order.last_round) == last_round
+
+
+def test_pings_are_planned_with_the_links_of_the_sample(node: SimulatedNode) -> None:
+    node.verify(booting(works=0))
+    assert PING_NETWORK.load(node.host).links == K3S.network.links

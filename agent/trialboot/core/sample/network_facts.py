@@ -44,7 +44,7 @@ class Link:
     elsewhere: bool = False
     """The other end is in another network namespace, such as a pod's (IFLA_LINK_NETNSID)."""
     other_end: tuple[int, ...] = ()
-    """The id that namespace has in ours, and the link's index there; empty if there is none."""
+    """Our id for that namespace, and the other end's index in it; empty if there is none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
