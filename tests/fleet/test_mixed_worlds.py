@@ -94,7 +94,13 @@ KNOWN_FAILURES = [
 ]
 
 
-@pytest.mark.parametrize("seed", [1, 5, 6, 2500428, 2500620, 2500621, 2500899])
+_LARGE = [
+    pytest.param(seed, marks=[pytest.mark.deep, pytest.mark.long])
+    for seed in (2500428, 2500620, 2500621, 2500899)
+]
+
+
+@pytest.mark.parametrize("seed", [1, 5, 6, *_LARGE])
 def test_drawn_world_keeps_all_laws(seed):
     assert play_world(seed).laws == []
 

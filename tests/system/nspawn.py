@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.system import roots
+from tests.system.polling import attempts
 from tests.system.switch import Switch
 from tests.vm import command
 from tests.vm.errors import CommandFailed, InfrastructureError
@@ -97,18 +98,17 @@ class Machine:
         A verification may be under way still: it takes minutes, and where it began before the
         last other job had ended, systemd calls itself «starting» until it ends.
         """
-        end = time.monotonic() + timeout
         self.begin(timeout)
         # Asked anew each time: «--wait» can miss the end of a start that it was told of too early.
-        while self.try_run(("systemctl", "is-system-running"), timeout=10)[1] not in _STARTED:
+        for _ in attempts(timeout):
+            if self.try_run(("systemctl", "is-system-running"), timeout=10)[1] in _STARTED:
+                return
             code, jobs = self.try_run(("systemctl", "list-jobs", "--no-legend"), timeout=10)
             if code == 0 and {line.split()[1] for line in jobs.splitlines()} == {
                 "trialboot-verify.service"
             }:
                 return
-            if time.monotonic() > end:
-                raise CommandFailed(f"still starting after {timeout:.0f} s:\n{jobs}")
-            time.sleep(0.1)
+        raise CommandFailed(f"still starting after {timeout:.0f} s:\n{jobs}")
 
     def begin(self, timeout: float = 180) -> None:
         """Boot, and wait no longer than for the bus: jobs may be waiting still."""
@@ -202,15 +202,12 @@ class Machine:
 
     def wait_for(self, argv: Sequence[str], text: str, timeout: float = 30) -> str:
         """Repeat a command until it says a text, whatever its exit code."""
-        end = time.monotonic() + timeout
-        while True:
+        for _ in attempts(timeout):
             # A systemd that executes itself anew can leave one who asked it just then waiting.
             _, said = self.try_run(argv, timeout=10)
             if text in said:
                 return said
-            if time.monotonic() > end:
-                raise CommandFailed(f"{' '.join(argv)} never said «{text}», at last:\n{said}")
-            time.sleep(0.2)
+        raise CommandFailed(f"{' '.join(argv)} never said «{text}», at last:\n{said}")
 
     def boot_id(self) -> BootId:
         """Give the boot that protected services of it are in.

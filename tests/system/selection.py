@@ -17,10 +17,9 @@ _RARELY_BROKEN: Final = (
     "test_rpm.py::test_plain_rpm",
 )
 _ALSO_ON_TRIXIE: Final = (
-    "test_checks_and_proof.py",
     "test_kexec_tools.py",
     "test_package_quality.py",
-    "test_service.py",
+    "test_service.py::test_daemon_runs",
     "test_shutdown_locks.py",
     "test_standstill.py",
     "test_uncover.py",

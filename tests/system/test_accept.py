@@ -1,7 +1,6 @@
 """A card is removed in a kernel's reboot, and one line from the screen brings the kernel back."""
 
 import json
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -13,6 +12,7 @@ from tests.fakes.folder import write
 from tests.system.cluster_node import CONFIGURATION, MAY_REBOOT, Node, bootable, furnished, running
 from tests.system.conftest import Lend
 from tests.system.packages import Installed
+from tests.system.polling import attempts
 from tests.system.switch import SERVER, Switch
 from tests.system.toys import KERNELS
 
@@ -39,10 +39,7 @@ WantedBy=multi-user.target
 
 
 def wait(what: str, holds: Callable[[], object]) -> None:
-    end = time.monotonic() + 240
-    while not holds():
-        assert time.monotonic() < end, f"never: {what}"
-        time.sleep(0.2)
+    assert any(holds() for _ in attempts(240)), f"never: {what}"
 
 
 def show(node: Node, command: str, text: str) -> str:

@@ -1,6 +1,7 @@
 """An armed node with the real unattended-upgrades leaves out a stopped version, or skips.
 
-Only the API server is a stand-in, and the night's wait is cut to seconds.
+Only the API server is a stand-in, and the night's wait is cut to 40 seconds. On a busy machine
+the first question alone takes 15.
 """
 
 import re
@@ -17,6 +18,7 @@ from tests.system import toys
 from tests.system.cluster_node import CONFIGURATION, Node, furnished, running
 from tests.system.conftest import Lend
 from tests.system.packages import Installed
+from tests.system.polling import attempts
 from tests.system.switch import SERVER, Switch
 from tests.unit.features.fleet.kubectl.laptop import Laptop
 from trialboot.core.daemon_paths import APT_CONFIG
@@ -76,10 +78,8 @@ class Night:
 
     def end(self) -> str:
         """Wait for the end of the service, and return the package's version."""
-        end = time.monotonic() + 240
-        while self.run(f"systemctl is-active {SERVICE} || :") not in {"inactive\n", "failed\n"}:
-            assert time.monotonic() < end, "the service does not end"
-            time.sleep(0.5)
+        states = (self.run(f"systemctl is-active {SERVICE} || :") for _ in attempts(240))
+        assert any(state in {"inactive\n", "failed\n"} for state in states), "it does not end"
         return self.root.read("/usr/share/toy-a/version").strip()
 
     def list_upgraded(self) -> set[str]:
@@ -121,7 +121,7 @@ def night(installed: Lend, tmp_path: Path) -> Iterator[Night]:
         root.write("/etc/apt/apt.conf.d/99test", _UNATTENDED)
         root.run("systemctl", "disable", "apt-daily.timer", "apt-daily-upgrade.timer")
         root.run("trialboot", "doctor", "--set", "upgrades")
-        for old, new, file in (("690m", "15s", _DROP_IN), ("= 90.0", "= 20.0", _QUESTION)):
+        for old, new, file in (("690m", "40s", _DROP_IN), ("= 90.0", "= 20.0", _QUESTION)):
             assert root.run("sed", "-i", f"s/{old}/{new}/w /dev/stdout", file)
         for rule in ("baseline", "agents"):
             root.hasten(rule, 5.0)

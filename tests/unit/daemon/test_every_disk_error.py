@@ -215,14 +215,21 @@ def play(root: Path, scene: Scene, lost: str = "", **fault: Any) -> tuple[object
 
 
 @pytest.mark.parametrize("lasts", [False, True], ids=["once", "for a while"])
-@pytest.mark.parametrize("writes", [False, True], ids=["reads", "writes"])
+@pytest.mark.parametrize(
+    ("writes", "stride"),
+    [
+        pytest.param(True, 1, id="writes"),
+        pytest.param(False, 5, id="some reads"),
+        pytest.param(False, 1, id="reads", marks=pytest.mark.long),
+    ],
+)
 @pytest.mark.parametrize("name", SCENES)
 def test_disk_error_never_crashes_daemon_or_changes_trial_outcome(
-    tmp_path: Path, name: str, *, writes: bool, lasts: bool
+    tmp_path: Path, name: str, stride: int, *, writes: bool, lasts: bool
 ) -> None:
     scene = SCENES[name]
     expected = play(tmp_path / "well", scene)
-    for left in count(0, scene.step):
+    for left in count(0, scene.step * stride):
         found = play(tmp_path / str(left), scene, writes=writes, left=left, lasts=lasts)
         assert found == expected, f"after {left} places"
         if not disk.failed:

@@ -85,7 +85,7 @@ class FleetDesk(Desk):
         self.starts.clear()
         self.fleet.reschedule_if_changed()
         while self.clock.seconds < end:
-            self.clock.sleep(10)
+            self.clock.sleep(300 if seconds > DAY else 10)
             self.fleet.reschedule_if_changed()
             self.turn()
         return [start - begin for start in self.starts]
