@@ -29,6 +29,8 @@ ALWAYS: Final = (
     *("grubenv", "immutable-grubenv", "missing-firmware", "full-disk"),
     *("large-node", "cluster-soaks", "cluster-upgrades", "cluster-play", "released-states"),
     *("oldest-host", "plain-way"),
+    # These have what CI has no time for.
+    *("containers", "rules"),
 )
 _LAYOUTS: Final = " ".join(row.name for row in HOSTS)
 SUBJECTS: Final = (

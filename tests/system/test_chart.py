@@ -179,7 +179,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeServer]:
         yield made
 
 
-@pytest.fixture(params=[3, 4], ids=lambda major: f"helm{major}")
+@pytest.fixture(params=[pytest.param(3, marks=pytest.mark.long), 4], ids="helm{}".format)
 def major(request: pytest.FixtureRequest) -> int:
     return int(request.param)
 

@@ -113,7 +113,11 @@ def joined(machine: Machine, folder: Path) -> Iterator[ApiServer]:
 
 
 @on_each_suite
-@pytest.mark.parametrize("may_bpf", [True, False], ids=["with-ebpf", "ebpf-refused"])
+@pytest.mark.parametrize(
+    "may_bpf",
+    [True, pytest.param(False, marks=pytest.mark.long)],
+    ids=["with-ebpf", "ebpf-refused"],
+)
 def test_only_the_cluster_reads_the_metrics_without_any_switch(
     debian: Installed, tmp_path: Path, *, may_bpf: bool
 ) -> None:
