@@ -41,14 +41,7 @@ pytestmark = [pytest.mark.bus, pytest.mark.usefixtures("member_environment")]
 VERSIONS: Final = [*RELEASES][[*RELEASES].index("0.8.0") :]
 """Earlier releases lack the helpers with which the states are made."""
 LAST: Final = VERSIONS[-1]
-IN_CI: Final = {
-    (("0.8.0",), "old-loss-after-packages"),
-    (("0.9.0",), "retried-packages"),
-    (("0.9.0",), "old-outside-loss"),
-    ((LAST,), "old-loss-after-packages"),
-    ((LAST,), "uncordoned"),
-    ((LAST,), "in-turn-with-old-loss"),
-}
+IN_CI: Final = {((LAST,), "uncordoned"), ((LAST,), "in-turn-with-old-loss")}
 THROUGH_EACH_RELEASE: Final = ("new-packages", "old-loss-after-packages", "cordoned", "soaking")
 Live = Callable[[tuple[str, ...], str], Path]
 
