@@ -85,7 +85,8 @@ class FleetDesk(Desk):
         self.starts.clear()
         self.fleet.reschedule_if_changed()
         while self.clock.seconds < end:
-            self.clock.sleep(300 if seconds > DAY else 10)
+            is_long_wait = seconds > DAY and self.clock.seconds > begin + HOUR
+            self.clock.sleep(300 if is_long_wait else 10)
             self.fleet.reschedule_if_changed()
             self.turn()
         return [start - begin for start in self.starts]
