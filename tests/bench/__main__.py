@@ -1,7 +1,7 @@
 """Measures everything once: a table for people, `build/bench.json` for tools. Fails nothing.
 
-With names as arguments, such as `hook`, only those of the bench_*.py. `cluster` and its part
-`trial` run only so.
+With names as arguments, such as `hook`, only those of the bench_*.py. `commands`, `cluster`
+and its part `trial` run only so.
 
 CPU time and minima of several runs, so that who else is busy hardly counts. A peer that is not
 installed has no figure. Only what a user would feel has a budget.
@@ -43,7 +43,7 @@ def _budget(row: dict[str, Any]) -> str:
 def main() -> None:
     _RESULT.parent.mkdir(exist_ok=True)
     rows: list[dict[str, Any]] = []
-    quick = {path.stem[6:] for path in _HERE.glob("bench_*.py")} - {"cluster", "trial"}
+    quick = {path.stem[6:] for path in _HERE.glob("bench_*.py")} - {"commands", "cluster", "trial"}
     for name in sys.argv[1:] or sorted(quick):
         rows += importlib.import_module(f"tests.bench.bench_{name}").figures()
     _RESULT.write_text(json.dumps(rows, indent=1) + "\n", encoding="utf-8")

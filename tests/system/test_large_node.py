@@ -5,9 +5,7 @@ The containers do not enforce the limit, so each Python process logs its peak wh
 
 import re
 import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -15,6 +13,7 @@ from tests.fakes.folder import write
 from tests.system import roots
 from tests.system.cluster_node import Node, furnished, running
 from tests.system.conftest import Lend
+from tests.system.large_node import SETTINGS, add_firmware, enlarge, wait_until
 from tests.system.packages import Installed
 from tests.system.switch import Switch
 from tests.system.toys import KERNELS
@@ -24,14 +23,6 @@ pytestmark = pytest.mark.long
 
 NEW = KERNELS[1]
 POD_LINKS, ROUTES, FIRMWARE_FILES = 2500, 50_000, 40_000
-SETTINGS = """\
-mode = "armed"
-node.enabled = false
-[verify]
-minimum_settle_seconds = 0
-settle_seconds = 0
-interval_seconds = 1
-"""
 LOG_PEAK = """\
 import atexit, syslog
 def log():
@@ -40,44 +31,10 @@ def log():
     syslog.syslog(f"peak of {unit}: {peak}")
 atexit.register(log)
 """
-NETWORK = """\
-[Unit]
-After=uplink.service
-Before=kubelet.service trialbootd.service
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-LimitNOFILE=65536
-ExecStart=ip netns add pods
-ExecStart=ip -batch /srv/network
-[Install]
-WantedBy=multi-user.target
-"""
 MEASURED = {
     "trialbootd",
     *(f"trialboot-{name}" for name in ("snapshot", "verify", "prove", "pin", "render", "take")),
 }
-
-
-def enlarge(place: Path) -> None:
-    """Give a node many pod links, and many static routes: each of those is a promise."""
-    links = (f"link add lxc{n:012x} up type veth peer e{n} netns pods" for n in range(POD_LINKS))
-    routes = (
-        f"route add 11.{n // 256}.{n % 256}.0/24 via 10.0.2.2 proto static" for n in range(ROUTES)
-    )
-    write(place, "srv/network", "\n".join((*links, *routes, "")))
-    write(place, "etc/systemd/system/large-network.service", NETWORK)
-    roots.chroot_run(place, ("systemctl", "enable", "large-network.service"))
-    write(place, "usr/lib/python3/dist-packages/log_peak.py", LOG_PEAK)
-    write(place, "usr/lib/python3/dist-packages/log_peak.pth", "import log_peak\n")
-
-
-def wait_until(node: Node, is_reached: Callable[[dict[str, Any]], object]) -> None:
-    """Wait for a state with a next-boot summary that satisfies a condition."""
-    end = time.monotonic() + 300
-    while not ((state := node.state()).get("next") and is_reached(state)):
-        assert time.monotonic() < end, node.ask("status")[1]
-        time.sleep(1)
 
 
 def fail_trial_and_roll_back(node: Node) -> None:
@@ -120,7 +77,9 @@ def test_systemd_units_stay_below_memory_limits_on_large_node(
     with furnished(installed("bookworm"), tmp_path) as place, Switch() as switch:
         write(place, "etc/trialboot/trialboot.toml", SETTINGS)
         Installed(place).hasten("baseline", 5.0)
-        enlarge(place)
+        enlarge(place, POD_LINKS, ROUTES)
+        write(place, "usr/lib/python3/dist-packages/log_peak.py", LOG_PEAK)
+        write(place, "usr/lib/python3/dist-packages/log_peak.pth", "import log_peak\n")
         with running(place, tmp_path, "n1", switch, 11) as node:
             machine = node.machine
             baselines = place / "var/lib/trialboot/contracts.json"
@@ -128,8 +87,7 @@ def test_systemd_units_stay_below_memory_limits_on_large_node(
             assert baselines.stat().st_size > 100 * ROUTES
 
             # A large change is armed, and all promised routes are lost.
-            for number in range(FIRMWARE_FILES):
-                write(place, f"usr/lib/firmware/vendor{number % 200}/{number}.bin", str(number))
+            add_firmware(place, FIRMWARE_FILES)
             write(place, "etc/trialboot/trialboot.toml", f"{SETTINGS}deadline_seconds = 1\n")
             # A verification that began before keeps its deadline of ten minutes.
             wait_until(node, lambda state: not state["verifying"])

@@ -69,11 +69,7 @@ from trialboot.snapshot.started_boot_loader import (
 from trialboot.snapshot.unreadable_parts import describe_unreadable_parts
 from trialboot.snapshot.update_awaiting_turn import is_candidate_waiting
 from trialboot.snapshot.used_modules import read_used_modules
-from trialboot.snapshot.wait_for_baseline import (
-    describe_temporary_wait_for_baseline,
-    read_cni_images,
-    read_why_update_awaits_baseline,
-)
+from trialboot.snapshot.wait_for_baseline import BaselineFacts, read_baseline_facts
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,7 +153,8 @@ def read_next_boot(
     if rows and not isinstance(rows, Unknown) and not isinstance(after, Unknown):
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
         tried = add_rehearsal(host, after.boot_set.fingerprint, rows, candidate, now)
-    rows, update = tried.rows, _describe_update(context, own, firmware, tried)
+    baseline = read_baseline_facts(host)
+    rows, update = tried.rows, _describe_update(context, own, firmware, tried, baseline)
     provisional = _why_known_good_provisional(booted, good)
     unseen = (
         *filter(None, [provisional, firmware.untested if firmware else ""]),
@@ -182,6 +179,7 @@ def read_next_boot(
             objections=_collect_objections(context, trial, wanted, rows),
             obstacles=(
                 *_collect_obstacles(context, trial, protection, wanted, rows),
+                *filter(None, [baseline.wait.why if rows else ""]),
                 *filter(None, [firmware.obstacle if firmware else ""]),
             ),
             update=update,
@@ -212,8 +210,8 @@ def read_next_boot(
         damage=find_known_good_damage(context, trial, kept),
         crowded=detect_space_needed_from_previous_known_good(context, trial),
         boot_shortfall=measure_missing_space_in_boot(context, trial),
-        baseline_wait=describe_temporary_wait_for_baseline(host),
-        cni=describe_cni_version(read_cni_images(host)),
+        baseline_wait=baseline.wait.why if baseline.wait.ends_by_itself else "",
+        cni=describe_cni_version(baseline.cni_images),
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
         node_group=candidate.node_group if candidate else "",
@@ -297,12 +295,13 @@ def _describe_update(
     own: _WantedBoot | Unknown,
     firmware: WantedFirmware | None,
     tried: RehearsedChanges,
+    baseline: BaselineFacts,
 ) -> Update | None:
     if firmware is None or isinstance(own, Unknown) or isinstance(tried.rows, Unknown):
         return None
     loaded = context.snapshot.modules
     installed = replace(own.detail, unpacked=firmware.detail.unpacked)
-    present = [*list_current_dependency_versions(installed, loaded, read_cni_images(context.host))]
+    present = [*list_current_dependency_versions(installed, loaded, baseline.cni_images)]
     present += [f"{FailureDependency.PROGRAMS} {tried.taken_with}"] if tried.taken_with else []
     return describe_update(firmware.base, firmware.detail, tried.rows, loaded, present)
 
@@ -386,9 +385,7 @@ def _collect_obstacles(
     lack = boot_store_space_obstacles(context.host, trial, wanted.detail.boot_set)
     if not rows:  # the guard of a probation needs a one-shot, too
         return _loader_obstacles(context, protection, wanted.entry) if trial.probation else lack
-    against = _loader_obstacles(context, protection, wanted.entry)
-    no_trial = read_why_update_awaits_baseline(context.host).why
-    return (*against, *lack, *([no_trial] if no_trial else []))
+    return (*_loader_obstacles(context, protection, wanted.entry), *lack)
 
 
 def _loader_obstacles(

@@ -1,5 +1,7 @@
 """Reads whether a change has to wait, because there is no baseline to judge its trial by."""
 
+from typing import NamedTuple
+
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.checks.wait_for_baseline import (
     WhyUpdateAwaitsBaseline,
@@ -12,24 +14,24 @@ from trialboot.records.baseline_records import BASELINES
 from trialboot.records.cluster_view_records import CLUSTER_REFUSAL
 
 
-def read_why_update_awaits_baseline(host: Host) -> WhyUpdateAwaitsBaseline:
-    """Return why a trial would have no baseline, or could not check it."""
+class BaselineFacts(NamedTuple):
+    """What the next boot takes from the baseline, which is slow to load on a large node."""
+
+    wait: WhyUpdateAwaitsBaseline
+    """Why a trial would have no baseline, or could not check it."""
+    cni_images: tuple[tuple[str, str], ...]
+    """The CNI's agents with the images that last worked; none if they are not known."""
+
+
+def read_baseline_facts(host: Host) -> BaselineFacts:
+    """Load the baselines once, and return what the next boot takes from them."""
     baselines, refusal = BASELINES.load(host), CLUSTER_REFUSAL.load(host)
-    needs_view = isinstance(baselines, tuple) and any(one.node_ready for one in baselines[:1])
+    newest = baselines[0] if isinstance(baselines, tuple) and baselines else None
+    needs_view = newest is not None and newest.node_ready
     if needs_view and isinstance(refusal, str) and read_config_ignoring_errors(host).node.enabled:
         why = f"a trial would get no verdict, because this node's pods cannot be read: {refusal}"
-        return WhyUpdateAwaitsBaseline(why)
-    unlearned = verdict_records.UNLEARNED.load(host)
-    return why_update_awaits_baseline(baselines, read_cni_configuration(host), unlearned)
-
-
-def read_cni_images(host: Host) -> tuple[tuple[str, str], ...]:
-    """Return the CNI's agents with the images that last worked; none if they are not known."""
-    baselines = BASELINES.load(host)
-    return baselines[0].cni.images if isinstance(baselines, tuple) and baselines else ()
-
-
-def describe_temporary_wait_for_baseline(host: Host) -> str:
-    """Return why a change waits for a baseline, if that ends by itself; otherwise empty."""
-    wait = read_why_update_awaits_baseline(host)
-    return wait.why if wait.ends_by_itself else ""
+        wait = WhyUpdateAwaitsBaseline(why)
+    else:
+        unlearned = verdict_records.UNLEARNED.load(host)
+        wait = why_update_awaits_baseline(baselines, read_cni_configuration(host), unlearned)
+    return BaselineFacts(wait, newest.cni.images if newest else ())

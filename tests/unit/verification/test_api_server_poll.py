@@ -34,7 +34,7 @@ from trialboot.records import node_object_records, trial_records
 from trialboot.records.baseline_records import BASELINES
 from trialboot.records.cluster_view_records import MORE_POLLS
 from trialboot.records.package_records import JOURNAL
-from trialboot.snapshot.wait_for_baseline import read_why_update_awaits_baseline
+from trialboot.snapshot.wait_for_baseline import read_baseline_facts
 from trialboot.verification import (
     api_server_poll,
     api_server_request,
@@ -223,22 +223,22 @@ def test_no_trial_begins_while_pods_are_refused(
     verify(host)
     server.fail_next(status, path="pods")
     api_server_poll.poll_cluster_view(host)
-    assert read_why_update_awaits_baseline(host).why.partition(":")[0] == (
+    assert read_baseline_facts(host).wait.why.partition(":")[0] == (
         "a trial would get no verdict, because this node's pods cannot be read" if waits else ""
     )
     api_server_poll.poll_cluster_view(host)
-    assert read_why_update_awaits_baseline(host).why == ""
+    assert read_baseline_facts(host).wait.why == ""
 
 
 def test_refusal_holds_no_trial_that_needs_no_pods(host: Host, server: ApiServer) -> None:
     server.fail_next(403, path="pods")
     api_server_poll.poll_cluster_view(host)
-    assert read_why_update_awaits_baseline(host).why == "", "the contract has no such line"
+    assert read_baseline_facts(host).wait.why == "", "the contract has no such line"
     verify(host)
     server.fail_next(403, path="pods")
     api_server_poll.poll_cluster_view(host)
     write(host.root, "/etc/trialboot/trialboot.toml", "[node]\nenabled = false\n")
-    assert read_why_update_awaits_baseline(host).why == ""
+    assert read_baseline_facts(host).wait.why == ""
 
 
 @pytest.mark.parametrize("on_trial", [True, False])

@@ -324,6 +324,8 @@ def item_matches_any_pattern(item: BaselineItem, patterns: tuple[str, ...]) -> b
 
     A route or rule also matches without its extra attributes, as a stored pattern may lack them.
     """
+    if not patterns:  # the usual case, and a large node has thousands of subjects to format
+        return False
     if line_matches_any_pattern(item.subject, patterns):
         return True
     if not isinstance(item, NodeRoute | NodeRule):
