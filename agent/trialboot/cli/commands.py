@@ -125,7 +125,7 @@ GROUPS: Final = {
             VERBOSE,
         ),
         Subcommand(
-            "cli.commands_without_daemon.contract_command",
+            "cli.contract.contract_command",
             "show the baseline that each boot is compared with",
             "trialboot contract | grep route",
             JSON,

@@ -1,4 +1,4 @@
-"""Implements the commands that work without the daemon: verify, contract, run, next --now."""
+"""Implements the commands that work without the daemon: verify, run, next --now."""
 
 import os
 import socket
@@ -14,15 +14,10 @@ from trialboot.cli.terminal import (
     print_screen,
 )
 from trialboot.cli.verdict_screen import (
-    describe_unmatched_patterns,
-    format_baseline_lines,
     render_verdict_screen,
 )
 from trialboot.config import Mode, read_config, read_config_ignoring_errors
-from trialboot.core.basic_host_facts import Unknown, empty_if_unknown
-from trialboot.core.checks.accepted_losses import ignore_patterns_for_losses
-from trialboot.core.checks.network.pings import baseline_lines_for_pings
-from trialboot.core.errors import ConfigError, HostError, TrialbootError
+from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.status_enums import Outcome
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.next_boot_summary import NextBoot
@@ -34,12 +29,9 @@ from trialboot.features.load_test.verdict import (
     verify_with_load_test,
 )
 from trialboot.features.rehearsal.snapshot_with_rehearsal import take_snapshot_and_read_next_boot
-from trialboot.host import record_repair, records
-from trialboot.host.files import lock_for_update
 from trialboot.host.host import Host
 from trialboot.readers.ebpf_objects import read_bpf_objects
-from trialboot.records import accepted_loss_records, trial_records
-from trialboot.records.baseline_records import BASELINES
+from trialboot.records import trial_records
 from trialboot.records.fleet_records import load_fleet_membership
 from trialboot.report.metrics import render_metrics_page
 from trialboot.report.metrics_server import serve_metrics_forever
@@ -48,8 +40,6 @@ from trialboot.report.screens.next_screen import build_next_boot_screen
 from trialboot.report.state.state_json_types import StateJson
 from trialboot.report.state_file import to_json_without_type_tags
 from trialboot.report.to_json import state_json as report
-from trialboot.verification import baseline_store, proof
-from trialboot.verification.baseline_amendments import read_amendments_file
 from trialboot.verification.judge_samples import SampleWithoutVerdict
 
 OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
@@ -57,7 +47,6 @@ OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
     Outcome.WORSE: 1,
     Outcome.UNSURE: 2,
 }
-UNKNOWN_BASELINE: Final = 2
 
 
 def verify_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
@@ -86,61 +75,6 @@ def _judge_running_boot(host: Host) -> Judgement:
 
         judgement, _ = verify_with_load_test(host, config, report)
     return add_notes_on_bpf_verifier_limit(judgement, read_bpf_objects(host))
-
-
-def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
-    """Print this node's baseline, with the operator's amendments; or forget it."""
-    if forget:
-        return _forget_baseline(host)
-    newest = baseline_store.load_newest_baseline(host)
-    reached = proof.load_reached_targets(host)
-    if as_json:
-        known = None if isinstance(newest, Unknown) else newest
-        why = newest.why if isinstance(newest, Unknown) else ""
-        pings = [line for _, line in baseline_lines_for_pings(empty_if_unknown(reached or ()))]
-        found = {"why": why, "contract": to_json_without_type_tags(known), "reach": pings}
-        print_json(found | {"ignore": _list_ignored_lines(host)})
-    else:
-        written = read_amendments_file(host)
-        accepted = ignore_patterns_for_losses(
-            one.subject for one in accepted_loss_records.load_accepted_losses(host)
-        )
-        print_lines(format_baseline_lines(newest, written, reached, accepted))
-        for warning in describe_unmatched_patterns(newest, written):
-            print_message_to_stderr(warning)
-    return UNKNOWN_BASELINE if isinstance(newest, Unknown) else 0
-
-
-def _list_ignored_lines(host: Host) -> list[str] | None:
-    """Return the operator's patterns; None if their file has a mistake, which `config` names."""
-    try:
-        return list(read_amendments_file(host).ignore)
-    except ConfigError:
-        return None
-
-
-def _forget_baseline(host: Host) -> int:
-    """Move the baseline aside, for example if this node's network has changed on purpose.
-
-    The record of which targets answered this node's packets is forgotten with it.
-    """
-    require_root()
-    if not (kept := baseline_store.load_baselines(host)):
-        raise HostError("nothing was learned yet: there is nothing to forget")
-    aside = f"{BASELINES}.forgotten"
-    if isinstance(kept, Unknown):
-        aside = BASELINES.set_aside(host)
-    else:
-        records.save(host, aside, kept)
-    # An empty record shows that this is intended: a missing one would be restored from its copy.
-    with lock_for_update(host.path(BASELINES)):
-        BASELINES.save(host, ())
-    record_repair.delete_note_about_lost_record(host, BASELINES)
-    proof.clear_reached_targets(host)
-    print_message_to_stderr(
-        f"set aside as {aside}; the next sound verdict outside a trial learns a new baseline"
-    )
-    return 0
 
 
 def run_command(host: Host, *, port: int, once: bool) -> int:

@@ -48,6 +48,7 @@ from trialboot.cli import (  # noqa: F401  nobody may not load them
     arming,
     commands_without_daemon,
     configuration,
+    contract,
     fleet,
     history,
     may_reboot,

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from tests.unit.core.checks.samples import NETWORK, baseline, observation
 from tests.unit.core.trial.flat import flat_trial
 from tests.unit.workers.debian_host import BOOT, OLD, Debian, debian
-from trialboot.cli import commands_without_daemon
+from trialboot.cli.contract import contract_command
 from trialboot.config import Config, VerifyConfig
 from trialboot.core.baseline.baseline import Baseline, BaselineAmendments
 from trialboot.core.basic_host_facts import BootId, Unknown
@@ -143,11 +143,11 @@ def test_lost_baseline_is_restored_from_backup_copy(
 
 def test_forgotten_baseline_is_not_restored_from_backup_copy(host: Host) -> None:
     learning.learn_and_store_baseline(host, judgement(), SEEN)
-    assert commands_without_daemon.contract_command(host, as_json=False, forget=True) == 0
+    assert contract_command(host, as_json=False, forget=True) == 0
     learning.repair_baseline_records(host)
     assert learning.load_newest_baseline(host) is None
     with pytest.raises(HostError, match="nothing was learned yet"):
-        commands_without_daemon.contract_command(host, as_json=False, forget=True)
+        contract_command(host, as_json=False, forget=True)
     assert isinstance(learning.learn_and_store_baseline(host, judgement(), SEEN), Baseline)
 
 
@@ -168,7 +168,7 @@ def test_unrecoverable_baseline_is_reported_until_operator_runs_forget(
     assert learning.learn_and_store_baseline(
         host, judgement(), SEEN
     ) == learning.load_newest_baseline(host)
-    commands_without_daemon.contract_command(host, as_json=False, forget=True)
+    contract_command(host, as_json=False, forget=True)
     assert record_repair.read_notes_about_lost_records(host) == ()
 
 
