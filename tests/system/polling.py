@@ -10,8 +10,7 @@ _PAUSE_PER_SECOND_OF_WORK = 4
 def attempts(seconds: float) -> Iterator[None]:
     """Yield once for each attempt until the time is over, with a pause that grows with its cost.
 
-    An attempt may start Python in a container. Four tests that did so five times a second would
-    leave no core for the daemons that they wait for.
+    An attempt may start Python in a container, on the cores that the daemon there needs.
     """
     end = time.monotonic() + seconds
     while True:

@@ -13,9 +13,7 @@ from trialboot.cli.terminal import (
     print_message_to_stderr,
     print_screen,
 )
-from trialboot.cli.verdict_screen import (
-    render_verdict_screen,
-)
+from trialboot.cli.verdict_screen import render_verdict_screen
 from trialboot.config import Mode, read_config, read_config_ignoring_errors
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.status_enums import Outcome
