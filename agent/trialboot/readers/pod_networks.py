@@ -8,7 +8,7 @@ import socket
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
+from ipaddress import IPv4Address, IPv4Network, IPv6Address
 from itertools import islice
 from typing import Final, TypeAlias
 
@@ -16,7 +16,6 @@ from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
 from trialboot.core.sample.cni_profiles import NODE_DEVICES, classify_pod_link
 from trialboot.core.sample.network_facts import Link
-from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.host.host import Host
 from trialboot.host.network.netlink import read_network_namespace_id, send_and_receive
 from trialboot.host.network.netns import (
@@ -131,21 +130,6 @@ def parse_first_global_ipv6_address(addresses: str, index: int) -> str:
         if int(link, 16) == index and scope == "00" and not int(flags, 16) & _UNPROVEN:
             return str(IPv6Address(int(address, 16)))
     return ""
-
-
-def parse_api_service_from_environ(environment: bytes) -> ProbeAddress | None:
-    """Return the API server's Service from /proc/PID/environ; nothing else in it is kept."""
-    variables = dict(entry.partition(b"=")[::2] for entry in environment.split(b"\0"))
-    try:
-        address = str(ip_address(variables[b"KUBERNETES_SERVICE_HOST"].decode("ascii")))
-        port = int(variables.get(b"KUBERNETES_SERVICE_PORT", b"443"))
-    except (KeyError, ValueError):
-        return None
-    return (
-        ProbeAddress(means=ProbeMethod.TCP, address=address, port=port)
-        if 0 < port < 1 << 16
-        else None
-    )
 
 
 def _parse_ipv4_routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:

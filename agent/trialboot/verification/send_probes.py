@@ -8,9 +8,9 @@ from typing import BinaryIO, Final
 
 from trialboot.core.basic_host_facts import Unknown
 from trialboot.core.errors import HostError
+from trialboot.core.settings.probe_targets import parse_api_service_from_environ
 from trialboot.host.host import Host
 from trialboot.host.network.netns import Namespace, enter_namespace, own_network_namespace_inode
-from trialboot.readers.pod_networks import parse_api_service_from_environ
 from trialboot.readers.reachability import SILENCE, probe_addresses
 from trialboot.records.pod_probe_records import (
     ProbeRequest,

@@ -26,6 +26,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.formats import cpio_archive, elf, pe
 from trialboot.core.formats import kernel_image as kernelimage
 from trialboot.core.formats.rpm_header import parse_header
+from trialboot.core.settings.probe_targets import parse_api_service_from_environ
 from trialboot.core.update.kernel_config import parse_relevant_kernel_options
 from trialboot.features.doctor import read_host_settings
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
@@ -49,7 +50,6 @@ from trialboot.readers.cni.logs import parse_bpf_refusals
 from trialboot.readers.hardware import firmware_versions, interfaces
 from trialboot.readers.hardware.devlink import read_devlink_firmware_versions
 from trialboot.readers.links_and_routes import routes
-from trialboot.readers.pod_networks import parse_api_service_from_environ
 
 require_program("clang")
 

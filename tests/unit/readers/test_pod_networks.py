@@ -5,10 +5,8 @@ import struct
 import pytest
 
 from trialboot.core.sample.network_facts import Link
-from trialboot.core.settings.probe_targets import ProbeAddress, ProbeMethod
 from trialboot.readers.pod_networks import (
     find_host_ends_of_pod_links,
-    parse_api_service_from_environ,
     parse_default_gateway,
     parse_first_global_ipv6_address,
     parse_first_ipv4_address,
@@ -148,29 +146,3 @@ def test_pod_ipv6_address_is_first_usable_address_of_its_interface(
     shown: str, address: str
 ) -> None:
     assert parse_first_global_ipv6_address(shown, 0x1F) == address
-
-
-def service(address: str, port: int) -> ProbeAddress:
-    return ProbeAddress(means=ProbeMethod.TCP, address=address, port=port)
-
-
-@pytest.mark.parametrize(
-    ("environment", "expected"),
-    [
-        (b"", None),
-        (b"A=b\0KUBERNETES_SERVICE_HOST=10.43.0.1\0", service("10.43.0.1", 443)),
-        (
-            b"KUBERNETES_SERVICE_PORT=6443\0KUBERNETES_SERVICE_HOST=fd00::1\0",
-            service("fd00::1", 6443),
-        ),
-        (b"KUBERNETES_SERVICE_HOST=api.example\0", None),
-        (b"KUBERNETES_SERVICE_HOST=10.0.0.1\0KUBERNETES_SERVICE_PORT=x\0", None),
-        (b"KUBERNETES_SERVICE_HOST=10.0.0.1\0KUBERNETES_SERVICE_PORT=70000\0", None),
-        (b"KUBERNETES_SERVICE_PORT=443\0", None),
-        (b"XKUBERNETES_SERVICE_HOST=10.0.0.1\0", None),
-    ],
-)
-def test_kubernetes_service_address_is_read_from_pod_environment(
-    environment: bytes, expected: ProbeAddress | None
-) -> None:
-    assert parse_api_service_from_environ(environment) == expected

@@ -86,3 +86,18 @@ def _parse_probe(word: str) -> ProbeAddress:
             f"{mask_secrets(word)!r}: tcp takes a port from 1 to {_MAX_PORT}, ping takes none"
         )
     return ProbeAddress(means=ProbeMethod(means), address=address, port=port)
+
+
+def parse_api_service_from_environ(environment: bytes) -> ProbeAddress | None:
+    """Return the API server's Service from /proc/PID/environ; nothing else in it is kept."""
+    variables = dict(entry.partition(b"=")[::2] for entry in environment.split(b"\0"))
+    try:
+        address = str(ip_address(variables[b"KUBERNETES_SERVICE_HOST"].decode("ascii")))
+        port = int(variables.get(b"KUBERNETES_SERVICE_PORT", b"443"))
+    except (KeyError, ValueError):
+        return None
+    return (
+        ProbeAddress(means=ProbeMethod.TCP, address=address, port=port)
+        if 0 < port < 1 << 16
+        else None
+    )
