@@ -293,16 +293,24 @@ def _status_if_upgrading(
         found = NodeRolloutStatus(node=node, stage=RolloutStage.UPGRADING, since=report.at)
         if not node.is_ready and is_reboot_overdue(report, now):
             yield replace(found, stage=RolloutStage.SILENT, why="it is not back from its upgrade")
-        elif node.reason not in WORSE_REASONS and not _has_failed_in_turn(node, report, reports):
+        elif node.reason not in WORSE_REASONS and not _does_failure_come_first(
+            node, report, reports
+        ):
             yield found
 
 
-def _has_failed_in_turn(node: ParsedNodeObject, turn: Entry, reports: Sequence[Entry]) -> bool:
-    """Return whether a trial has failed in a turn to upgrade, which outlasts the rollback."""
+def _does_failure_come_first(
+    node: ParsedNodeObject, turn: Entry, reports: Sequence[Entry]
+) -> bool:
+    """Return whether a failed trial says more about a node than its turn to upgrade.
+
+    It does if it came in that turn, which outlasts the rollback, or if a second trial follows.
+    """
     summary = node.summary
+    if not summary or not summary.failure or summary.waits:
+        return False
     failures = (x for x in filter(is_report_about_update, reports) if isinstance(x, Rejected))
-    has_failure = bool(summary and summary.failure and not summary.waits)
-    return has_failure and any(each.at > turn.at for each in failures)
+    return summary.in_doubt or any(each.at > turn.at for each in failures)
 
 
 def _status_of_returning_node(

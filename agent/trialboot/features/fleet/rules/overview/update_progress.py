@@ -51,8 +51,10 @@ def summarize_updates(
         for parts in changes
     ]
     done = [each for each in every if not (each.trying or each.waiting or each.failed)]
-    older = {each.parts for each in done[1:]}
-    return [each for each in every if each.parts not in older]
+    # One that was replaced before it had a result has nothing to show.
+    last = [each for each in done if each.proven or each.is_recalled][:1]
+    hidden = {each.parts for each in done if each not in last}
+    return [each for each in every if each.parts not in hidden]
 
 
 def _summarize_update(

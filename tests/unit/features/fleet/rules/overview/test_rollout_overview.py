@@ -105,6 +105,7 @@ def test_node_with_a_turn_to_upgrade_is_shown_by_how_it_fares(facts, minute, sta
     [
         (RECOVERED, 30, "failed"),
         (RECOVERED, 10, "upgrading"),
+        (replace(RECOVERED, in_doubt=True), 10, "inconclusive"),
         (STEADY, 30, "upgrading"),
         (replace(ARMED, failure="its known-good has crashed"), 30, "upgrading"),
     ],
@@ -208,6 +209,11 @@ def test_progress_counts_each_node_once() -> None:
 def test_only_the_last_finished_change_is_listed() -> None:
     (change,) = read(SAMPLES["steady"])[1]
     assert (change.parts, change.proven) == ((PART,), {"w1", "w2"})
+
+
+def test_update_that_was_replaced_before_its_second_trial_is_not_listed() -> None:
+    failure = replace(report("w1", BoardReportKind.WORSE, 5), inconclusive_count=1)
+    assert read(Sample([node("w1", STEADY)], data(failure)))[1] == []
 
 
 def test_empty_node_object_is_parsed_with_defaults() -> None:
