@@ -37,6 +37,11 @@ def test_suspect_that_was_downgraded_before_the_verdict_keeps_its_versions():
     assert named((run(row("runc")), run(row("runc", "2", "1"), time="6")))[0] == ["runc 1>2"]
 
 
+def test_source_with_two_suspect_versions_is_named_with_the_installed_one():
+    journal = (run(row("runc"), time="3"), run(row("runc", "2", "3")))
+    assert named(journal, suspects=("runc@3", "runc@2")) == (["runc 1>3"], False)
+
+
 def test_suspect_is_named_even_if_the_journal_is_lost():
     assert named(()) == (["runc >2"], True)
 

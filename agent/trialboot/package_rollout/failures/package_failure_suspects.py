@@ -97,12 +97,17 @@ def is_failure_superseded(journal: Journal, failure: PackageFailure) -> bool:
 def _look_up_suspects(
     journal: Journal, failure: PackageFailure, start: int | None
 ) -> Iterator[SourceChange]:
-    """Yield each suspect's change since a place, or else in the run that has brought it."""
+    """Yield each suspect's change since a place, or else in the run that has brought it.
+
+    If two versions of a source are suspects, its change up to the installed one stands for both.
+    """
     end, versions = (
         find_place_of_failure(journal, failure),
         [*map(split_version, failure.suspects)],
     )
     found = _index_changes(journal, start or 0, end)
+    installed = {name for name, _ in found.keys() & versions}
+    versions = [each for each in versions if each in found or each[0] not in installed]
     missing = find_places_of_versions(journal[:end], {*versions} - found.keys())
     for place in {*missing.values()}:
         own = _index_changes(journal, place, place + 1).items()
