@@ -36,7 +36,7 @@ def _booted_jobs() -> list[Job]:
     return [_machine_job(row.name, *row.tests) for row in ordered]
 
 
-_LONG_SYSTEM: Final = (*_PYTEST, "-m", "system and long")
+_LONG_SYSTEM: Final = (*_PYTEST, "--capture=tee-sys", "-m", "system and long")
 _DEEPER: Final = ("env", "TRIALBOOT_EXPLORE_DEPTH=5")
 _OLDEST: Final = ("env", "TRIALBOOT_WITHOUT_OLDEST=1", "packaging/test-oldest")
 
