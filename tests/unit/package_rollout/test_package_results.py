@@ -686,6 +686,15 @@ def test_applications_are_compared_with_the_time_before_the_runs_or_their_first_
     assert (watch.before, watch.versions, watch.booted) == (after, BOTH, BOTH)
 
 
+def test_boot_still_tells_the_versions_of_the_last_runs_from_earlier_ones():
+    node = Node()
+    node.install(systemd=(1, 2))
+    node.wait(86400)
+    node.install(tzdata=(1, 2))
+    node.reboot()
+    assert (node.results.watch.versions, node.results.watch.newest) == (BOTH, ("tzdata@2",))
+
+
 def test_application_that_is_back_within_minutes_leaves_no_failure():
     node = upgraded()
     node.judge(SOUND)

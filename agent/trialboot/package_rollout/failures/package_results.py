@@ -116,6 +116,8 @@ class PackageWatch:
     is_complete: bool = True
     booted: tuple[str, ...] = ()
     """Those of them that this boot is the first to load."""
+    newest: tuple[str, ...] = ()
+    """Those of them that came with the last runs. A boot also loads those of earlier runs."""
     vital: tuple[str, ...] = ()
     """The vital ones of the last runs. An application that has passed them can hold only these."""
     before: UsualApplicationHealth | None = None

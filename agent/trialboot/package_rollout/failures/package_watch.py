@@ -35,13 +35,19 @@ def update_watch(
     if not (watch and journal):
         return watch
     start = find_start_of_last_runs(journal)
+    changed = list_changed_packages(journal, None, start)
+    newest = list_versions(changed.rows)
     if has_own_run:
-        changed = list_changed_packages(journal, None, start)
-        versions = tuple(dict.fromkeys((*list_versions(changed.rows), *watch.booted)))
+        versions = tuple(dict.fromkeys((*newest, *watch.booted)))
         watch = replace(watch, versions=versions, is_complete=not changed.why_incomplete)
     runs = tuple(map(keep_vital_changes, journal[start:]))
     vital = list_versions(list_changed_packages(runs).rows)
-    return replace(watch, vital=tuple(each for each in vital if each in watch.versions))
+    watched = {*watch.versions}
+    return replace(
+        watch,
+        newest=tuple(each for each in newest if each in watched),
+        vital=tuple(each for each in vital if each in watched),
+    )
 
 
 def _begin_at_boot(

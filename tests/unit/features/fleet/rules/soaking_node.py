@@ -41,7 +41,7 @@ TURN = UpgradeTurn(
 )
 VERIFYING = replace(TURN, state=TurnState.VERIFYING)
 UNUSED = replace(TURN, state=TurnState.GRANTED)
-WATCH = PackageWatch(since=at(51), versions=PLAN, before=WORKED)
+WATCH = PackageWatch(since=at(51), versions=PLAN, newest=PLAN, before=WORKED)
 VITAL = replace(WATCH, vital=("systemd@2",))
 RESULTS = PackageResults(last_run=at(51), unbooted=PLAN, recent=PLAN, watch=WATCH)
 

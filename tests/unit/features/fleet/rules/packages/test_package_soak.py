@@ -374,7 +374,8 @@ LEFT = replace(WORKED, applications=(), left_failing=((DB, at(150)),))
         (PackageResults(recent=PLAN, watch=replace(CLEARED, booted=PLAN)), LEFT, True),
         (PackageResults(recent=PLAN, watch=CLEARED), WORKED, False),
         (PackageResults(recent=PLAN, watch=VITAL), LEFT, False),
-        (PackageResults(recent=PLAN, watch=replace(CLEARED, vital=(), booted=PLAN)), LEFT, False),
+        (PackageResults(recent=PLAN, watch=replace(CLEARED, vital=(), booted=PLAN)), LEFT, True),
+        (PackageResults(recent=PLAN, watch=replace(CLEARED, newest=PLAN[:1])), LEFT, False),
     ],
 )
 def test_hold_ends_if_the_application_failed_on_any_node_before_the_versions(
