@@ -98,6 +98,6 @@ def parse_api_service_from_environ(environment: bytes) -> ProbeAddress | None:
         return None
     return (
         ProbeAddress(means=ProbeMethod.TCP, address=address, port=port)
-        if 0 < port < 1 << 16
+        if 0 < port <= _MAX_PORT
         else None
     )
