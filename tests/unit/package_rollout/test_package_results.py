@@ -686,7 +686,7 @@ def test_applications_are_compared_with_the_time_before_the_runs_or_their_first_
     assert (watch.before, watch.versions, watch.booted) == (after, BOTH, BOTH)
 
 
-def test_boot_still_tells_the_versions_of_the_last_runs_from_earlier_ones():
+def test_node_knows_after_a_reboot_which_versions_came_with_the_last_runs():
     node = Node()
     node.install(systemd=(1, 2))
     node.wait(86400)
