@@ -40,6 +40,7 @@ _GOES_ON: Final = (
     "Those that lack the suspects may try them, and a second failure stops them"
 )
 _WAIT: Final = "wait for a newer version; packages.md has the other ways out"
+_NONE_WAITS: Final = "nothing, if you have a newer version or can wait for it; else see packages.md"
 _BY_HAND: Final = "no package installs {}, so nothing keeps it off other nodes: do not install it"
 _TOO_MANY: Final = "all upgrades wait: more versions have failed on {} than the board can name"
 _NARROW: Final = "Find the culprit with «trialboot why» on {}. Or free all its suspects:"
@@ -202,7 +203,7 @@ def _render_same_failures(
         ("waiting", skipping and f"{join_names(skipping)}: the whole upgrade waits"),
         ("by hand", by_hand and _BY_HAND.format(join_names(by_hand))),
         ("the play", packages and _PLAY.format("" if is_repaired else "after the repair, ")),
-        ("to do", "" if steps else _WAIT if stopped else _GOES_ON),
+        ("to do", "" if steps else _WAIT if wanted else _NONE_WAITS if stopped else _GOES_ON),
     )
     yield ""
     yield Table([(label, text) for label, text in rows if text], most=4)
