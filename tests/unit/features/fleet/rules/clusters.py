@@ -278,6 +278,9 @@ SAMPLES = {
         ],
         data(PACKAGE_FAILURE),
     ),
+    "package_that_no_node_wants": Sample(
+        [node("w1", STEADY), node("w2", STEADY)], data(PACKAGE_FAILURE)
+    ),
     "package_stopped_beside_storage": Sample(
         [
             node("w1", STEADY),
