@@ -9,6 +9,7 @@ import pty
 import re
 import select
 import shutil
+import signal
 import subprocess
 import threading
 from collections.abc import Collection, Iterator, Sequence
@@ -136,7 +137,8 @@ class Laptop:
             try:
                 out, err = process.communicate(timeout=_SECONDS)
             finally:
-                process.kill()
+                if process.poll() is None:  # Ansible would outlive its shell, and keep trying
+                    os.killpg(process.pid, signal.SIGKILL)
         assert process.returncode == code, f"$ {line}\n{out}{err}"
         return out
 
