@@ -64,6 +64,9 @@ _SEEDS_BY_LAWS_AND_CAUSE = {
     "person": {
         "a bad kernel": [2500590, 2500819],
     },
+    "replica": {
+        "workers reboot unasked in the minute between a server's yes and its shutdown": [8100016],
+    },
     "unrelated": {
         "an unrelated fix waits for a broken node's replica or place, or for another server": [
             *(2500262, 2500379, 2500404, 2500505, 2500768, 2500784),
