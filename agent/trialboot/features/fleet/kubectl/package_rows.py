@@ -40,7 +40,9 @@ _GOES_ON: Final = (
     "Those that lack the suspects may try them, and a second failure stops them"
 )
 _WAIT: Final = "wait for a newer version; packages.md has the other ways out"
-_NONE_WAITS: Final = "nothing, if you have a newer version or can wait for it; else see packages.md"
+_NONE_WAITS: Final = (
+    "nothing, if you have a newer version or can wait for it; else see packages.md"
+)
 _BY_HAND: Final = "no package installs {}, so nothing keeps it off other nodes: do not install it"
 _TOO_MANY: Final = "all upgrades wait: more versions have failed on {} than the board can name"
 _NARROW: Final = "Find the culprit with «trialboot why» on {}. Or free all its suspects:"
