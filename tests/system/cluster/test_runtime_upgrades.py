@@ -128,7 +128,7 @@ def test_containerd_that_crashes_an_application_stays_on_the_first_node(cluster:
         status = wait_until_plugin_says(cluster, rf"failed +on {FIRST}: .*default/search")
     assert status.startswith("STOPPED: containerd@2.")
     assert "default/mail" not in status
-    assert f"or downgrade on {FIRST}" in status
+    assert f"Applications fail on {FIRST}. Begin there with: trialboot why" in status
     assert "default/search" in run_on(cluster, FIRST, "trialboot why || true")
 
     downgrade_first_node(cluster, f"apt-get install --allow-downgrades containerd={good}")
