@@ -57,5 +57,8 @@ def test_kernel_that_broke_cni_arrives_after_cni_upgrade(cluster: Cluster, kured
     assert cluster.booted["n1"] == [release, old, release]
     assert cluster.booted["n2"] == cluster.booted["n3"] == [release]
     assert seconds < DEADLINE_SECONDS / 2
-    for text in explanations:
-        assert AGENT_ERROR in " ".join(text.split())
+    for_root, *for_the_cluster = (" ".join(text.split()) for text in explanations)
+    assert f"kube-router keeps exiting: {AGENT_ERROR}" in for_root
+    for text in for_the_cluster:  # only root reads what a pod has printed
+        assert "kube-router keeps exiting" in text
+        assert AGENT_ERROR not in text
