@@ -16,8 +16,9 @@ images: set-up-machines
 test-stories: set-up-machines
 	deb=$$(packaging/build-deb build) && TRIALBOOT_DEB=$$deb TRIALBOOT_GUESTS=bookworm $(MAKE) --file=.ci/Makefile --jobs=2 --keep-going BUILT=$$deb test-incident test-beside-incident
 
+# Without the priority, the containers of the cluster slow the guest down until it times out.
 test-incident:
-	$(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
+	tests/vm/with-priority $(VM_TESTS) -m "vm and not long" -k breaks_cni tests/vm/test_stories.py
 
 test-rehearsals:
 	$(VM_TESTS) -m "vm and not long" tests/vm/test_rehearsals.py
