@@ -28,7 +28,7 @@ ALWAYS: Final = (
     # Each of these has found a fault in the product.
     *("grubenv", "immutable-grubenv", "missing-firmware", "full-disk"),
     *("large-node", "cluster-soaks", "cluster-upgrades", "cluster-play", "released-states"),
-    *("oldest-host", "plain-way"),
+    *("oldest-host", "plain-way", "cluster-two-plays", "cluster-batch", "cluster-incoming"),
     # These have what CI has no time for.
     *("containers", "rules"),
 )

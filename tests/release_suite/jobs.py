@@ -50,9 +50,10 @@ _SOAKS: Final = _cluster_files("soak", "fleet")
 _ROLLOUTS: Final = _cluster_files("fleet", "rollout", "second_trial", "cni_upgrade")
 _CHURN: Final = _cluster_files("churn")
 _UPGRADES: Final = _cluster_files("runtime_upgrades", "left_out_packages", "real_upgrades")
-_PLAY: Final = _cluster_files(
-    "incoming_traffic", "two_plays", "upgrade_play", "upgrade_play_with_workers"
-)
+_PLAY: Final = _cluster_files("upgrade_play")
+_TWO_PLAYS: Final = _cluster_files("two_plays")
+_BATCH: Final = _cluster_files("upgrade_play_with_workers")
+_INCOMING: Final = _cluster_files("incoming_traffic")
 _PLAIN_BOOTS: Final = _cluster_files("healthy_changes", "broken_boots")
 _INNOCENT: Final = _cluster_files("innocent_updates")
 _QUIET_NIGHTS: Final = _cluster_files("quiet_nights")
@@ -64,6 +65,9 @@ _IN_OTHER_JOBS: Final = tuple(
         _CHURN,
         _UPGRADES,
         _PLAY,
+        _TWO_PLAYS,
+        _BATCH,
+        _INCOMING,
         _PLAIN_BOOTS,
         _INNOCENT,
         _QUIET_NIGHTS,
@@ -87,6 +91,9 @@ JOBS: Final = (
     Job("cluster-soaks", (*_LONG_SYSTEM, "-k", "test_soak.py or test_recall", *_SOAKS)),
     Job("cluster-upgrades", (*_LONG_SYSTEM, *_UPGRADES)),
     Job("cluster-play", (*_LONG_SYSTEM, *_PLAY)),
+    Job("cluster-two-plays", (*_LONG_SYSTEM, *_TWO_PLAYS)),
+    Job("cluster-batch", (*_LONG_SYSTEM, *_BATCH)),
+    Job("cluster-incoming", (*_LONG_SYSTEM, *_INCOMING)),
     Job("cluster-plain-boots", (*_LONG_SYSTEM, *_PLAIN_BOOTS)),
     # Each kind of churn, at the first of its two moments.
     Job("churn", (*_LONG_SYSTEM, "-k", "not 35-", *_CHURN)),
