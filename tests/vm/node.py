@@ -68,9 +68,13 @@ class Guest(Machine):
         """What a record of trialboot's holds."""
         return json.loads(self.read(path))["value"]
 
+    def decision(self) -> Any:
+        """The decision on disk: the trial, and the actions that are still to do."""
+        return self.record("/var/lib/trialboot/decision.json")
+
     def trial(self) -> Any:
         """The trial in the decision on disk."""
-        return self.record("/var/lib/trialboot/decision.json")["trial"]
+        return self.decision()["trial"]
 
     def trialboot(self, words: str, *, check: bool = True) -> str:
         return self.exec(f"trialboot {words}", check=check, timeout=900).stdout.strip()

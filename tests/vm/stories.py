@@ -113,7 +113,11 @@ def end_probation(node: Node) -> None:
         return
     node.write("/etc/trialboot/trialboot.d/no-probation.toml", "boot.probation_days = 0\n")
     node.exec("systemctl reload trialbootd.service")
-    node.wait_state("the probation is over", lambda s: not s["probation"] and not s["trouble"])
+    # The daemon records the end first, and writes the boot loader afterwards.
+    node.wait_state(
+        "the probation is over",
+        lambda s: not s["probation"] and not s["trouble"] and not node.decision()["todo"],
+    )
     node.say("the probation is ended")
 
 
