@@ -1,4 +1,4 @@
-"""Tests that the tables of this folder notice any wrong rule of comparison.
+"""Tests that the tables of the checks notice any wrong rule of comparison.
 
 Each function is changed in one place at a time (`mutants.py`), and the rows of the tables are run
 until one fails. A mutant that no row notices shows that a row is missing. By default one mutant in
@@ -46,6 +46,7 @@ from tests.unit.core.checks import (
     test_work,
 )
 from tests.unit.core.checks.samples import NETDEV, NETWORK, baseline, without
+from tests.unit.features.fleet.rules import test_untested_runs
 from trialboot.core import verdict
 from trialboot.core.baseline import baseline as baselines
 from trialboot.core.baseline import (
@@ -158,7 +159,7 @@ TABLES = (
     test_work, test_host_checks, test_host_items, test_moving_addresses, test_inconclusive,
     test_optional_baseline_items, test_crash_loops, test_replaced_cards, test_changed_cni,
     test_failed_work, test_failure_cause, test_new_pods, test_known_losses, test_moved_failures,
-    test_service_checks, test_dead_ends, test_started_templates,
+    test_service_checks, test_dead_ends, test_started_templates, test_untested_runs,
 )  # fmt: skip
 
 

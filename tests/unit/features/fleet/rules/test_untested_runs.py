@@ -134,6 +134,12 @@ def test_pod_that_a_boot_has_just_started_has_not_worked_yet():
     assert (lasted.worked_under_boot_set, lasted.good_starts) == ((DB,), ((DB, at(40)),))
 
 
+def test_pod_that_has_failed_since_the_boot_has_no_good_start():
+    pods = broken("d", bound_at=at(20))
+    known = update_known_workloads(UNDER_OLD_KERNEL, view(*pods), "new", (), at(50), booted=at(40))
+    assert (known.worked_under_boot_set, known.good_starts) == ((), ((DB, at(20)),))
+
+
 @pytest.mark.parametrize(
     ("put_back", "minute", "pause"), [(PLAN, 52, 30), (PLAN, 72, 192), ((), 52, 72)]
 )
